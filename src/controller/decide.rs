@@ -21,6 +21,7 @@ use super::observe::deadline::Waits;
 use super::observe::trial::trial_pod;
 use super::observe::{Derived, Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
+use super::status::stall::find_obstacle;
 use super::status::{EtcdEvent, events, status, takeover_phase, takeover_status};
 use crate::etcd::{ConditionType, Operation, OwnedCondition, OwnedStatus};
 
@@ -60,6 +61,9 @@ pub(crate) struct Reconciled {
     /// When time alone may change the decision.
     pub(super) again: Duration,
     pub(super) waits: Waits,
+    /// What the condition `Stalled` shows, for the model.
+    #[cfg(test)]
+    pub(crate) hindrance: Option<super::status::stall::Hindrance>,
 }
 
 /// A pod template, with the pod for its dry run.
@@ -100,7 +104,10 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
 
     let observed = change::shape(derived);
     let mut plan = change::plan(&observed);
-    plan.time_waits(&observed, observed.security.changeover.is_some());
+    let obstacle = find_obstacle(&observed, &plan);
+    plan.time_waits(&observed, observed.security.changeover.is_some(), obstacle);
+    #[cfg(test)]
+    let hindrance = super::status::stall::Hindrance::find(&observed, &plan);
     let status = status(&observed, &plan);
 
     // Without the finalizer, the Etcd could be deleted before its members leave, whose objects have
@@ -132,6 +139,8 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
         record,
         events,
         untried,
+        #[cfg(test)]
+        hindrance,
         ..Reconciled::new(observed.derived.into_etcd(), plan, status, risk, again)
     }
 }
@@ -141,7 +150,8 @@ fn decide_takeover(derived: &Derived) -> Option<Reconciled> {
     let (state, mut plan) = takeover::next(derived)?;
     if matches!(state, TakeoverState::InProgress | TakeoverState::HandingBack) {
         let changes_client_ca = false;
-        plan.time_waits(derived, changes_client_ca);
+        let obstacle = find_obstacle(derived, &plan);
+        plan.time_waits(derived, changes_client_ca, obstacle);
     }
 
     let status = takeover_status(derived, &plan, state);
@@ -190,6 +200,8 @@ impl Reconciled {
             untried: Vec::new(),
             again,
             waits,
+            #[cfg(test)]
+            hindrance: None,
         }
     }
 }

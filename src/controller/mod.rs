@@ -10,6 +10,7 @@
 //! | `problem`, `safeguard` | what failed, and the checks that the model switches off |
 //! | `render`, `diff` | the objects of a target, and whether an existing one is as rendered |
 //! | `observe` | the inputs of a decision, and what follows from them |
+//! | `way_out` | what a person can do about a wait |
 //! | `plan` | writes, progress, and the gate |
 //! | `change` | the mechanisms that change a cluster |
 //! | `status` | conditions, phase and events |
@@ -37,6 +38,7 @@ pub(crate) mod status;
 mod stored_results;
 #[cfg(test)]
 pub(crate) mod tests;
+pub(crate) mod way_out;
 
 pub use apply::Metrics;
 pub(crate) use apply::{Controller, Health, etcds};
@@ -46,7 +48,7 @@ pub use etcd::Etcd;
 pub(crate) use etcd::Unreadable;
 pub use kind::Kind;
 pub(crate) use observe::node::{how_to_fence, lost_node};
-pub(crate) use observe::{ReportState, SEE_STATUS, clusters};
+pub(crate) use observe::{ReportState, clusters};
 pub(crate) use ops_task::{OpsTask, TASKS, ops_tasks};
 pub use status::conditions_written as conditions;
 pub(crate) use status::time;

@@ -120,6 +120,18 @@ impl World {
         true
     }
 
+    /// Validates a merge patch, and stores nothing. The error has the rules that reject it.
+    pub(super) fn try_patch(&self, at: usize, patch: &Value) -> Result<(), Vec<&'static str>> {
+        let old = self.shown(&self.sites[at].etcd);
+        let mut new = old.clone();
+        json_patch::merge(&mut new, patch);
+        let mut request = json!({"operation": "UPDATE", "oldObject": old, "object": new});
+        self.address(at, &mut request);
+
+        let facts = self.call(at, Stage::Validate, &request).facts;
+        if facts.decision == Decision::Rejected { Err(facts.rules) } else { Ok(()) }
+    }
+
     /// Does the same as `kubectl scale`.
     pub(super) fn scale(&mut self, at: usize, replicas: u32) -> bool {
         let etcd = &self.sites[at].etcd;
@@ -166,13 +178,9 @@ impl World {
         true
     }
 
-    /// Calls the webhooks, and applies their patch to the request. Returns whether it is admitted.
-    fn submit(&mut self, at: usize, request: &mut Value) -> bool {
+    /// Adds to a request who sends it, and for which Etcd.
+    fn address(&self, at: usize, request: &mut Value) {
         let etcd = &self.sites[at].etcd;
-        if self.sites[at].is_gone {
-            return false;
-        }
-
         let about = json!({
             "uid": "review",
             "name": etcd.name,
@@ -181,7 +189,15 @@ impl World {
             "resource": {"group": GROUP, "version": VERSION, "resource": RESOURCE},
         });
         json_patch::merge(request, &about);
+    }
 
+    /// Calls the webhooks, and applies their patch to the request. Returns whether it is admitted.
+    fn submit(&mut self, at: usize, request: &mut Value) -> bool {
+        if self.sites[at].is_gone {
+            return false;
+        }
+
+        self.address(at, request);
         if !self.admission.is_late {
             self.deliver_to_server();
         }

@@ -23,6 +23,7 @@ use crate::controller::problem::Problem;
 use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
 use crate::controller::render::{Installation, Platform};
 use crate::controller::status::EtcdEvent;
+use crate::controller::status::stall::Hindrance;
 use crate::controller::{Etcd, Kind, OpsTask, ReportState};
 use crate::etcd::OwnedStatus;
 
@@ -35,6 +36,8 @@ struct Controller {
     disruption: Disruption,
     /// What the watches have delivered last, for all Etcds.
     known: Vec<Kubernetes>,
+    /// What the last decision shows in the condition `Stalled`.
+    hindrance: Option<Hindrance>,
 }
 
 /// The lock of a controller. Dropping it releases the lock, however the work ends.
@@ -52,7 +55,7 @@ pub(super) async fn run(world: Shared, site: usize, disruption: Disruption) {
 
     let known = world.borrow().sites.clone();
     let (mut controller, mut memory) =
-        (Controller { world, site, disruption, known }, Memory::default());
+        (Controller { world, site, disruption, known, hindrance: None }, Memory::default());
     let (mut seen, mut due) = (0, Duration::ZERO);
     loop {
         pause().await;
@@ -200,11 +203,11 @@ impl Environment for Controller {
     }
 
     fn decide(&mut self, inputs: Inputs) -> Reconciled {
-        let in_outage = inputs.pods.iter().any(|pod| !pod.is_ready).then(|| inputs.clone());
-        let outcome = decide(inputs);
-        if let Some(inputs) = in_outage {
-            super::advice::assert_accepted(&inputs, &outcome.status);
+        let outcome = decide(inputs.clone());
+        if let Some(Hindrance { stall, .. }) = &outcome.hindrance {
+            super::advice::assert_commands_accepted(&inputs, &outcome.status, stall);
         }
+        self.hindrance.clone_from(&outcome.hindrance);
 
         self.world.borrow_mut().seen.extend(
             outcome.progress.iter().map(|(mechanism, _)| format!("mechanism {mechanism:?}")),
@@ -243,7 +246,19 @@ impl Environment for Controller {
         if answer == 1 { Err(()) } else { Ok(None) }
     }
 
-    async fn publish(&mut self, _: &Etcd, _: &[EtcdEvent]) {}
+    /// Is called once the status is stored.
+    async fn publish(&mut self, etcd: &Etcd, _: &[EtcdEvent]) {
+        let world = &mut *self.world.borrow_mut();
+        let site = &mut world.sites[self.site];
+        let stall = self.hindrance.as_ref().map(|hindrance| &hindrance.stall);
+        let is_new = site.stall() != stall && site.etcd.generation == etcd.generation;
+        site.followed.take_if(|followed| Some(&*followed) != stall);
+        site.hindrance.clone_from(&self.hindrance);
+
+        if is_new && let Some(stall) = stall {
+            world.check_edits_admitted(self.site, stall);
+        }
+    }
 
     async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError> {
         pause().await;

@@ -78,6 +78,12 @@ impl Cluster {
         }
     }
 
+    /// Forgets all but so many entries.
+    pub(super) fn truncate(&mut self, length: usize) {
+        self.length = self.length.min(length);
+        self.changes.retain(|(at, _)| *at <= length);
+    }
+
     /// Whether one of so many entries removes a member.
     pub(super) fn has_removed(&self, id: MemberId, length: usize) -> bool {
         self.removed(length).contains(&id)

@@ -21,6 +21,8 @@ use crate::controller::observe::status_record::STATUS_RECORD;
 use crate::controller::observe::{self, Claim};
 use crate::controller::render::{RETENTION, annotation, storage};
 use crate::controller::secret::Secret;
+use crate::controller::status::stall::Hindrance;
+use crate::controller::way_out::Stall;
 use crate::controller::{Etcd, Kind, ReportState};
 
 /// Everything that an API server stores for one Etcd.
@@ -73,6 +75,10 @@ pub(super) struct Kubernetes {
     /// The `EtcdOpsTasks` about it.
     pub(super) tasks: Vec<Value>,
     pub(super) secrets: Rc<Vec<Secret>>,
+    /// What the condition `Stalled` was rendered from.
+    pub(super) hindrance: Option<Hindrance>,
+    /// The stall whose way out a person has taken, until the status shows something else.
+    pub(super) followed: Option<Stall>,
     last: u64,
 }
 

@@ -6,6 +6,7 @@
 //! | `searches`, `guards` | the tests: no run breaks a promise, and one does without each guard |
 //! | `run`, `pairs`, `edits`, `choices` | runs with faults while a cluster forms, with two changes afterwards, and with random edits |
 //! | `surroundings` | runs in which other people and tools change the objects around an Etcd |
+//! | `advice`, `ways_out` | each way out is accepted, and ends its wait |
 //! | `changes`, `obstacles`, `incidents`, `person` | what happens to a cluster, and what a user does |
 //! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
 //! | `truth`, `harm` | what each statement in a status claims, and what no edit may cost |
@@ -46,5 +47,6 @@ mod succession;
 mod surroundings;
 mod truth;
 mod upkeep;
+mod ways_out;
 mod world;
 mod writes;

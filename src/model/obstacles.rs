@@ -10,6 +10,7 @@ use super::pod::{ETCD, TYPO};
 use super::security::{MISFIT, REJECTED};
 use super::world::World;
 use crate::controller::observe::node::Placement;
+use crate::controller::way_out::{Action, Cause, Command, Edit};
 
 pub(super) const DENIED: &str = "denied by a policy";
 
@@ -196,6 +197,42 @@ impl Obstacle {
         }
     }
 
+    /// Whether an action is what [`Self::correct`] does.
+    pub(super) fn is_ended_by(self, action: &Action) -> bool {
+        match self {
+            Self::Rejected(_) | Self::ServiceLabels | Self::OverLimit => {
+                *action == Action::Repair(Cause::RejectedRequest)
+            }
+            Self::WrongImage
+            | Self::OutOfMemory
+            | Self::TooMuchData
+            | Self::NewClaimWithoutRoom => {
+                matches!(action, Action::Edit(Edit::Correct(_)))
+            }
+            Self::OverQuota | Self::LoweredQuota | Self::HiddenQuota | Self::BusyUnderQuota => {
+                matches!(action, Action::Repair(Cause::Quota(_)))
+            }
+            Self::WrongCertificate | Self::BrokenPeers | Self::PasswordByHand => {
+                *action == Action::Repair(Cause::Secret)
+            }
+            Self::LostNode | Self::EvictedFromLostNode | Self::ReadOnlyDisk => {
+                matches!(action, Action::Run(Command::ReplaceMember(..)))
+            }
+            Self::BrokenLink => *action == Action::Repair(Cause::Network),
+            Self::DeadSource => matches!(action, Action::Repair(Cause::Voters(_))),
+            Self::UpgradeQueue | Self::NoTaskDefinition => false,
+        }
+    }
+
+    /// Whether `Stalled` has a way out that ends it, if that is the condition which names it.
+    pub(super) fn has_way_out(self, world: &World) -> bool {
+        if self.cause().is_none_or(|(condition, _)| condition != "Stalled") {
+            return true;
+        }
+        let mut ways_out = world.sites[0].stall().into_iter().flat_map(|stall| stall.ways_out());
+        ways_out.any(|way_out| self.is_ended_by(way_out.action()))
+    }
+
     /// Returns the condition that names it, and the words.
     pub(super) const fn cause(self) -> Option<(&'static str, &'static str)> {
         match self {
@@ -210,7 +247,8 @@ impl Obstacle {
             Self::BrokenPeers => Some(("Ready", "no member answers")),
             Self::TooMuchData => Some(("Stalled", "rejects writes")),
             Self::LostNode => Some(("AllMembersReady", "node")),
-            Self::EvictedFromLostNode | Self::ReadOnlyDisk => Some(("Stalled", "--delete-volume")),
+            Self::EvictedFromLostNode => Some(("Stalled", "node")),
+            Self::ReadOnlyDisk => Some(("Stalled", "main-1")),
             Self::NewClaimWithoutRoom => Some(("Stalled", "keeps its data")),
             Self::OutOfMemory => Some(("Stalled", "memory")),
             Self::BrokenLink => Some(("Stalled", "can't reach")),

@@ -13,7 +13,9 @@ use super::obstacles::Obstacle;
 use super::run::Run;
 use super::upkeep::{CORRUPT, NOSPACE};
 use super::world::{Scenario, World};
+use crate::base::member::WaitReason;
 use crate::controller::Kind;
+use crate::controller::way_out::{Action, ObjectChange};
 
 /// Number of steps after the second change during which processes crash.
 const CRASHES: usize = 300;
@@ -157,6 +159,11 @@ impl Pair {
             {
                 "the status doesn't name the cause"
             }
+            [Change::Lasting(obstacle), Change::Nothing]
+                if is_calm && !obstacle.has_way_out(world) =>
+            {
+                "Stalled has no way out that ends the obstacle"
+            }
             [Change::Lasting(Obstacle::ServiceLabels), Change::Task(..)]
                 if status.active_operations().next().is_some() =>
             {
@@ -279,29 +286,36 @@ pub(super) fn until_quiet(run: &mut Run, rounds: usize) {
 pub(super) fn until(run: &mut Run, mut is_done: impl FnMut(&mut World) -> bool) -> bool {
     (0..SETTLED).any(|_| {
         run.step();
-        if delete_claim_on_advice(&mut run.world.borrow_mut()) {
-            run.end_of_pods();
+        let advised = find_advised_new_volume(&run.world.borrow());
+        if let Some(action) = advised {
+            run.carry_out(0, &action);
         }
         let world = &mut *run.world.borrow_mut();
         world.is_over() || is_done(world)
     })
 }
 
-/// Deletes the claim of a member that reports its removal. Returns whether there is one.
-fn delete_claim_on_advice(world: &mut World) -> bool {
-    let site = &mut world.sites[0];
+/// Returns the way out that gives the first member the new volume which a person has asked for.
+fn find_advised_new_volume(world: &World) -> Option<Action> {
+    let site = &world.sites[0];
     let is_asked =
         site.tasks.iter().any(|task| task["spec"]["config"]["replaceMember"]["newVolume"] == true);
-    let waiting = site.pods.get(&0).and_then(|pod| pod.report.as_ref()?.1.waiting.as_ref());
-    let is_advised =
-        is_asked && waiting.is_some_and(|waiting| waiting.message.contains("delete the PVC"));
-    if is_advised {
-        site.claims.remove(&0);
-        site.delete_pod(0);
-        world.event("a person deletes claim and pod of main-0");
+    // The status still has the advice while the next pod starts.
+    let report = site.pods.get(&0).and_then(|pod| pod.report.as_ref());
+    let reason = report.and_then(|(_, report)| Some(report.waiting.as_ref()?.why));
+    if !is_asked || reason != Some(WaitReason::Removed) {
+        return None;
     }
 
-    is_advised
+    let action = site.stall()?.next_step().action();
+    let Action::Change(
+        ObjectChange::DeleteVolume { ordinal: 0, .. }
+        | ObjectChange::SetVolumeAside { ordinal: 0, .. },
+    ) = action
+    else {
+        return None;
+    };
+    Some(action.clone())
 }
 
 pub(super) fn is_at_rest(world: &mut World) -> bool {

@@ -1,12 +1,18 @@
-//! A user who reads the members' messages once nothing changes any more, and does exactly what they
-//! ask for.
+//! A user who waits until nothing changes any more, and then carries out a way out of the condition
+//! `Stalled`. The user reads no message.
 
-use crate::base::member::MemberId;
-use crate::controller::observe::Pod;
+use serde_json::{Value, json};
 
-use super::kubernetes::Kubernetes;
+use super::changes::RESCUE;
+use super::kubernetes::{Kubernetes, task};
+use super::pairs::until;
 use super::run::Run;
 use super::world::World;
+use crate::base::member::MemberId;
+use crate::controller::observe::node::Placement;
+use crate::controller::way_out::{Action, Cause, Command, Edit, ObjectChange, Stall};
+use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
+use crate::etcd::{ALLOW_QUORUM_LOSS, OwnedStatus};
 
 impl Run {
     /// Checks that each member that isn't ready reports why.
@@ -19,80 +25,266 @@ impl Run {
         }
     }
 
-    /// Does the first thing for which a member's message asks.
-    pub(super) fn follow_advice(&mut self) {
+    /// Carries out the first way out that applies, in any Etcd. Returns `false` if none does.
+    pub(super) fn follow_advice(&mut self) -> bool {
         let sites = self.world.borrow().sites.len();
-        for site in 0..sites {
-            let pods = self.world.borrow().sites[site].read_pods();
-            if follow_condition(&mut self.world.borrow_mut(), site)
-                || pods.iter().any(|pod| follow(&mut self.world.borrow_mut(), site, pod))
-            {
-                break;
+        (0..sites).any(|at| self.follow_stall(at))
+    }
+
+    /// The same for one Etcd. A stall must not outlast its way out.
+    pub(super) fn follow_stall(&mut self, at: usize) -> bool {
+        let Some(stall) = self.world.borrow().sites[at].stall().cloned() else { return false };
+        if self.world.borrow().sites[at].followed.as_ref() == Some(&stall) {
+            self.world.borrow_mut().violation(format!("a wait outlasts its way out: {stall}"));
+            return false;
+        }
+
+        let has_acted = stall.ways_out().any(|way_out| self.carry_out(at, way_out.action()));
+        if has_acted {
+            self.world.borrow_mut().event(format!("a person has followed the advice: {stall}"));
+            self.world.borrow_mut().sites[at].followed = Some(stall);
+        }
+        has_acted
+    }
+
+    /// Carries an action out. Returns `false` if there is nothing that it would repair.
+    pub(super) fn carry_out(&mut self, at: usize, action: &Action) -> bool {
+        let has_acted = match action {
+            Action::Edit(edit) => self.edit(at, edit),
+            Action::Run(command) => self.world.borrow_mut().run_command(at, command),
+            Action::Change(change) => self.world.borrow_mut().change_object(at, change),
+            Action::Repair(cause) => self.world.borrow_mut().repair(at, cause),
+        };
+        let has_acted = has_acted || self.world.borrow_mut().correct_obstacles(action);
+
+        if has_acted {
+            self.world.borrow_mut().sites[at].next();
+            self.end_of_pods();
+        }
+        has_acted
+    }
+
+    fn edit(&mut self, at: usize, edit: &Edit) -> bool {
+        let mut world = self.world.borrow_mut();
+        world.deliver_to_server();
+        let is_admitted = match edit {
+            // Only an obstacle knows the right value.
+            Edit::Correct(_) => return false,
+            Edit::Recreate | Edit::StartEmpty(_) if world.must_complete() => return false,
+            Edit::Scale(replicas) => {
+                world.upkeep.wakes.remove(&at);
+                world.scale(at, *replicas)
+            }
+            Edit::AllowQuorumLoss | Edit::AllowSourceRemoval(_) => {
+                world.update(at, |manifest| json_patch::merge(manifest, &patch_of(edit).unwrap()))
+            }
+            Edit::Recreate | Edit::StartEmpty(_) | Edit::Rename => world.delete(at),
+        };
+        if !is_admitted {
+            world.violation(format!("admission rejects the way out {edit:?}"));
+            return true;
+        }
+
+        if *edit == Edit::Rename {
+            world.create_under_another_name(at);
+        }
+        drop(world);
+        if matches!(edit, Edit::Recreate | Edit::StartEmpty(_)) {
+            self.create_again(at, *edit == Edit::Recreate);
+        }
+        true
+    }
+
+    /// Waits for the deletion of an Etcd, and applies its manifest again.
+    fn create_again(&mut self, at: usize, keeps_claims: bool) {
+        let is_gone = until(self, |world| world.sites[at].is_gone);
+        let world = &mut *self.world.borrow_mut();
+        if !is_gone {
+            return world.violation("the advised deletion never ends".to_owned());
+        }
+
+        // The person has accepted that these volumes are all there is.
+        world.damaged.retain(|volume| !world.volumes.contains_key(volume));
+        world.forget_served();
+        for (id, cluster) in &mut world.clusters {
+            let logs = world.volumes.values().filter_map(|volume| volume.log);
+            let longest = logs.filter(|log| log.cluster == *id).map(|log| log.length).max();
+            cluster.truncate(longest.unwrap_or(usize::MAX));
+        }
+
+        let site = &mut world.sites[at];
+        let number = site.next();
+        site.is_gone = false;
+        site.last_reports.clear();
+        site.etcd.uid = format!("again-{number}");
+        site.etcd.resource_version = number.to_string();
+        site.etcd.is_terminating = false;
+        site.etcd.finalizers.clear();
+        site.etcd.status = OwnedStatus::default();
+        if !keeps_claims {
+            site.claims.clear();
+        }
+    }
+}
+
+/// Returns the merge patch of an edit, if the edit is one.
+pub(super) fn patch_of(edit: &Edit) -> Option<Value> {
+    let annotate = |key: &str, value: &str| json!({"metadata": {"annotations": {key: value}}});
+    match edit {
+        Edit::Scale(replicas) => Some(json!({"spec": {"replicas": replicas}})),
+        Edit::AllowQuorumLoss => Some(annotate(ALLOW_QUORUM_LOSS, "true")),
+        Edit::AllowSourceRemoval(names) => Some(annotate(ALLOW_SOURCE_REMOVAL, &names.join(","))),
+        Edit::Correct(_) | Edit::Recreate | Edit::Rename | Edit::StartEmpty(_) => None,
+    }
+}
+
+/// Returns `spec.config` of the task that a command creates, if it creates one.
+pub(super) fn task_of(command: &Command) -> Option<Value> {
+    match command {
+        Command::Recover => Some(json!({"recover": {}})),
+        Command::Restore => Some(json!({"restore": {"moment": "latest"}})),
+        Command::RescueVolumes => Some(json!({"rescueVolumes": {}})),
+        Command::ReplaceMember(member, _) => {
+            Some(json!({"replaceMember": {"member": member, "deleteVolume": true}}))
+        }
+        Command::SaveBackup | Command::RemoveMember(_) => None,
+    }
+}
+
+impl Kubernetes {
+    /// Returns what the condition `Stalled` shows.
+    pub(super) fn stall(&self) -> Option<&Stall> {
+        self.hindrance.as_ref().filter(|_| !self.is_gone).map(|hindrance| &hindrance.stall)
+    }
+}
+
+impl World {
+    fn create_under_another_name(&mut self, at: usize) {
+        // A name that no other Etcd ever had.
+        let name = format!("other{}", self.sites.len());
+        if self.wished == at {
+            self.wished = self.sites.len();
+        }
+        self.sites.push(Kubernetes::new(self.sites[at].place, &name, &self.spec));
+    }
+
+    fn run_command(&mut self, at: usize, command: &Command) -> bool {
+        match command {
+            Command::SaveBackup => return false,
+            Command::RemoveMember(id) => return self.remove_by_hand(*id),
+            Command::RescueVolumes => {
+                RESCUE.happen(self, at);
+                return true;
+            }
+            // Both are advised in case the data won't return.
+            Command::Recover | Command::Restore if self.must_complete() => return false,
+            Command::Recover | Command::Restore => {}
+            Command::ReplaceMember(member, _) => drop(self.upkeep.replaced.insert(member.clone())),
+        }
+
+        let now = self.time();
+        let site = &mut self.sites[at];
+        let spec = json!({"etcdName": site.etcd.name, "config": task_of(command)});
+        let name = format!("advised-{}", site.next());
+        site.tasks.push(task(&name, &spec, now));
+        true
+    }
+
+    /// Removes a member, unless it runs and is wanted.
+    fn remove_by_hand(&mut self, id: MemberId) -> bool {
+        for cluster in self.clusters.keys().copied().collect::<Vec<_>>() {
+            let Some(member) = self.members(cluster).into_iter().find(|it| it.id == id) else {
+                continue;
+            };
+            let runs = self.running.values().any(|name| *name == member.name);
+            if runs && self.is_wanted(&member.name) {
+                return false;
+            }
+
+            let _ = self.remove(cluster, id, /* own */ true);
+            return true;
+        }
+        false
+    }
+
+    fn change_object(&mut self, at: usize, change: &ObjectChange) -> bool {
+        if let ObjectChange::DeleteVolume { ordinal, .. } = change {
+            self.check_other_copy(at, *ordinal);
+        }
+
+        let site = &mut self.sites[at];
+        match change {
+            ObjectChange::DeleteVolume { ordinal, .. }
+            | ObjectChange::SetVolumeAside { ordinal, .. } => {
+                site.claims.remove(ordinal);
+                site.delete_pod(*ordinal);
+            }
+            ObjectChange::SwapVolumes(one, other) => return site.swap(*one, *other),
+            ObjectChange::DeleteAllPods => site.delete_pods(),
+            ObjectChange::RemoveFinalizers(_) => site.release_objects(),
+            ObjectChange::ScaleSource { replicas, .. } => self.scale_source(*replicas),
+            ObjectChange::FenceNodes(_) => {
+                let lost =
+                    site.read_pods().into_iter().filter(|pod| pod.placement == Placement::Lost);
+                lost.for_each(|pod| site.delete_pod(pod.ordinal));
+            }
+            ObjectChange::SetClaimsAside(_)
+            | ObjectChange::DisownClaim(_)
+            | ObjectChange::AllowSourceStop { .. }
+            | ObjectChange::DeleteForeign { .. }
+            | ObjectChange::DeleteEarlierObjects
+            | ObjectChange::AllowCrdDeletion => {
+                self.violation(format!("the model has nothing that needs {change:?}"));
             }
         }
-
-        self.end_of_pods();
+        true
     }
-}
 
-/// Does what a message asks for. Returns `false` if it asks for nothing.
-fn follow(world: &mut World, site: usize, pod: &Pod) -> bool {
-    let Some(message) = pod.waits_for() else { return false };
-    if message.contains("delete this one and create it under another name") {
-        world.event(format!("a person creates it under another name, since {message}"));
-        world.sites[site].change(|etcd| etcd.is_terminating = true);
-        let (place, spec) = (world.sites[site].place, world.spec.clone());
+    /// Checks the controller's proof against the model's own state.
+    fn check_other_copy(&mut self, at: usize, ordinal: u32) {
+        let Some(claim) = self.sites[at].claims.get(&ordinal) else { return };
+        let Some(log) = self.volumes.get(claim).and_then(|volume| volume.log) else { return };
 
-        // A name that no other Etcd ever had.
-        let name = format!("other{}", world.sites.len());
-        if world.wished == site {
-            world.wished = world.sites.len();
+        let mut others = self.volumes.iter().filter(|(name, _)| *name != claim);
+        let has_copy = others.any(|(_, volume)| {
+            volume
+                .log
+                .is_some_and(|other| other.cluster == log.cluster && other.length >= log.length)
+        });
+        if !has_copy && self.has_served(log.cluster) {
+            self.violation(format!("the advice deletes {claim}, which has the only copy"));
         }
-        world.sites.push(Kubernetes::new(place, &name, &spec));
-    } else if let Some((_, rest)) = message.split_once("etcdctl member remove ") {
-        let id: String = rest.chars().take_while(char::is_ascii_hexdigit).collect();
-        let id = MemberId(u64::from_str_radix(&id, 16).unwrap());
-        world.event(format!("a person removes member {id}, since {message}"));
-        for cluster in world.clusters.keys().copied().collect::<Vec<_>>() {
-            let _ = world.remove(cluster, id, false);
+    }
+
+    /// Repairs what an incident has left. Obstacles know their own repairs.
+    fn repair(&mut self, at: usize, cause: &Cause) -> bool {
+        let site = &mut self.sites[at];
+        match cause {
+            Cause::ApiServer(_) => site.mute_since.take().is_some(),
+            Cause::RetentionPolicy => std::mem::take(&mut site.has_cost_policy),
+            Cause::Network
+            | Cause::Node(_)
+            | Cause::Pod(_)
+            | Cause::Member
+            | Cause::Voters(_)
+            | Cause::Source
+            | Cause::OtherEtcd(_)
+            | Cause::Storage
+            | Cause::Quota(_)
+            | Cause::RejectedRequest
+            | Cause::Secret
+            | Cause::BackupStore
+            | Cause::DifferentKeys
+            | Cause::Release
+            | Cause::Manual(_) => false,
         }
-    } else if message.contains("delete the PVC") {
-        world.event(format!("a person deletes pod and claim, since {message}"));
-        world.sites[site].claims.remove(&pod.ordinal);
-        world.sites[site].delete_pod(pod.ordinal);
-    } else if let Some((_, rest)) = message.split_once("holds the data of ") {
-        let other = rest
-            .split_whitespace()
-            .next()
-            .and_then(|name| name.rsplit_once('-')?.1.parse().ok())
-            .unwrap();
-        world.event(format!("a person gives each pod its own PVC, since {message}"));
-        world.sites[site].swap(pod.ordinal, other);
-    } else {
-        return false;
     }
 
-    true
-}
-
-/// Does what the condition `Stalled` asks for about a source.
-fn follow_condition(world: &mut World, site: usize) -> bool {
-    let Some(message) =
-        world.sites[site].etcd.status.condition("Stalled").map(|it| it.message.clone())
-    else {
-        return false;
-    };
-
-    if message.contains("raise spec.replicas") {
-        world.sites[site].change(|etcd| etcd.spec.replicas = 3);
-    } else if let Some((_, replicas)) =
-        message.split_once("kubectl scale statefulset source -n shop --replicas=")
-    {
-        world.scale_source(replicas.parse().unwrap());
-    } else {
-        return false;
+    fn correct_obstacles(&mut self, action: &Action) -> bool {
+        let ended: Vec<_> = self.obstacles.extract_if(.., |it| it.is_ended_by(action)).collect();
+        for obstacle in &ended {
+            obstacle.correct(self);
+        }
+        !ended.is_empty()
     }
-
-    world.event(format!("a person follows the advice: {message}"));
-    true
 }

@@ -32,6 +32,7 @@ pub(super) fn repair(
     let (kind, words) = obstacle.cause().unwrap();
     let is_named =
         run.world.borrow().sites[0].etcd.status.condition(kind).unwrap().message.contains(words);
+    let has_way_out = obstacle.has_way_out(&run.world.borrow());
     if steps.is_none() {
         outlast(&mut run, change);
     }
@@ -47,6 +48,7 @@ pub(super) fn repair(
         Some(violation) => violation,
         None if !is_repaired => "the repair waits",
         None if !is_named && steps.is_none() => "the status doesn't name the cause",
+        None if !has_way_out && steps.is_none() => "Stalled has no way out that ends the obstacle",
         None => return Ok(()),
     };
 

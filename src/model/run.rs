@@ -13,6 +13,7 @@ use super::choices::Choices;
 use super::controller::Disruption;
 use super::world::{Scenario, Shared, Volume, Wish, World};
 use super::{agent, controller};
+use crate::controller::observe::deadline::Wait;
 use crate::controller::safeguard::{OFF, Safeguard};
 use strum::IntoEnumIterator;
 
@@ -33,7 +34,7 @@ const OFTEN_OF_100: u8 = 5;
 const WISHES: usize = 6;
 /// Number of steps after which everything has settled that can do so by itself.
 const SETTLED: usize = 1500;
-/// How often the user then does what the messages ask for.
+/// How often the user then does what the condition `Stalled` asks for.
 const PERSONS: usize = 6;
 
 /// A fault between two steps.
@@ -221,7 +222,10 @@ impl Run {
 
             if !is_settled {
                 self.check_waits();
-                self.follow_advice();
+                if !self.follow_advice() {
+                    // A wait that should end by itself gets its way out at its deadline.
+                    self.world.borrow_mut().now += Wait::Step.deadline().unsigned_abs();
+                }
             }
         }
 

@@ -8,6 +8,7 @@ use super::searches::{one, search};
 use super::surroundings::{begin, retire_source};
 use super::world::{SOURCE, Volume, World};
 use crate::base::member::MemberId;
+use crate::controller::way_out::{Action, Command};
 use crate::long::at_most;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,11 +48,10 @@ impl World {
         }
     }
 
-    /// Returns the member that `Stalled` tells a person to remove.
-    fn advised_removal(&self) -> Option<MemberId> {
-        let stalled = self.sites[0].etcd.status.condition("Stalled")?;
-        let is_named = |id: &MemberId| stalled.message.contains(&format!("member remove {id}"));
-        self.members(SOURCE).iter().map(|member| member.id).find(is_named)
+    /// Returns the action by which `Stalled` tells a person to remove a member.
+    fn advised_removal(&self) -> Option<Action> {
+        let first = self.sites[0].stall()?.ways_out().next()?.action();
+        matches!(first, Action::Run(Command::RemoveMember(_))).then(|| first.clone())
     }
 }
 
@@ -79,8 +79,8 @@ fn move_from_changed_source(run: &mut Run, change: OwnersChange, seed: u64) -> b
     until(run, |world| has_source_left(world) || world.advised_removal().is_some());
     until_quiet(run, 18);
     let advised = run.world.borrow().advised_removal();
-    if let Some(id) = advised {
-        assert!(run.world.borrow_mut().commit(SOURCE, Entry::Remove(id)));
+    if let Some(removal) = &advised {
+        assert!(run.carry_out(0, removal));
     }
     if !until(run, |world| has_source_left(world)) {
         let world = &mut *run.world.borrow_mut();

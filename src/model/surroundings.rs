@@ -4,15 +4,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::changes::{
-    CHANGES, Change, DISCARD, RECOVER, RESCUE, RESTART, RESTORE, REVERT, ROTATE, SYNC,
-};
+use super::changes::{CHANGES, Change, DISCARD, RECOVER, RESTART, RESTORE, REVERT, ROTATE, SYNC};
 use super::choices::Choices;
 use super::harm::Editing;
-use super::incidents::{Act, FINALIZER, Incident};
-use super::kubernetes::task;
+use super::incidents::{Act, Incident};
+
 use super::obstacles::Obstacle;
 use super::pairs::{conclude, is_at_rest, settle, until, until_quiet};
 use super::run::Run;
@@ -157,10 +155,10 @@ impl Surrounded {
                 }
             }
 
-            if !follow(&mut run.world.borrow_mut()) {
+            let is_stalled = run.world.borrow().sites[0].etcd.status.is_true("Stalled");
+            if !is_stalled || !run.follow_stall(0) {
                 break;
             }
-            run.end_of_pods();
         }
 
         let world = &mut *run.world.borrow_mut();
@@ -204,39 +202,6 @@ fn is_done(world: &mut World) -> bool {
         site.pods.values().all(|pod| site.claims.values().any(|claim| *claim == pod.claim));
     site.is_gone
         || has_claims && !site.has_cost_policy && site.mute_since.is_none() && is_at_rest(world)
-}
-
-/// Does what the condition `Stalled` asks for. Returns `false` if it asks for nothing.
-fn follow(world: &mut World) -> bool {
-    let (now, site) = (world.time(), &mut world.sites[0]);
-    let stalled = site.etcd.status.condition("Stalled").filter(|stalled| stalled.status == "True");
-    let Some(message) = stalled.map(|stalled| stalled.message.clone()) else { return false };
-
-    site.next();
-    if let Some((_, rest)) = message.split_once("Set spec.replicas to ") {
-        let replicas = rest[..1].parse().unwrap();
-        site.change(|etcd| etcd.spec.replicas = replicas);
-        world.upkeep.wakes.clear();
-    } else if message.contains("etcd-warden rescue-volumes main -n shop") {
-        RESCUE.happen(world, 0);
-    } else if message.contains("reaches the API server") {
-        site.mute_since = None;
-    } else if message.contains("kubectl delete pods -n shop") {
-        site.delete_pods();
-    } else if message.contains("exempt it") {
-        site.has_cost_policy = false;
-    } else if message.contains(FINALIZER) {
-        site.release_objects();
-    } else if message.contains("restore a backup") {
-        let spec = json!({"etcdName": "main", "config": {"restore": {"moment": "latest"}}});
-        let name = format!("restore-{}", site.next());
-        site.tasks.push(task(&name, &spec, now));
-    } else {
-        return false;
-    }
-
-    world.event(format!("a person follows the advice: {message}"));
-    true
 }
 
 /// After a move from another Etcd, that one is hibernated. The new one must still restart.

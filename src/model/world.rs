@@ -212,6 +212,11 @@ impl World {
         self.served.contains(&cluster)
     }
 
+    /// Forgets what clusters have acknowledged, since a person has given that up.
+    pub(super) fn forget_served(&mut self) {
+        self.served.clear();
+    }
+
     /// Whether a guard is disabled.
     pub(super) fn lacks(&self, guard: &str) -> bool {
         !self.without.is_empty() && self.without.split(' ').any(|lacking| lacking == guard)

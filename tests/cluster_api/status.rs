@@ -175,10 +175,9 @@ async fn why_a_pod_is_not_there_or_does_not_start_is_shown() {
     ] {
         assert_eq!(shown.contains(line), is_there, "{line}: {shown}");
     }
-    until("it is said where to look", async || {
+    until("the missing pod is named", async || {
         let conditions = bed.etcd()["status"]["conditions"].to_string();
-        conditions
-            .contains("main-2 has no pod yet; if it lasts, see etcd-warden status main -n shop")
+        conditions.contains("main-2 has no pod yet")
     })
     .await;
 }

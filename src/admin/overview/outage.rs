@@ -10,6 +10,7 @@ use super::summary::{Event, Summary};
 use super::text::{Ages, DISASTERS, errors, join_parts, operation, since, titled, votes};
 use crate::base::member::WaitReason;
 use crate::controller::status::explanations;
+use crate::controller::status::stall::WAY_OUT;
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
 
 const WIDTH: usize = 100;
@@ -70,7 +71,7 @@ impl Summary {
     fn causes(&self, outage: &OwnedCondition) -> Vec<OutageCause> {
         let conditions = self.conditions.iter().filter(|condition| is_cause_of_outage(condition));
         let mut causes: Vec<OutageCause> =
-            conditions.map(|condition| OutageCause::from_message(&condition.message)).collect();
+            conditions.map(|condition| self.cause_in(&condition.message)).collect();
         let mut of_members: Vec<OutageCause> =
             self.members.iter().filter_map(|member| self.cause_of(member)).collect();
         of_members.sort_by_key(OutageCause::only_waits);
@@ -79,7 +80,7 @@ impl Summary {
         for mut cause in of_members {
             if is_explained && cause.only_waits() {
                 cause.reason = None;
-                cause.message = Message::parse("waits for a quorum");
+                cause.message = Message::whole("waits for a quorum");
             }
             match causes.iter_mut().find(|other| other.message.text == cause.message.text) {
                 Some(same) => same.members.extend(cause.members),
@@ -87,17 +88,37 @@ impl Summary {
             }
         }
 
-        if let Some(obstacle) = self.obstacle()
-            && !self.members.iter().any(|member| quotes_member(obstacle, member))
-            && causes.iter().all(|cause| !obstacle.contains(&cause.message.text))
+        let repeats = |obstacle: &str, cause: &OutageCause| {
+            obstacle.contains(&cause.message.text) || cause.message.text.contains(obstacle)
+        };
+        if let Some(obstacle) = self.further_obstacle()
+            && !causes.iter().any(|cause| repeats(obstacle, cause))
         {
-            causes.insert(0, OutageCause::from_message(obstacle));
+            causes.insert(0, self.cause_in(obstacle));
         }
 
         if causes.is_empty() {
-            causes.push(OutageCause::from_message(without_hint(&outage.message)));
+            causes.push(self.cause_in(without_hint(&outage.message)));
         }
         causes
+    }
+
+    /// Only the messages of earlier releases are searched for a way out.
+    fn read(&self, text: &str) -> Message {
+        if self.way_out().is_some() { Message::whole(text) } else { Message::parse(text) }
+    }
+
+    fn cause_in(&self, text: &str) -> OutageCause {
+        OutageCause { members: Vec::new(), reason: None, message: self.read(text) }
+    }
+
+    /// Returns what hinders the controller, unless the members' own lines show it.
+    fn further_obstacle(&self) -> Option<&str> {
+        if let Some(way_out) = self.way_out() {
+            return (way_out.kind == WAY_OUT).then_some(&way_out.evidence);
+        }
+        let obstacle = self.obstacle()?;
+        (!self.members.iter().any(|member| quotes_member(obstacle, member))).then_some(obstacle)
     }
 
     fn cause_of(&self, member: &Member) -> Option<OutageCause> {
@@ -124,7 +145,7 @@ impl Summary {
         Some(OutageCause {
             members: vec![name.clone()],
             reason: member.waiting.as_ref().map(|waiting| waiting.why),
-            message: Message::parse(&text),
+            message: self.read(&text),
         })
     }
 
@@ -137,6 +158,16 @@ impl Summary {
     }
 
     fn next_step(&self, causes: &[OutageCause]) -> NextStep {
+        match self.way_out() {
+            Some(way_out) => {
+                NextStep { purpose: way_out.action.clone(), command: way_out.command.clone() }
+            }
+            None => self.find_step_in_messages(causes),
+        }
+    }
+
+    /// Finds the next step in the status of a controller up to 0.7.0.
+    fn find_step_in_messages(&self, causes: &[OutageCause]) -> NextStep {
         let namespace = &self.namespace;
         let obstacle = self.obstacle().map(Message::parse);
         let mut messages = obstacle.iter().chain(causes.iter().map(|cause| &cause.message));
@@ -198,10 +229,6 @@ impl Summary {
 }
 
 impl OutageCause {
-    fn from_message(text: &str) -> Self {
-        Self { members: Vec::new(), reason: None, message: Message::parse(text) }
-    }
-
     const fn only_waits(&self) -> bool {
         matches!(self.reason, Some(WaitReason::Unhealthy | WaitReason::CatchingUp))
     }

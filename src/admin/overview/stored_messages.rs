@@ -1,8 +1,10 @@
-//! Reads the facts that the stored status and the agents' reports have only in their messages.
-//! Controllers and agents of any release may have written these messages.
+//! Reads the facts that controllers and agents up to 0.7.0 have only in their messages. Later
+//! controllers store the way out as a recommendation.
 
 use super::members::Member;
-use crate::controller::SEE_STATUS;
+
+/// Begins the hint to `etcd-warden status` in a condition's message.
+const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
 
 /// A command that a person should run next.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +25,16 @@ pub(super) struct Message {
 }
 
 impl Message {
+    /// Takes a message as it is.
+    pub(super) fn whole(text: &str) -> Self {
+        Self {
+            text: text.to_owned(),
+            problem: text.to_owned(),
+            step: None,
+            names_spec_field: false,
+        }
+    }
+
     pub(super) fn parse(text: &str) -> Self {
         let (problem, step) = split_off_step(text).unzip();
         Self {
@@ -39,8 +51,7 @@ pub(super) fn without_hint(message: &str) -> &str {
     message.split(SEE_STATUS).next().unwrap_or(message).trim_end_matches([';', ' '])
 }
 
-/// Splits a message whose last sentence is `PURPOSE: COMMAND`. Agents of all releases write their
-/// remedies in this form.
+/// Splits a message whose last sentence is `PURPOSE: COMMAND`.
 fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
     let (before, last) = message.rsplit_once(". ")?;
     let (purpose, command) = last.rsplit_once(": ")?;

@@ -9,6 +9,7 @@ use super::members::{self, Member, Votes};
 use super::migration::Migration;
 use super::stored_messages::without_hint;
 use crate::controller::observe::Pod;
+use crate::controller::status::stall::{MEMBER_WAY_OUT, WAY_OUT};
 use crate::controller::{self, Etcd};
 use crate::etcd::{
     Autoscaled, ConditionType, FormerCluster, LastError, Operation, OwnedCondition, Reason,
@@ -131,6 +132,15 @@ impl Summary {
             migration,
         }
     }
+
+    /// Returns the way out of a stall or an outage. Controllers up to 0.7.0 write none.
+    pub(super) fn way_out(&self) -> Option<&Recommendation> {
+        self.recommendations.iter().find(|recommendation| is_way_out(recommendation))
+    }
+}
+
+pub(super) fn is_way_out(recommendation: &Recommendation) -> bool {
+    [WAY_OUT, MEMBER_WAY_OUT].contains(&recommendation.kind.as_str())
 }
 
 fn find_outage<'e>(etcd: &'e Etcd, pods: &[Pod]) -> Option<&'e OwnedCondition> {

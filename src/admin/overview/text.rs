@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of, Votes};
-use super::summary::{Event, Summary, problems};
+use super::summary::{Event, Summary, is_way_out, problems};
 use crate::base::member::{Progress, Role};
 use crate::base::text::{counted, escaped, size};
 use crate::base::util::table::aligned;
@@ -41,7 +41,7 @@ impl Summary {
         let migration = self.migration.as_ref().map(|it| it.lines(&self.name, &self.namespace));
         let parts = [
             head(self),
-            titled("next step", advice(self, /* about_disaster */ true)),
+            titled("next step", next_step(self)),
             titled("migration", migration.unwrap_or_default()),
             members(self, ages),
             titled("operations", self.operations.iter().map(|one| operation(one, ages))),
@@ -317,6 +317,21 @@ pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
     titled("errors", errors)
 }
 
+/// Returns the advice about a disaster, or else the way out of a lasting stall.
+fn next_step(summary: &Summary) -> Vec<Line> {
+    let disasters = advice(summary, /* about_disaster */ true);
+    let is_stalled = summary.conditions.iter().any(|condition| {
+        condition.kind == ConditionType::Stalled && condition.status == ConditionStatus::True
+    });
+    match summary.way_out() {
+        Some(way_out) if is_stalled && disasters.is_empty() => vec![
+            line(Mark::Waiting, format!("  {}", clean(&way_out.action))),
+            line(Mark::Plain, format!("    {}", escaped(&way_out.command))),
+        ],
+        _ => disasters,
+    }
+}
+
 /// Lists the advice about a disaster, or all other advice.
 fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
     let mut lines = Vec::new();
@@ -324,7 +339,7 @@ fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
         let parts = summary.recommendations.get(at);
         let disaster =
             parts.and_then(|parts| DISASTERS.iter().find(|(kind, _)| *kind == parts.kind));
-        if disaster.is_some() == about_disaster {
+        if disaster.is_some() == about_disaster && !parts.is_some_and(is_way_out) {
             lines.push(line(Mark::Waiting, format!("  {}", clean(text))));
             let command = parts.map(|parts| format!("    {}", escaped(&parts.command)));
             let steps =

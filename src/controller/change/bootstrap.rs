@@ -14,10 +14,11 @@ use super::size::earlier_claims;
 use crate::base::member::{
     BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum,
 };
-use crate::controller::etcd::Etcd;
+
 use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
 use crate::controller::plan::{Need, Plan, Progress, Write};
-use crate::controller::render::{restore_request, selector};
+use crate::controller::render::restore_request;
+use crate::controller::way_out::{Cause, Edit, KeptVolumes, ObjectChange, Stall, WayOut};
 
 /// How long the other members may take to start after the first member.
 const FOLLOWS_WITHIN: SignedDuration = SignedDuration::from_secs(10);
@@ -53,7 +54,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if observed.target.pods == 0 || is_formed {
         Progress::Done
     } else if let Some(why) = &observed.awaited_source {
-        Progress::Stalled(why.clone())
+        let wait = WayOut::repair(Cause::Source).saying("If that lasts, do what its status says");
+        Stall::new(why, wait).into()
     } else if let Some(why) =
         incomplete_bootstrap(observed).or_else(|| explain_earlier_claims(observed))
     {
@@ -141,7 +143,7 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     };
 
     let mut waits = explain_unready_members(observed);
-    waits.extend(explain_earlier_claims(observed));
+    waits.extend(explain_earlier_claims(observed).map(String::from));
     if !waits.is_empty() {
         return BootstrapPlan::Waits(waits);
     }
@@ -275,7 +277,7 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
 }
 
 /// Explains why members with empty volumes form no cluster: further PVCs may have an earlier one.
-fn explain_earlier_claims(observed: &Observed) -> Option<String> {
+fn explain_earlier_claims(observed: &Observed) -> Option<Stall> {
     let (last, _) = earlier_claims(observed).last()?;
     let is_next = may_bootstrap(observed)
         && !has_begun(observed)
@@ -284,22 +286,20 @@ fn explain_earlier_claims(observed: &Observed) -> Option<String> {
         return None;
     }
 
-    let Etcd { name, namespace, .. } = &observed.etcd;
-    let claims: Vec<&str> =
-        earlier_claims(observed).map(|(_, claim)| claim.name.as_str()).collect();
-    Some(format!(
-        "further members' PVCs exist, and may have the data of an earlier Etcd. To keep that data: \
-         kubectl scale etcd {name} -n {namespace} --replicas={}. To start empty instead: \
-         kubectl delete pvc -n {namespace} {}",
-        last + 1,
-        claims.join(" ")
-    ))
+    let etcd = &observed.etcd;
+    let kept = KeptVolumes::from_claims(earlier_claims(observed).map(|(_, claim)| claim));
+    let keep = WayOut::edit(etcd, Edit::Scale(last + 1)).saying("To keep that data");
+    let start_empty = WayOut::change(etcd, ObjectChange::SetClaimsAside(kept))
+        .saying("To start empty instead, retain their volumes, and delete the PVCs");
+
+    let cause = "further members' PVCs exist, and may have the data of an earlier Etcd";
+    Some(Stall::new(cause, keep).or(start_empty))
 }
 
 /// Explains why a bootstrap can't reach a quorum any more: which PVCs were replaced meanwhile, and
 /// what to do. A permit is valid for one volume only, since a member's votes are lost with the
 /// volume.
-pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
+pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<Stall> {
     let etcd = &observed.etcd;
     let volumes = etcd.status.bootstrap_volumes.len();
 
@@ -318,16 +318,12 @@ pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
         return None;
     }
 
-    let name = &etcd.name;
-    let namespace = &etcd.namespace;
-    Some(format!(
-        "the PVCs of {} were replaced while the cluster started, and it has no quorum without \
-         them. If nothing was stored in it yet, start again: \
-         kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n {namespace} -l {}, \
-         and create the Etcd again",
-        missing.join(", "),
-        selector(name)
-    ))
+    let cause = format!(
+        "the PVCs of {} were replaced while the cluster started, and it has no quorum without them",
+        missing.join(", ")
+    );
+    let kept = KeptVolumes::from_claims(observed.pods.iter().filter_map(|pod| pod.claim.as_ref()));
+    Some(Stall::new(cause, WayOut::edit(etcd, Edit::StartEmpty(kept))))
 }
 
 /// Whether one of the initial members waits on an empty volume that the attempt isn't for.

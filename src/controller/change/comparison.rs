@@ -5,6 +5,7 @@ use crate::base::member::Task;
 use crate::base::member::comparison::{Comparison, SEE_PAGE, Verdict};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
+use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL};
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
@@ -52,15 +53,14 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     match observed.requested_comparison() {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
             draft.stalling_verdict = Some(Verdict::NoHash);
-            Progress::Stalled(format!(
-                "{message}. {SEE_PAGE}#nothing-was-compared. Or check the data yourself, and let \
-                 the source leave: {}",
-                command_to_allow(observed, &held)
-            ))
+            let steps = WayOut::repair(Cause::Manual("members-differ.md#nothing-was-compared"));
+            let allow = WayOut::allow_source_removal(observed, &held)
+                .saying("Or check the data yourself, and let the source leave");
+            Stall::new(message, steps).or(allow).into()
         }
         _ if let Some(difference) = difference => {
             draft.stalling_verdict = Some(Verdict::Different);
-            Progress::Stalled(difference)
+            Stall::from_difference(difference).into()
         }
         Some(Comparison { message, .. }) => Progress::Waits(format!(
             "{comparing} again: {message}. {SEE_PAGE}, also for {ALLOW_SOURCE_REMOVAL}"
@@ -74,30 +74,19 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
 fn await_down(observed: &Observed, down: &[&str], has_difference: bool) -> Progress {
     let names = down.join(", ");
-    let command = command_to_allow(observed, down);
+    let allow = WayOut::allow_source_removal(observed, down);
     if has_difference {
-        return Progress::Stalled(format!(
-            "the members differ, and the right copy may be on {names}, which is down: start it. If \
-             you don't need its data: {command}"
-        ));
+        let cause =
+            format!("the members differ, and the right copy may be on {names}, which is down");
+        let voters = down.iter().copied().map(str::to_owned).collect();
+        let start = WayOut::repair(Cause::Voters(voters)).saying("Start it");
+        return Stall::new(cause, start).or(allow.saying("If you don't need its data")).into();
     }
 
     Progress::Waits(format!(
-        "{names} can't be compared, and leaves once it has been down for five minutes. To remove \
-         it now: {command}"
+        "{names} can't be compared, and leaves once it has been down for five minutes. {}",
+        allow.saying("To remove it now")
     ))
-}
-
-fn command_to_allow(observed: &Observed, names: &[&str]) -> String {
-    let etcd = &observed.etcd;
-    let names: Vec<&str> =
-        observed.named_sources().into_iter().chain(names.iter().copied()).collect();
-    format!(
-        "kubectl annotate etcd {} -n {} --overwrite {ALLOW_SOURCE_REMOVAL}={}",
-        etcd.name,
-        etcd.namespace,
-        names.join(",")
-    )
 }
 
 /// Chooses the last free pod, since the first pod gets most other requests.

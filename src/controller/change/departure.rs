@@ -8,10 +8,11 @@ use crate::base::member::{
     Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason,
 };
 use crate::controller::observe::membership::{has_quorum, is_down, is_own, listed};
-use crate::controller::observe::node::how_to_fence;
+use crate::controller::observe::node::LostNodes;
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Membership, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
+use crate::controller::way_out::{Command, Stall, WayOut};
 
 /// A member that another member has to remove.
 pub(super) struct DueEviction {
@@ -43,7 +44,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     let is_shrinking = observed.target.members < observed.target.pods;
     if is_shrinking && let Some(advice) = super::size::advise_size(observed) {
-        return Progress::Stalled(format!("no member can leave. {}", advice.sentence()));
+        return Stall::new("no member can leave", advice.way_out()).into();
     }
     if !evictions.is_empty() {
         return evict(observed, draft, &evictions);
@@ -53,7 +54,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let mut unwanted =
         observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
     if let Some(node) = unwanted.find_map(|pod| observed.lost_node(pod)) {
-        return Progress::Stalled(how_to_fence([node]));
+        let lost = LostNodes { nodes: [node.to_owned()].into() };
+        return Stall::from_lost_nodes(observed, &lost).into();
     }
 
     let staying: Vec<&Pod> = observed
@@ -159,9 +161,14 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> P
         };
         let why = explain_eviction_wait(pod, request.member)
             .unwrap_or_else(|| format!("{} is being removed", request.name));
-        let wait =
-            if pod.stamp().cluster.rejects_eviction { Progress::Stalled } else { Progress::Waits };
-        return wait(format!("{}: {why}", pod.name));
+        let why = format!("{}: {why}", pod.name);
+        if !pod.stamp().cluster.rejects_eviction {
+            return Progress::Waits(why);
+        }
+
+        let remove = WayOut::run(&observed.etcd, Command::RemoveMember(request.member))
+            .saying("If it can go, remove it");
+        return Stall::new(why, remove).into();
     }
 
     let Some(DueEviction { request, .. }) = evictions.first() else { return Progress::Done };

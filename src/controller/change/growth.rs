@@ -8,6 +8,7 @@ use crate::base::member::Role;
 use crate::controller::observe::{Claim, Observed, Pod};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::problem::ProblemCode;
+use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::checks::Quantity;
 
 /// How long other volumes wait for a volume whose node has yet to expand it. The node may be down.
@@ -87,7 +88,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     } else if let Some((pod, _)) = next {
         Progress::Working(format!("the volume of {} is about to grow", pod.name))
     } else if let Some((pod, _, why)) = rejected.first() {
-        Progress::Stalled(format!("the volume of {} can't grow: {why}", pod.name))
+        let steps = WayOut::repair(Cause::Storage)
+            .saying("Let its StorageClass allow the expansion, or set spec.storageCapacity back");
+        Stall::new(format!("the volume of {} can't grow: {why}", pod.name), steps).into()
     } else {
         Progress::Done
     }

@@ -6,6 +6,7 @@
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Progress;
+use crate::controller::way_out::{Edit, Stall, WayOut};
 use crate::etcd::Minor;
 use crate::etcd::operation::{OpStage, OpState};
 
@@ -39,12 +40,13 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
     let current = observed.present_image()?;
     let before = Minor::of_image(current)?;
     let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;
-    let stays = |wait: Progress| Some(wait.followed_by(&format!("; until then {current} stays")));
+    let explain = |why: String| format!("{why}; until then {current} stays");
+    let stays = |why: String| Some(Progress::Waits(explain(why)));
 
     if observed.has_members
         && let Some(why) = unreadable_log(observed, before, after)
     {
-        return stays(Progress::Waits(why));
+        return stays(why);
     }
 
     if observed.has_members && downgrade_target(observed).is_some() {
@@ -52,14 +54,17 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
         match observed.etcd.status.latest_operation(DOWNGRADE) {
             Some(last) if last.is_active() && last.is_at(&[OpStage::Replace]) => {}
             Some(last) if last.is_active() => {
-                return stays(Progress::Waits(format!("{title}: {}", last.message)));
+                return stays(format!("{title}: {}", last.message));
             }
             Some(last) if !last.is(OpState::Succeeded) => {
-                return stays(Progress::Stalled(format!("{title}: {}", last.message)));
+                let take_back = WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.image"))
+                    .saying("Correct that, or write the former image");
+                let cause = explain(format!("{title}: {}", last.message));
+                return Some(Stall::new(cause, take_back).into());
             }
-            _ => return stays(Progress::Waits(format!("{title} is about to begin"))),
+            _ => return stays(format!("{title} is about to begin")),
         }
     }
 
-    stays(Progress::Waits(awaited_snapshot(observed)?))
+    stays(awaited_snapshot(observed)?)
 }

@@ -7,14 +7,15 @@ use crate::base::member::ClusterRecord;
 use crate::controller::diff::{Difference, differences, with_hash};
 use crate::controller::kind::Kind;
 use crate::controller::observe::namesake::was_created_for;
-use crate::controller::observe::{Derived, LiveObject, Observed};
+use crate::controller::observe::{Derived, LiveObject, Observed, RecordError};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{
     Hold, POD_HASH, Rendered, Target, annotation, can_restore, members_service, render_for,
-    selector, source_endpoints,
+    source_endpoints,
 };
 use crate::controller::safeguard::Safeguard;
+use crate::controller::way_out::{Cause, Edit, ObjectChange, Stall, WayOut};
 use crate::etcd::raw::at;
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
@@ -26,19 +27,19 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 
     if let Some(problem) = problems.iter().find(|problem| problem.code.hinders_others()) {
-        plan.lack(Need::Template, Some(&problem.message));
+        plan.lack(Need::Template, Some(explain_problem(observed, problem)));
     }
     if let Err(problem) = &observed.rendered {
-        plan.lack(Need::Configuration, Some(&problem.message));
+        plan.lack(Need::Configuration, Some(explain_problem(observed, problem)));
     }
-    let held = observed.check_set_stays().err().map(|refusal| refusal.to_string());
+    let held = observed.check_set_stays().err().map(|why| Stall::from_refusal(observed, &why));
     if held.is_some() {
         plan.lack(Need::Template, None);
     }
 
     plan.problems.append(&mut problems);
     let hindering = plan.problems.iter().find(|problem| problem.code.hinders_others());
-    let problem = hindering.map(|problem| problem.message.clone());
+    let problem = hindering.map(|problem| explain_problem(observed, problem));
     plan.is_applied =
         writes.is_empty() && problem.is_none() && held.is_none() && observed.refusal.is_none();
 
@@ -91,7 +92,7 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
 /// Renders the StatefulSet with the spec's PVC template. The error says what the renewal waits for.
 pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, Progress> {
     if let Some(why) = &observed.refusal {
-        return Err(Progress::Waits(why.clone()));
+        return Err(Progress::Waits(Stall::from_refusal(observed, why).into()));
     }
     let all =
         render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
@@ -120,10 +121,7 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
     if observed.lacks_account
         && let Some(account) = &observed.etcd.spec.service_account_name
     {
-        let message = format!(
-            "the ServiceAccount {account} doesn't exist: create it, or correct \
-             spec.serviceAccountName"
-        );
+        let message = format!("the ServiceAccount {account} doesn't exist");
         return Err(Problem::new(ProblemCode::Render, message));
     }
 
@@ -182,7 +180,13 @@ pub(super) fn apply(
     for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
         match observed.object(wanted.kind, &wanted.name) {
             Some(live) if !observed.owns(live) => {
-                problems.push(explain_foreign_object(observed, live));
+                let is_optional = is_optional(observed, live);
+                let code = if is_optional {
+                    ProblemCode::ForeignOptionalObject
+                } else {
+                    ProblemCode::ForeignObject
+                };
+                problems.push(Problem::new(code, explain_foreign_object(observed, live)));
             }
             // The PodDisruptionBudget keeps its hold on evictions, which only the gate changes.
             Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
@@ -203,34 +207,70 @@ pub(super) fn apply(
     writes
 }
 
-/// The policies in `data-deletion.yaml` recognize a foreign `StatefulSet` by this message.
-fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Problem {
-    let kind = live.kind;
-    let name = &live.name;
-    let namespace = &observed.etcd.namespace;
-    let remedy = if was_created_for(&live.object, &observed.etcd) {
-        format!(
-            "it belongs to an earlier Etcd of this name, which had {}. Delete this Etcd and create \
-             it with that, and it goes on with that cluster. To give that cluster up instead: \
-             kubectl delete \
-             statefulsets,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets \
-             -l {} -n {namespace}",
-            observed.difference_from_namesake().unwrap_or_default(),
-            selector(&observed.etcd.name)
-        )
-    } else {
-        let kind = kind.name().to_lowercase();
-        format!(
-            "rename it, or delete it if it can be lost: kubectl delete {kind} {name} -n {namespace}"
-        )
+/// Gives a problem with the Etcd's objects its ways out.
+pub(super) fn explain_problem(observed: &Observed, problem: &Problem) -> Stall {
+    let etcd = &observed.etcd;
+    let way_out = match (problem.code, &observed.record) {
+        (ProblemCode::ForeignObject, _) if let Some(live) = find_foreign_object(observed) => {
+            return explain_foreign_object(observed, live);
+        }
+        (ProblemCode::Record, Some(Err(RecordError::Foreign))) => {
+            let name = ClusterRecord::name(&etcd.name);
+            let kind = Kind::ConfigMap.name();
+            WayOut::change(etcd, ObjectChange::DeleteForeign { kind, name })
+                .saying("If it can be lost")
+        }
+        (ProblemCode::Record, Some(Err(RecordError::Namesake))) => {
+            return explain_namesake(observed, &problem.message);
+        }
+        (ProblemCode::Render, _) if observed.lacks_account => {
+            WayOut::edit(etcd, Edit::Correct("spec.serviceAccountName"))
+                .saying("Create it, or correct spec.serviceAccountName")
+        }
+        _ => return Stall::from_problem(observed, problem),
     };
+    Stall::new(&problem.message, way_out)
+}
 
-    let text = format!(
-        "the {} {name:?} exists and isn't this Etcd's, so it is left as it is: {remedy}",
-        kind.name()
-    );
-    let is_optional = kind == Kind::Service && *name == members_service(&observed.etcd.name);
-    let code =
-        if is_optional { ProblemCode::ForeignOptionalObject } else { ProblemCode::ForeignObject };
-    Problem::new(code, text)
+/// Finds the first object of another owner whose name the members need.
+fn find_foreign_object(observed: &Observed) -> Option<&LiveObject> {
+    let rendered = observed.rendered.iter().flatten();
+    let mut live = rendered.filter_map(|wanted| observed.object(wanted.kind, &wanted.name));
+    live.find(|live| !observed.owns(live) && !is_optional(observed, live))
+}
+
+fn is_optional(observed: &Observed, live: &LiveObject) -> bool {
+    live.kind == Kind::Service && live.name == members_service(&observed.etcd.name)
+}
+
+/// The policies in `data-deletion.yaml` recognize a foreign `StatefulSet` by this message: by its
+/// beginning, and by the words `rename it`.
+fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Stall {
+    let etcd = &observed.etcd;
+    let kind = live.kind.name();
+    let name = &live.name;
+    let cause = format!("the {kind} {name:?} exists and isn't this Etcd's, so it is left as it is");
+    if was_created_for(&live.object, etcd) {
+        let cause = format!("{cause}: it belongs to an earlier Etcd of this name");
+        return explain_namesake(observed, &cause);
+    }
+
+    // A StatefulSet may take the only copy of its data with it.
+    let way_out = if live.kind != Kind::StatefulSet {
+        WayOut::change(etcd, ObjectChange::DeleteForeign { kind, name: name.clone() })
+    } else if observed.has_members {
+        WayOut::repair(Cause::RejectedRequest).saying("Let its owner rename it")
+    } else {
+        WayOut::edit(etcd, Edit::Rename).saying("Delete this Etcd, and rename it in its manifest")
+    };
+    Stall::new(cause, way_out)
+}
+
+fn explain_namesake(observed: &Observed, cause: &str) -> Stall {
+    let etcd = &observed.etcd;
+    let difference = observed.difference_from_namesake().unwrap_or_default();
+    let recreate = WayOut::edit(etcd, Edit::Recreate)
+        .saying("Delete this Etcd and create it with that, and it goes on with that cluster");
+    Stall::new(format!("{cause}, which had {difference}"), recreate)
+        .or(WayOut::change(etcd, ObjectChange::DeleteEarlierObjects))
 }

@@ -8,6 +8,7 @@ use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::way_out::{Edit, Stall, WayOut};
 use crate::etcd::Minor;
 
 /// Checks that a pod which is deleted now would be created again, and that no other pod is being
@@ -51,13 +52,16 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
         return Err(Progress::Waits(why));
     }
     if let Some(why) = explain_skipped_minor(observed) {
-        return Err(Progress::Stalled(why));
+        let correct = WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.image"))
+            .saying("Name an image of the next minor first");
+        return Err(Stall::new(why, correct).into());
     }
-    if let Some(why) = &observed.security.hazard {
-        return Err(Progress::Stalled(format!("a member that restarts wouldn't return: {why}")));
+    if let Some(hazard) = &observed.security.hazard {
+        let stall = Stall::from_hazard(observed, hazard);
+        return Err(stall.after("a member that restarts wouldn't return: ").into());
     }
     if let Some(why) = failed_handshake(observed) {
-        return Err(Progress::Stalled(why));
+        return Err(Stall::from_secret(why).into());
     }
 
     let next = pods().max_by_key(|pod| {
@@ -188,10 +192,6 @@ fn explain_skipped_minor(observed: &Derived) -> Option<String> {
             return None;
         }
 
-        Some(format!(
-            "{} runs etcd {version}, and {image} is more than one minor away: name an image of the \
-             next minor first",
-            pod.name
-        ))
+        Some(format!("{} runs etcd {version}, and {image} is more than one minor away", pod.name))
     })
 }

@@ -5,11 +5,12 @@ use super::operation::Remedy;
 use super::size::advise_size;
 use crate::base::member::{Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_lost_quorum, has_quorum};
-use crate::controller::observe::node::{CHECK_REQUESTS, command_to_delete};
-use crate::controller::observe::{Derived, Observed, Pod};
+
+use crate::controller::observe::{Derived, Membership, Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
 use crate::controller::safeguard::Safeguard;
+use crate::controller::way_out::{Cause, Edit, OtherCopy, Stall, WayOut};
 
 pub(super) fn next(observed: &Observed) -> Progress {
     let present = observed.pods.len();
@@ -23,26 +24,19 @@ pub(super) fn next(observed: &Observed) -> Progress {
         .into_iter()
         .filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
-        // The member's own message may advise a step that loses writes.
+        // Any other step may lose writes.
         Some((ordinal, Progress::Stalled(_))) if let Some(advice) = advise_size(observed) => {
-            Progress::Stalled(format!(
-                "{} doesn't serve. {}",
-                observed.etcd.pod_name(ordinal),
-                advice.sentence()
-            ))
+            let cause = format!("{} doesn't serve", observed.etcd.pod_name(ordinal));
+            Stall::new(cause, advice.way_out()).into()
         }
-        Some((ordinal, Progress::Stalled(why)))
-            if let Some(remedy) = find_remedy(observed, ordinal) =>
-        {
-            Progress::Stalled(format!("{}. {remedy}", why.trim_end_matches('.')))
-        }
+        Some((ordinal, Progress::Stalled(stall))) => add_remedy(observed, ordinal, stall).into(),
         Some((_, progress)) => progress,
         None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => {
             match observed.check_nodes() {
                 Ok(()) => {
                     Progress::Working(format!("there are {present} pods, of which {wanted} stay"))
                 }
-                Err(why) => Progress::stalled(&why),
+                Err(lost) => Stall::from_lost_nodes(observed, &lost).into(),
             }
         }
         None => Progress::Done,
@@ -73,14 +67,79 @@ impl AbsenceCause {
     }
 }
 
-/// Names the command that helps if a member's volume is lost for good.
-fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
-    let etcd = &observed.etcd;
+/// Adds the operation that helps if a member's volume or its data is lost for good.
+fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
     if needs_backup(observed) {
-        return Some(advise(observed, "To restore the latest backup", Remedy::Restore));
+        return stall.instead(advise(observed, Remedy::Restore));
+    }
+    let Some(pod) = observed.pod(ordinal) else { return stall };
+    match remedy_for_data(observed, pod) {
+        Some(remedy) => stall.instead(remedy),
+        None => stall.or(remedy_for_volume(observed, pod)),
+    }
+}
+
+/// Returns what helps if no quorum can form, because of what this member's volume has.
+fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
+    let is_about_data = AbsenceCause::find(observed, pod) == AbsenceCause::Data;
+    if !is_about_data || has_quorum(observed) || observed.succession().is_some() {
+        return None;
     }
 
-    let pod = observed.pod(ordinal)?;
+    let recover = Remedy::Recover.way_out(observed).ok();
+    let findings = &pod.stamp().volume;
+    if findings.copied_from.is_some() {
+        return Some(recover?.saying("To make it a cluster of its own"));
+    }
+    if pod.wait_reason() == Some(WaitReason::ForeignData) {
+        return None;
+    }
+
+    let is_restored = findings.restored.is_some();
+    let status = &observed.etcd.status;
+    if !is_restored && status.other_voters.is_empty() && are_all_rolled_back(observed) {
+        return Some(WayOut::edit(&observed.etcd, Edit::Recreate).saying(
+            "To go on without the later writes, delete the Etcd, and create it again on its PVCs",
+        ));
+    }
+
+    let voters = status.members.len() + status.other_voters.len();
+    let is_lost = |pod: &&Pod| {
+        matches!(AbsenceCause::find(observed, pod), AbsenceCause::Data | AbsenceCause::NodeOrDisk)
+    };
+    let survivors = voters.saturating_sub(observed.pods.iter().filter(is_lost).count());
+    if !is_restored && survivors >= quorum(voters) {
+        return None;
+    }
+
+    if !status.other_voters.is_empty() {
+        let steps = WayOut::repair(Cause::Manual("restore-new.md#a-shared-cluster"));
+        return Some(steps.saying("If the other voters won't get a quorum, delete nothing"));
+    }
+    let has_usable_data =
+        |pod: &Pod| pod.has_data() && pod.wait_reason() != Some(WaitReason::DataLost);
+    if observed.pods.iter().any(has_usable_data) {
+        return recover;
+    }
+    let restore = backup_store(&observed.etcd).ok().map(|_| Remedy::Restore.way_out(observed));
+    Some(match restore {
+        Some(Ok(restore)) => restore.saying("If the lost data won't return, restore a backup"),
+        _ => WayOut::repair(Cause::Manual("recover.md")),
+    })
+}
+
+/// Whether each volume is empty or was rolled back, and not all are empty.
+fn are_all_rolled_back(observed: &Observed) -> bool {
+    let is_rolled_back = |pod: &Pod| pod.wait_reason() == Some(WaitReason::RolledBack);
+    let is_empty = |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
+    observed.missing_pod().is_none()
+        && observed.pods.iter().any(is_rolled_back)
+        && observed.pods.iter().all(|pod| is_rolled_back(pod) || is_empty(pod))
+}
+
+/// Returns what helps if a member's node or disk is lost for good.
+fn remedy_for_volume(observed: &Observed, pod: &Pod) -> Option<WayOut> {
+    let etcd = &observed.etcd;
     if !observed.is_broken(pod) || observed.succession().is_some() || observed.record.is_none() {
         return None;
     }
@@ -98,7 +157,7 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
     let survivors = members.saturating_sub(observed.pods.iter().filter(is_lost).count());
     let cases = [
         (has_quorum(observed), Some(Remainder::OwnQuorum)),
-        (have_others_a_lasting_quorum(observed), Some(Remainder::QuorumElsewhere)),
+        (OtherCopy::have_others_a_lasting_quorum(observed), Some(Remainder::QuorumElsewhere)),
         // The quorum returns without this volume.
         (survivors >= quorum(members) || !is_lost(&pod), None),
         (!etcd.status.other_voters.is_empty(), Some(Remainder::SharedCluster)),
@@ -106,7 +165,7 @@ fn find_remedy(observed: &Observed, ordinal: u32) -> Option<String> {
         (true, Some(Remainder::Nothing)),
     ];
     let remainder = cases.into_iter().find(|(applies, _)| *applies)?.1?;
-    Some(advise_on_volume(observed, pod, remainder))
+    advise_on_volume(observed, pod, remainder)
 }
 
 /// What remains of a cluster without a member's volume.
@@ -123,46 +182,31 @@ enum Remainder {
     Nothing,
 }
 
-fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> String {
-    const NEW_VOLUME: &str = "If its volume stays unusable, give the member a new one";
-    const RECOVER: &str = "If the lost volumes won't return, recover from a surviving member";
-    const SHARED: &str = "If its volume stays unusable, see docs/lost-nodes.md#a-shared-cluster";
-    const NO_COPY: &str = "No other member of this Etcd has the data. If its volume stays \
-                           unusable, see docs/recover.md";
-
-    let member = observed.etcd.member(pod.ordinal);
-    let delete = command_to_delete(&observed.etcd, &pod.name, pod.placement);
-    let advice = match remainder {
-        Remainder::OwnQuorum => advise(observed, NEW_VOLUME, Remedy::Replace(&member)),
-        Remainder::QuorumElsewhere => format!("{NEW_VOLUME}: {delete}"),
-        Remainder::SharedCluster => SHARED.to_owned(),
-        Remainder::Minority => advise(observed, RECOVER, Remedy::Recover),
-        Remainder::Nothing => NO_COPY.to_owned(),
-    };
-
-    match remainder {
-        _ if !observed.may_only_lack_room(pod) => advice,
-        Remainder::OwnQuorum | Remainder::QuorumElsewhere => CHECK_REQUESTS.to_owned(),
-        _ => format!("{CHECK_REQUESTS}. {advice}"),
-    }
+fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> Option<WayOut> {
+    let steps = |page, instruction| WayOut::repair(Cause::Manual(page)).saying(instruction);
+    Some(match remainder {
+        Remainder::OwnQuorum | Remainder::QuorumElsewhere if observed.may_only_lack_room(pod) => {
+            return None;
+        }
+        Remainder::OwnQuorum => advise(observed, Remedy::Replace(pod)),
+        Remainder::QuorumElsewhere => WayOut::new_volume(observed, pod)
+            .saying("If its volume stays unusable, give the member a new one"),
+        Remainder::SharedCluster => {
+            steps("lost-nodes.md#a-shared-cluster", "If its volume stays unusable")
+        }
+        Remainder::Minority => advise(observed, Remedy::Recover),
+        Remainder::Nothing => steps(
+            "recover.md",
+            "No other member of this Etcd has the data. If its volume stays unusable",
+        ),
+    })
 }
 
-fn advise(observed: &Observed, purpose: &str, remedy: Remedy<'_>) -> String {
-    match remedy.command(observed) {
-        Ok(command) => format!("{purpose}: {command}"),
-        Err(fault) => format!("No operation can repair that yet: {}", fault.message),
-    }
-}
-
-/// Whether the members of other Etcds that serve from lasting volumes are a quorum of all voters.
-fn have_others_a_lasting_quorum(observed: &Observed) -> bool {
-    let mut lasting = 0;
-    for related in &observed.related_etcds {
-        lasting +=
-            related.serving.iter().filter(|member| !related.endangered.contains(member)).count();
-    }
-    let status = &observed.etcd.status;
-    lasting >= quorum(status.members.len() + status.other_voters.len().max(lasting))
+fn advise(observed: &Observed, remedy: Remedy<'_>) -> WayOut {
+    remedy.way_out(observed).unwrap_or_else(|fault| {
+        let instruction = format!("No operation can repair that yet: {}. All steps", fault.message);
+        WayOut::repair(Cause::Manual("recover.md")).saying(instruction)
+    })
 }
 
 /// Whether the Etcd has a store, and every member of its cluster reports that its volume has become
@@ -189,22 +233,28 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
                 observed.pods.len(),
                 observed.target.pods
             )),
-            Err(why) => Progress::Stalled(format!("{name} can't be created: {why}")),
+            Err(why) => Stall::from_refusal(observed, &why)
+                .after(&format!("{name} can't be created: "))
+                .into(),
         });
     };
     if pod.report_state.is_rejected() && !pod.is_terminating {
-        return pod.waits_for().map(Progress::Stalled);
+        return Some(Stall::from_member(observed, pod).into());
     }
+
+    let is_removed_by_hand = observed.membership(pod) == Membership::Removed
+        && observed.etcd.status.active_operations().next().is_none();
 
     // A member that has served in this pod has returned, whatever happens later.
     let was_away = !observed.etcd.status.is_up_to_date()
         || pod.is_starting()
         || pod.runs_no_etcd()
-        || pod.wait_reason() == Some(WaitReason::DataLost)
+        || matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
+        || is_removed_by_hand
         || pod.trouble.is_some()
         || has_lost_quorum(observed);
 
-    // Without a quorum the member can't leave, and only the member's own message has the remedy.
+    // Without a quorum the member can't leave, and needs its remedy first.
     let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || observed.is_broken(pod);
     let is_stuck = needs_person && !has_quorum(observed);
     let leaves = observed.is_to_leave(pod) && !is_stuck;
@@ -222,16 +272,10 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
         )
     );
 
-    let unbound = if pod.trouble.is_some() {
-        pod.claim.as_ref().filter(|claim| claim.capacity.is_none())
+    let is_stalled = pod.waits_for().is_some() && (pod.trouble.is_some() || !is_usual);
+    Some(if is_stalled {
+        Stall::from_member(observed, pod).into()
     } else {
-        None
-    };
-    Some(match pod.waits_for() {
-        Some(why) if let Some(claim) = unbound => {
-            Progress::Stalled(format!("{why}; {}", claim.hint(&observed.etcd.namespace)))
-        }
-        Some(why) if pod.trouble.is_some() || !is_usual => Progress::Stalled(why),
-        _ => Progress::Working(format!("{} is starting", pod.name)),
+        Progress::Working(format!("{} is starting", pod.name))
     })
 }

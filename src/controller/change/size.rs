@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use crate::base::member::{MemberId, Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
 use crate::controller::observe::{Claim, Derived, LiveObject, Pod, ReportState};
+use crate::controller::way_out::{Edit, WayOut};
 use crate::etcd::MemberNames;
 use crate::etcd::raw::at;
 
@@ -104,14 +105,15 @@ pub(super) fn earlier_claims(observed: &Derived) -> impl Iterator<Item = (u32, &
 
 /// Another `spec.replicas`, without which the cluster can't return with all its data.
 pub(crate) struct SizeAdvice {
-    pub(crate) action: String,
     pub(crate) evidence: &'static str,
-    pub(crate) command: String,
+    pub(crate) scale: WayOut,
 }
 
 impl SizeAdvice {
-    pub(crate) fn sentence(&self) -> String {
-        format!("Since {}, {}: {}", self.evidence, self.action, self.command)
+    /// Returns the way out, with the evidence in its instruction.
+    pub(crate) fn way_out(self) -> WayOut {
+        let instruction = format!("Since {}, {}", self.evidence, self.scale.instruction());
+        self.scale.saying(instruction)
     }
 }
 
@@ -151,14 +153,9 @@ pub(crate) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
         }
         _ => return None,
     };
-    Some(SizeAdvice {
-        action: format!("first set spec.replicas to {replicas}, which keeps all data"),
-        evidence,
-        command: format!(
-            "kubectl scale etcd {} -n {} --replicas={replicas}",
-            etcd.name, etcd.namespace
-        ),
-    })
+    let scale = WayOut::edit(etcd, Edit::Scale(replicas))
+        .saying(format!("first set spec.replicas to {replicas}, which keeps all data"));
+    Some(SizeAdvice { evidence, scale })
 }
 
 /// Whether a cluster was formed or joined, or may be at any moment.

@@ -8,10 +8,11 @@ use crate::base::member::Role;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
-use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, find_pod, leaving};
+use crate::controller::observe::source_set::{SourceSet, find_pod, leaving};
 use crate::controller::plan::{
     Cost, Draft, Mechanism, MergePatch, Priority, Progress, Proposal, Write,
 };
+use crate::controller::way_out::{Edit, ObjectChange, Stall, WayOut};
 use crate::etcd::OwnedSourceMember;
 
 /// A transfer of leadership to this Etcd. Otherwise a stopping leader would hand over just when its
@@ -102,13 +103,9 @@ fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress
         return Err(Progress::Done);
     }
 
-    let member = &set.member;
-    let title = set.title();
-    Err(Progress::Stalled(format!(
-        "{member} would add itself again after its removal. Let the controller stop it first: \
-         kubectl annotate statefulset {title} {REPLACED_BY}={}/{}",
-        etcd.namespace, etcd.name
-    )))
+    let cause = format!("{} would add itself again after its removal", set.member);
+    let allow = WayOut::change(etcd, ObjectChange::AllowSourceStop { set: set.title() });
+    Err(Stall::new(cause, allow).into())
 }
 
 /// Checks that no member with a higher ordinal has to stay, since a StatefulSet stops its last pod
@@ -121,10 +118,10 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
     if let Some(source) = etcd.spec.source()
         && let Some(later) = source.members.iter().find(is_later)
     {
-        return Err(Progress::Stalled(format!(
-            "its StatefulSet can't stop {member} before {}: remove that from the spec, too",
-            later.name
-        )));
+        let cause = format!("its StatefulSet can't stop {member} before {}", later.name);
+        let drop = WayOut::edit(etcd, Edit::Correct("spec.etcd.bootstrapWithExistingCluster"))
+            .saying("Remove that from the spec, too");
+        return Err(Stall::new(cause, drop).into());
     }
 
     let held = observed.held_sources();
@@ -149,7 +146,7 @@ fn has_higher_ordinal(other: &OwnedSourceMember, set: &SourceSet) -> bool {
 }
 
 /// Says how to restart a stopped voter that the quorum needs.
-fn stopped_too_early(observed: &Observed) -> Option<String> {
+fn stopped_too_early(observed: &Observed) -> Option<Stall> {
     let voters = observed
         .source_sets
         .iter()
@@ -158,10 +155,7 @@ fn stopped_too_early(observed: &Observed) -> Option<String> {
         .filter(|set| set.has_dropped() && !has_quorum(observed))
         .max_by_key(|set| set.ordinal)?;
 
-    Some(format!(
-        "{} is stopped, and the quorum needs its vote: kubectl scale statefulset {} --replicas={}",
-        set.member,
-        set.title(),
-        set.ordinal + 1
-    ))
+    let cause = format!("{} is stopped, and the quorum needs its vote", set.member);
+    let start = ObjectChange::ScaleSource { set: set.title(), replicas: set.ordinal + 1 };
+    Some(Stall::new(cause, WayOut::change(&observed.etcd, start)))
 }

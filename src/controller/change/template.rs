@@ -5,21 +5,20 @@ use serde_json::{Value, json};
 
 use crate::controller::diff::contains;
 use crate::controller::kind::Kind;
+use crate::controller::observe::trial::PodRefusal;
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Need, Plan, Progress};
 use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, Rendered, annotation};
+use crate::controller::way_out::Stall;
 use crate::etcd::json::own::without_nulls;
 use crate::etcd::raw::at;
-
-/// Precedes the reason why the present template stays.
-pub(super) const TEMPLATE_KEPT: &str = "the pods stay as they are, since new ones wouldn't start";
 
 /// What the StatefulSet has yet to get.
 #[derive(Default)]
 pub(super) struct PendingTemplate {
     pub(super) template: Option<Value>,
     /// Why no pod could be created from the next template.
-    pub(super) refusal: Option<String>,
+    pub(super) refusal: Option<PodRefusal>,
 }
 
 /// Returns the next template. Keeps the present template if no pod could be created from the next.
@@ -32,16 +31,22 @@ pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<
     }
 
     let template = at(&wanted.object, "spec.template").clone();
-    let refusal = observed.check_template(&template).err().map(|refusal| refusal.to_string());
+    let refusal = observed.check_template(&template).err();
     if refusal.is_some() {
         keep_template(observed, rendered, |_, _| {});
     }
     Some(PendingTemplate { template: Some(template), refusal })
 }
 
+/// Says why the present template stays, if no pod could be created from the next.
+pub(super) fn explain_kept_template(observed: &Observed) -> Option<Stall> {
+    let stall = Stall::from_refusal(observed, observed.refusal.as_ref()?);
+    Some(stall.after("the pods stay as they are, since new ones wouldn't start: "))
+}
+
 pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
-    if let Some(why) = &observed.refusal {
-        return Progress::Stalled(format!("{TEMPLATE_KEPT}: {why}"));
+    if let Some(stall) = explain_kept_template(observed) {
+        return stall.into();
     }
     match plan.unmet(&[Need::Template]) {
         Some(Progress::Waits(_)) => {

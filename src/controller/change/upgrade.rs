@@ -13,6 +13,7 @@ use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::{POD_HASH, Rendered, agent_image, annotation, hash};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::way_out::Stall;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{ConditionType, MemberReadiness, Upgrade};
 
@@ -90,7 +91,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 
     match UpgradeState::from_upgrade(Some(upgrade)) {
         Some(UpgradeState::Running) => Progress::Working(upgrade.message.clone()),
-        Some(UpgradeState::Stalled) => Progress::Stalled(upgrade.message.clone()),
+        Some(UpgradeState::Stalled) => Stall::from_cluster(observed, &upgrade.message).into(),
         _ => Progress::Waits(format!(
             "the members have yet to restart for this release of etcd-warden: {}",
             upgrade.message

@@ -37,6 +37,8 @@ pub(crate) struct Claim {
     /// Whether the PVC names a volume, or a source of its data such as a snapshot.
     pub(crate) has_origin: bool,
     pub(crate) class: Option<String>,
+    /// The name of the `PersistentVolume`.
+    pub(crate) volume: Option<String>,
     /// The requested size, in the API server's notation.
     pub(crate) requested: String,
     /// The size of the volume. `None` until the PVC is bound.
@@ -82,6 +84,7 @@ impl Claim {
                     || spec.data_source_ref.is_some()
             }),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
+            volume: claim.spec.as_ref().and_then(|spec| spec.volume_name.clone()),
             requested: requests
                 .and_then(|sizes| Some(sizes.get("storage")?.0.clone()))
                 .unwrap_or_default(),

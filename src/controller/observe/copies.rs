@@ -2,7 +2,7 @@
 //! pod terminates, perhaps weeks later.
 
 use super::derived::Derived;
-use super::membership::{has_quorum, is_own, listed};
+use super::membership::{is_own, listed};
 use super::pod::Pod;
 use crate::base::member::{Listed, MemberId, quorum};
 use crate::controller::render::{RETENTION, claim_name};
@@ -26,30 +26,29 @@ pub(crate) enum LostCopies<'a> {
 /// Why a step could lose data.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DataRisk {
-    #[error(
-        "the StatefulSet {set} would delete the PVCs by its {RETENTION}: exempt it from whatever \
-         sets that field"
-    )]
+    #[error("the StatefulSet {set} would delete the PVCs by its {RETENTION}")]
     RetentionPolicy { set: String },
-    #[error(
-        "the PVC {claim} would be deleted with its owner: \
-         kubectl patch pvc {claim} -n {namespace} -p '{REMOVE_OWNERS}'"
-    )]
-    OwnedClaim { claim: String, namespace: String },
-    /// PVCs of this Etcd are deleted. The text is that of [`Derived::explain_deleted_claims`].
-    #[error("{0}")]
-    DeletedClaims(String),
-    #[error("the Etcd {etcd}, of the same cluster, has deleted PVCs under {}: see its condition \
-             DataVolumesReady", .members.join(", "))]
+    #[error("the PVC {claim} would be deleted with its owner")]
+    OwnedClaim { claim: String },
+    /// These PVCs of this Etcd are deleted.
+    #[error("{}", describe_deleted_claims(.0))]
+    DeletedClaims(Vec<String>),
+    #[error("the Etcd {etcd}, of the same cluster, has deleted PVCs under {}", .members.join(", "))]
     DeletedClaimsOfOthers { etcd: String, members: Vec<String> },
 }
 
-/// The patch that removes all owner references of an object.
-const REMOVE_OWNERS: &str = r#"{"metadata":{"ownerReferences":null}}"#;
+fn describe_deleted_claims(claims: &[String]) -> String {
+    match claims {
+        [claim] => format!("the PVC {claim} is deleted, and its data is lost when its pod ends"),
+        all => format!(
+            "the PVCs {} are deleted, and their data is lost when their pods end",
+            all.join(", ")
+        ),
+    }
+}
 
 impl Derived {
-    /// Checks that the data outlasts a step. The error names the endangered volumes, and how to
-    /// save the data.
+    /// Checks that the data outlasts a step. The error names the endangered volumes.
     pub(crate) fn check_copies(&self, loss: LostCopies<'_>) -> Result<(), DataRisk> {
         if matches!(loss, LostCopies::AllPods | LostCopies::Cluster) {
             self.check_retention()?;
@@ -69,8 +68,8 @@ impl Derived {
 
         // Only a deleted PVC, here or in a related Etcd, makes this an error. Otherwise a voter
         // that is down still has its data, and `plan::gate` counts the votes.
-        if let Some(why) = self.explain_deleted_claims() {
-            return Err(DataRisk::DeletedClaims(why));
+        if let Some(risk) = self.find_deleted_claims() {
+            return Err(risk);
         }
         self.check_claims_of_others()
     }
@@ -91,10 +90,7 @@ impl Derived {
     /// retention policy only from PVCs that have a pod.
     fn check_owners(&self) -> Result<(), DataRisk> {
         let Some(claim) = self.claims.values().find(|claim| claim.has_owner) else { return Ok(()) };
-        Err(DataRisk::OwnedClaim {
-            claim: claim.name.clone(),
-            namespace: self.etcd.namespace.clone(),
-        })
+        Err(DataRisk::OwnedClaim { claim: claim.name.clone() })
     }
 
     /// Lists the pods that alone keep a deleted PVC with a member's data.
@@ -151,47 +147,11 @@ impl Derived {
             || elsewhere.any(|name| name == member)
     }
 
-    /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is
-    /// deleted.
-    pub(crate) fn explain_deleted_claims(&self) -> Option<String> {
+    /// Names the deleted PVCs that have a member's data. Returns `None` if there are none.
+    pub(crate) fn find_deleted_claims(&self) -> Option<DataRisk> {
         let claims: Vec<String> =
             self.on_deleted_claims().map(|pod| claim_name(&self.etcd, &pod.name)).collect();
-        let fact = match &claims[..] {
-            [] => return None,
-            [claim] => {
-                format!("the PVC {claim} is deleted, and its data is lost when its pod ends")
-            }
-            all => {
-                format!(
-                    "the PVCs {} are deleted, and their data is lost when their pods end",
-                    all.join(", ")
-                )
-            }
-        };
-
-        if self.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
-            let steps = "etcd-warden explain docs/deleted-pvc.md#no-member-can-start";
-            return Some(format!(
-                "{fact}. If no member can start in its present pod, retain the volume: {steps}"
-            ));
-        }
-
-        let name = &self.etcd.name;
-        let step = if !has_quorum(self) {
-            format!(
-                "Without a quorum, no member can copy it: see docs/deleted-pvc.md. Save it now: \
-                 etcd-warden backup save {name} {name}.db"
-            )
-        } else if self.etcd.spec.replicas == 0 {
-            let pods = self.target.pods;
-            format!(
-                "Set spec.replicas to {pods}, and move it to new volumes: \
-                 etcd-warden rescue-volumes {name}"
-            )
-        } else {
-            format!("Move it to new volumes: etcd-warden rescue-volumes {name}")
-        };
-        Some(format!("{fact}. {step} -n {}", self.etcd.namespace))
+        (!claims.is_empty()).then_some(DataRisk::DeletedClaims(claims))
     }
 
     fn check_claims_of_others(&self) -> Result<(), DataRisk> {

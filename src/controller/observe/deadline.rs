@@ -41,14 +41,35 @@ pub(crate) struct Waits {
     milestones: VecDeque<u64>,
     /// Since when a member has had a request without a result.
     pub(crate) requested_since: Option<Timestamp>,
-    failures: Option<Failures>,
+    /// When a member has failed to start or join.
+    pub(crate) failures: Streak,
+    /// When anything has hindered the controller.
+    pub(crate) hindrances: Streak,
 }
 
-/// When a member has failed to start or join since the last milestone.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Failures {
-    first: Timestamp,
-    last: Timestamp,
+/// The first and the last time at which something was seen since the last milestone.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Streak {
+    times: Option<(Timestamp, Timestamp)>,
+    is_interrupted: bool,
+}
+
+impl Streak {
+    /// Notes whether it is seen now. An interruption ends the streak only after [`PATIENCE`], so
+    /// neither another attempt nor a write of the controller counts as progress.
+    pub(crate) fn note(&mut self, is_seen: bool, now: Timestamp) {
+        let was_interrupted = self.is_interrupted || !is_seen;
+        self.times.take_if(|(_, last)| was_interrupted && now.duration_since(*last) > PATIENCE);
+        self.is_interrupted = !is_seen && self.times.is_some();
+        if is_seen {
+            self.times.get_or_insert((now, now)).1 = now;
+        }
+    }
+
+    /// Whether the streak has lasted for [`PATIENCE`].
+    pub(crate) fn has_lasted(self) -> bool {
+        self.times.is_some_and(|(first, last)| last.duration_since(first) >= PATIENCE)
+    }
 }
 
 impl Waits {
@@ -57,7 +78,8 @@ impl Waits {
         let mut next = if open.is_empty() { Self::default() } else { self.clone() };
         if !next.milestones.contains(&milestone) {
             next.since.clear();
-            next.failures = None;
+            next.failures = Streak::default();
+            next.hindrances = Streak::default();
             next.milestones.push_front(milestone);
             next.milestones.truncate(MILESTONES_MAX);
         }
@@ -67,21 +89,6 @@ impl Waits {
             next.since.entry(*wait).or_insert(now);
         }
         next
-    }
-
-    /// Notes whether a member fails now. Earlier failures count until an attempt has lasted for
-    /// [`PATIENCE`].
-    pub(crate) fn note_attempt(&mut self, fails: bool, now: Timestamp) {
-        self.failures.take_if(|failures| now.duration_since(failures.last) > PATIENCE);
-        if fails {
-            self.failures.get_or_insert(Failures { first: now, last: now }).last = now;
-        }
-    }
-
-    /// Whether one attempt after another has failed for [`PATIENCE`].
-    pub(crate) fn keeps_failing(&self) -> bool {
-        self.failures
-            .is_some_and(|failures| failures.last.duration_since(failures.first) >= PATIENCE)
     }
 
     pub(crate) fn expire_shortest(&mut self) {

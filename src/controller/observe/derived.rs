@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use serde_json::Value;
 
-use super::inputs::{Inputs, SEE_STATUS};
+use super::inputs::Inputs;
 use super::namesake::was_created_for;
 use super::node::Placement;
 use super::pod::{Membership, Pod};
@@ -45,10 +45,8 @@ pub(crate) struct Derived {
 pub(crate) enum RecordError {
     #[error("it isn't this Etcd's; it is that of an earlier Etcd of this name")]
     Namesake,
-    #[error(
-        "it isn't this Etcd's; if it can be lost: kubectl delete configmap {name} -n {namespace}"
-    )]
-    Foreign { name: String, namespace: String },
+    #[error("it isn't this Etcd's")]
+    Foreign,
     #[error("{0}")]
     Invalid(String),
 }
@@ -57,7 +55,7 @@ pub(crate) enum RecordError {
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
     "ConfigMap {name} can't be read ({cause}), and it says how the members are registered: no \
-     object is changed. If a later release wrote it, use that one"
+     object is changed"
 )]
 pub(crate) struct UnreadableConfig {
     name: String,
@@ -142,21 +140,13 @@ impl Derived {
     }
 
     /// Lists who waits for what: each wanted member without a pod, and each member for whose pod
-    /// `reason` returns a message. If a pod is missing or hasn't reported, adds the command that
-    /// shows more.
+    /// `reason` returns a message.
     pub(crate) fn waits(&self, reason: impl Fn(&Pod) -> Option<String>) -> Vec<String> {
-        let Etcd { namespace, name, .. } = &self.etcd;
-        let wait_of = |ordinal| {
-            self.pod(ordinal)
-                .map_or_else(|| Some(format!("{name}-{ordinal} has no pod yet")), &reason)
+        let wait_of = |ordinal| match self.pod(ordinal) {
+            Some(pod) => reason(pod),
+            None => Some(format!("{} has no pod yet", self.etcd.pod_name(ordinal))),
         };
-        let is_silent = |ordinal| self.pod(ordinal).is_none_or(Pod::is_silent);
-
-        let mut waits: Vec<String> = (0..self.target.pods).filter_map(wait_of).collect();
-        if !waits.is_empty() && (0..self.target.pods).any(is_silent) {
-            waits.push(format!("{SEE_STATUS} {name} -n {namespace}"));
-        }
-        waits
+        (0..self.target.pods).filter_map(wait_of).collect()
     }
 
     /// Returns the id under which the cluster lists a member whose pod reports no id: the pod may
@@ -228,10 +218,7 @@ fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, RecordError>> {
         if was_created_for(&record.object, &inputs.etcd) {
             return Some(Err(RecordError::Namesake));
         }
-        return Some(Err(RecordError::Foreign {
-            name: record.name.clone(),
-            namespace: inputs.etcd.namespace.clone(),
-        }));
+        return Some(Err(RecordError::Foreign));
     }
 
     let data =

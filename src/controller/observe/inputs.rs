@@ -27,10 +27,6 @@ use crate::controller::safeguard::Safeguard;
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
 
-/// Begins the hint to `etcd-warden status` in a condition's message. The output of that command
-/// omits the hint.
-pub(crate) const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
-
 /// All that a decision depends on: what the API server has about an Etcd, what the administrator
 /// has set, and what became of the last writes.
 #[derive(Clone, Debug, Default)]

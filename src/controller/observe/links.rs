@@ -66,22 +66,6 @@ impl Inputs {
         })
     }
 
-    /// Names the links that have stayed broken, and their consequence.
-    pub(crate) fn explain_partition(&self) -> Option<String> {
-        let links = self.broken_links();
-        let confirmed: Vec<String> =
-            links.iter().filter(|link| link.is_confirmed).map(BrokenLink::describe).collect();
-        if confirmed.is_empty() {
-            return None;
-        }
-
-        Some(format!(
-            "{}: repair the network between them. Until then, evictions wait, since the loss of \
-             another member could stop the cluster",
-            confirmed.join(", ")
-        ))
-    }
-
     /// Whether a member is at one end of each broken link, so that all other members reach each
     /// other.
     pub(crate) fn is_in_every_broken_link(&self, member: &str) -> bool {

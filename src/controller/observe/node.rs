@@ -6,9 +6,6 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Pod as KubernetesPod, PodCondition};
 
-use crate::controller::etcd::Etcd;
-use crate::controller::render::claim_name;
-
 /// A kubelet that runs has removed a pod this long after its grace period.
 const REMOVED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
@@ -60,7 +57,7 @@ pub(super) fn condition<'p>(
 /// What the scheduler's message blames. The message counts the nodes for each reason, and doesn't
 /// say which node has the pod's volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Blame {
+pub(crate) enum Blame {
     /// The pod's constraints or requests. A new volume wouldn't help.
     Spec,
     /// A node that is down, or the volume's place.
@@ -70,7 +67,7 @@ pub(super) enum Blame {
 }
 
 impl Blame {
-    pub(super) fn from_message(message: &str) -> Self {
+    pub(crate) fn from_message(message: &str) -> Self {
         let has_any = |words: &[&str]| words.iter().any(|word| message.contains(word));
         let lacks_room = has_any(&["Insufficient", "Too many pods", "exceed max volume count"]);
         let is_constrained =
@@ -89,40 +86,27 @@ impl Blame {
     }
 }
 
-/// The advice for a pod that may be unschedulable only because of its spec.
-pub(crate) const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the \
-    memory or CPU request in spec.etcd.resources, or check spec.schedulingConstraints. If its node \
-    is lost, see docs/lost-nodes.md";
-
 /// Nodes that don't answer, and whose pods can't end until a person fences the nodes.
 #[derive(Debug, thiserror::Error)]
-#[error("{}", how_to_fence(.nodes.iter().map(String::as_str)))]
+#[error(
+    "the pods on the lost node {} must end first",
+    Vec::from_iter(.nodes.iter().cloned()).join(" ")
+)]
 pub(crate) struct LostNodes {
-    pub(super) nodes: BTreeSet<String>,
+    pub(crate) nodes: BTreeSet<String>,
 }
 
 /// Says how the pods of lost nodes are removed.
 pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> String {
-    let nodes = nodes.into_iter().collect::<Vec<_>>().join(" ");
-    format!(
-        "the pods on the lost node {nodes} must end first. Make sure that the machine is off, \
-         then: kubectl taint node {nodes} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
-    )
+    let nodes: Vec<String> = nodes.into_iter().map(str::to_owned).collect();
+    let command = command_to_fence(&nodes);
+    let lost = LostNodes { nodes: nodes.into_iter().collect() };
+    format!("{lost}. Make sure that the machine is off, then: {command}")
 }
 
-/// Returns the command that gives a member a new volume.
-pub(crate) fn command_to_replace(etcd: &Etcd, member: &str) -> String {
-    format!(
-        "etcd-warden replace-member {} {member} -n {} --delete-volume",
-        etcd.name, etcd.namespace
-    )
-}
-
-/// Returns the command that deletes a member's PVC and its pod. A pod on a lost node ends only by
-/// force.
-pub(crate) fn command_to_delete(etcd: &Etcd, pod: &str, placement: Placement) -> String {
-    let force = if placement == Placement::Lost { " --force" } else { "" };
-    format!("kubectl delete pvc/{} pod/{pod} -n {}{force}", claim_name(etcd, pod), etcd.namespace)
+pub(crate) fn command_to_fence(nodes: &[String]) -> String {
+    let nodes = nodes.join(" ");
+    format!("kubectl taint node {nodes} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
 }
 
 /// Returns the node of a pod, if the node is lost.

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::derived::Derived;
 use super::security::Security;
+use super::trial::PodRefusal;
 use crate::base::member::Config;
 use crate::controller::problem::Problem;
 use crate::controller::render::{Rendered, config};
@@ -21,7 +22,7 @@ pub(crate) struct Observed {
     /// The pod template of a StatefulSet that has to be changed.
     pub(crate) next_template: Option<Value>,
     /// Why no pod could be created from the next template. The present template stays meanwhile.
-    pub(crate) refusal: Option<String>,
+    pub(crate) refusal: Option<PodRefusal>,
     /// The next `status.upgrade`.
     pub(crate) upgrade: Option<Upgrade>,
 }

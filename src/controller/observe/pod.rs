@@ -95,7 +95,7 @@ pub(crate) enum ReportState {
     Invalid(String),
     /// The report doesn't count any more, since the agent hasn't renewed it.
     Expired {
-        /// Since when the agent is silent, and what to check.
+        /// Since when the agent is silent.
         why: String,
         /// The agent's last findings.
         stamp: Box<Stamp>,
@@ -382,12 +382,6 @@ impl Pod {
             (Volume::Empty | Volume::Unreadable(_), _) => !report.left,
         };
         may_add && !self.gave_up_joining()
-    }
-
-    /// Whether nothing shows yet why the pod makes no progress.
-    pub(crate) fn is_silent(&self) -> bool {
-        let has_no_report = matches!(self.report_state, ReportState::Missing | ReportState::Stale);
-        has_no_report && self.trouble.is_none() && !self.is_terminating
     }
 
     /// Explains what the pod waits for. Returns `None` if a current report shows no wait.

@@ -169,11 +169,7 @@ impl Pod {
             && !self.placement.is_lost(now)
             && let Some(written) = self.stamp().time()
         {
-            let why = format!(
-                "its agent hasn't reported since {written}. Check that the pod reaches the API \
-                 server, and its node's clock: kubectl logs {} -c {CONTAINER}",
-                self.name
-            );
+            let why = format!("its agent hasn't reported since {written}");
             self.report_state = ReportState::Expired { why, stamp: Box::new(self.stamp().clone()) };
         }
     }

@@ -21,7 +21,7 @@ pub(crate) struct Security {
     /// Why the Secrets that the spec names for TLS can't be used.
     pub(crate) faults: Vec<String>,
     /// Why a member that restarts wouldn't return.
-    pub(crate) hazard: Option<String>,
+    pub(crate) hazard: Option<Hazard>,
     /// Whether peers keep their scheme, since members of others would have to follow.
     pub(crate) keeps_peer_scheme: bool,
     /// Whether no pod may start yet: a Secret is yet to be created, or the source to enable
@@ -40,6 +40,16 @@ pub(crate) struct Security {
     /// the users.
     pub(crate) shares_users: bool,
     pub(crate) changeover: Option<Changeover>,
+}
+
+/// Why a member that restarts wouldn't return.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum Hazard {
+    #[error("{pod} doesn't trust the CA that has signed the certificate in the Secret {secret}")]
+    Distrusted { pod: String, secret: String },
+    /// The present Secrets can't be used, for this reason.
+    #[error("{0}")]
+    Unusable(String),
 }
 
 /// A change of the client port to another CA.

@@ -81,24 +81,22 @@ pub(crate) fn references(value: &Value) -> Vec<PodReference<'_>> {
 }
 
 /// Why a pod couldn't be created or started.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum PodRefusal {
-    #[error("the StatefulSet {name} is being deleted, and is created again once it is gone. If \
-             that lasts, remove its finalizers: {}", .finalizers.join(", "))]
+    #[error("the StatefulSet {name} is being deleted, and is created again once it is gone")]
     TerminatingSet { name: String, finalizers: Vec<String> },
     /// The dry run has failed, or the pod refers to a Secret, a ConfigMap or a key that is missing.
     #[error(transparent)]
     FailedTrial(super::quota::TrialError),
-    #[error("the ResourceQuota {quota} lacks {lack} of {resource}: raise it, or request less")]
+    #[error("the ResourceQuota {quota} lacks {lack} of {resource}")]
     OverQuota { quota: String, resource: String, lack: String },
 }
 
 /// A pod must stay, because its successor couldn't start.
-#[derive(Debug, thiserror::Error)]
-#[error("{pod} isn't deleted, since it wouldn't return: {refusal}")]
+#[derive(Debug)]
 pub(crate) struct NoSuccessor {
-    pod: String,
-    refusal: PodRefusal,
+    pub(crate) pod: String,
+    pub(crate) refusal: PodRefusal,
 }
 
 impl Inputs {

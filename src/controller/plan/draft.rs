@@ -7,6 +7,7 @@ use super::gate::{Gate, setback};
 use super::{Mechanism, Plan, Progress, Proposal, Write};
 use crate::controller::kind::Kind;
 use crate::controller::observe::Observed;
+use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
 
 /// A plan with the proposals that the gate has yet to answer. Dereferences to [`Plan`].
@@ -90,7 +91,7 @@ impl Draft {
             let lasting_failure =
                 setback(observed, &proposal).and_then(|setback| setback.explain(observed.now));
             if let Some(why) = lasting_failure {
-                note_stall(&mut plan, &proposer, why);
+                note_stall(&mut plan, &proposer, Stall::from_rejection(why));
             }
             if answer.is_ok() {
                 plan.writes.push(proposal.write);
@@ -106,10 +107,12 @@ impl Draft {
     }
 }
 
-fn note_stall(plan: &mut Plan, proposer: &Proposer, why: String) {
+fn note_stall(plan: &mut Plan, proposer: &Proposer, why: Stall) {
     match proposer {
         Proposer::Mechanism(mechanism) => plan.note(*mechanism, Progress::Stalled(why)),
-        Proposer::Operation(entered) => plan.stalled_operations.push(entered.id.clone()),
+        Proposer::Operation(entered) => {
+            plan.stalled_operations.insert(entered.id.clone(), why);
+        }
     }
 }
 
@@ -131,8 +134,8 @@ fn note_stage(plan: &mut Plan, entered: Operation, answer: Result<(), Progress>)
         Ok(()) => *record = entered,
         Err(why) => {
             record.say(&format!("waits: {}", why.message().unwrap_or_default()));
-            if why.is_stalled() {
-                plan.stalled_operations.push(entered.id);
+            if let Progress::Stalled(stall) = why {
+                plan.stalled_operations.insert(entered.id, stall.after("waits: "));
             }
         }
     }

@@ -31,26 +31,27 @@ use crate::base::member::quorum;
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
-use crate::controller::observe::membership::{VoterCount, count_voters, unhealthy_others};
+use crate::controller::observe::membership::{VoterCount, count_voters};
 use crate::controller::observe::setback::Setback;
 use crate::controller::observe::{CORRUPT, Derived, Inputs, Pod};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Hold, Rendered};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::{ALLOW_QUORUM_LOSS, MemberReadiness};
+use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
+use crate::etcd::MemberReadiness;
 
 /// How long evictions are held back for a member that is expected to return. Afterwards, the budget
 /// counts the member as failed.
 const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
 /// The needs that aren't met yet, each with the error if the write that provides the need fails.
-type Unmet = BTreeMap<Need, Option<String>>;
+type Unmet = BTreeMap<Need, Option<Stall>>;
 
 /// Says what a write with these needs waits for. An error comes before an update that is under way.
 pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
-    let last_error = needs.iter().filter_map(|need| all.get(need)).max()?;
+    let last_error = needs.iter().filter_map(|need| all.get(need)).max_by_key(|it| it.is_some())?;
     Some(match last_error {
-        Some(error) => Progress::Stalled(format!("the last change can't be carried out: {error}")),
+        Some(error) => error.clone().after("the last change can't be carried out: ").into(),
         None => Progress::Waits("the objects of the Etcd are being updated".to_owned()),
     })
 }
@@ -79,17 +80,16 @@ pub(crate) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
     }
 
     let etcd = &observed.etcd;
-    let remedy = if etcd.is_terminating {
-        "let the members in status.otherVoters leave first".to_owned()
+    let keep_quorum = if etcd.is_terminating {
+        WayOut::repair(Cause::Manual("operate.md#stop-an-etcd-that-shares-its-cluster"))
+            .saying("Let the members in status.otherVoters leave first")
     } else {
-        format!("set spec.replicas to {}", observed.target.pods)
+        WayOut::edit(etcd, Edit::Scale(observed.target.pods))
     };
+    let stop = WayOut::edit(etcd, Edit::AllowQuorumLoss).saying("Or let the cluster stop");
 
-    Err(Progress::Stalled(format!(
-        "the other {remaining} of {all} voters would be no quorum: {remedy}, or let the cluster \
-         stop: kubectl annotate etcd {} -n {} {ALLOW_QUORUM_LOSS}=true",
-        etcd.name, etcd.namespace
-    )))
+    let cause = format!("the other {remaining} of {all} voters would be no quorum");
+    Err(Stall::new(cause, keep_quorum).or(stop).into())
 }
 
 /// Knows who is absent in a cluster.
@@ -234,13 +234,13 @@ impl<'g> Gate<'g> {
         }
 
         let write_error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
-        let render_error = render_problem.map(|problem| &problem.message);
-        match write_error.or(render_error) {
+        let error = write_error
+            .map(Stall::from_rejection)
+            .or_else(|| Some(Stall::from_problem(self.observed, render_problem?)));
+        match error {
             None => Some(Progress::Waits("node drains are being paused".to_owned())),
             Some(_) if proposal.priority == Priority::Succession => None,
-            Some(error) => {
-                Some(Progress::Stalled(format!("evictions can't be held back: {error}")))
-            }
+            Some(error) => Some(error.after("evictions can't be held back: ").into()),
         }
     }
 
@@ -248,7 +248,9 @@ impl<'g> Gate<'g> {
     /// keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
         if let Some(loss) = proposal.write.loss() {
-            self.observed.check_copies(loss).map_err(|risk| Progress::stalled(&risk))?;
+            self.observed
+                .check_copies(loss)
+                .map_err(|risk| Stall::from_risk(self.observed, &risk))?;
         }
 
         let now = self.observed.now;
@@ -256,7 +258,7 @@ impl<'g> Gate<'g> {
             && setback.is_pausing(now)
             && let Some(why) = setback.explain(now)
         {
-            return Err(Progress::Stalled(why));
+            return Err(Stall::from_rejection(why).into());
         }
 
         if proposal.cost == Cost::AllVoters {
@@ -275,7 +277,9 @@ impl<'g> Gate<'g> {
         if let Some(pod) = &proposal.replaces
             && !self.unmet.contains_key(&Need::Template)
         {
-            self.observed.check_deletion(pod).map_err(|error| Progress::stalled(&error))?;
+            self.observed
+                .check_deletion(pod)
+                .map_err(|error| Stall::from_no_successor(self.observed, &error))?;
         }
         Ok(())
     }
@@ -283,10 +287,9 @@ impl<'g> Gate<'g> {
     /// Checks that a proposal needn't wait for a succession, or for an absent member.
     fn check_absences(&self, proposal: &Proposal) -> Result<(), Progress> {
         // The controller can't repair a voter of another owner.
-        let wait = if unhealthy_others(self.observed).is_empty() {
-            Progress::Waits
-        } else {
-            Progress::Stalled
+        let wait = |why: String| match Stall::find_down_voters(self.observed, &why) {
+            Some(stall) => Progress::Stalled(stall),
+            None => Progress::Waits(why),
         };
 
         if let Some(succession) = self.observed.succession()
@@ -360,10 +363,12 @@ impl<'g> Gate<'g> {
             return Ok(());
         }
 
-        Err(Progress::Stalled(format!(
-            "{remaining} of {all} voters would be no quorum: raise spec.replicas until {member} \
-             has left"
-        )))
+        // Each new voter adds to both numbers. An even size would tolerate no further failure.
+        let lacking = u32::try_from((all + 1).saturating_sub(2 * remaining)).unwrap_or_default();
+        let replicas = (self.observed.target.members + lacking) | 1;
+        let raise = WayOut::edit(&self.observed.etcd, Edit::Scale(replicas))
+            .saying(format!("Raise spec.replicas until {member} has left"));
+        Err(Stall::new(format!("{remaining} of {all} voters would be no quorum"), raise).into())
     }
 
     /// Returns the hold that the budget should have, given the proposal that is next.

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use super::observe::deadline::Waits;
 use super::observe::{Derived, Inputs};
 use super::problem::Problem;
+use super::way_out::Stall;
 use crate::base::member::comparison::Verdict;
 use crate::etcd::OwnedStatus;
 
@@ -29,7 +30,7 @@ pub(crate) struct Plan {
     writes: Vec<Write>,
     /// The needs that aren't met yet, each with the error if the write that provides the need
     /// fails.
-    unmet: BTreeMap<Need, Option<String>>,
+    unmet: BTreeMap<Need, Option<Stall>>,
     /// The mechanisms that aren't done.
     progress: BTreeMap<Mechanism, Progress>,
     /// The next status, with the mechanisms' state. The status is written before the writes.
@@ -41,13 +42,15 @@ pub(crate) struct Plan {
     pub(super) holds_evictions: bool,
     /// Whether the cluster could bear the deletion of a pod that was proposed.
     pub(super) may_delete_pod: bool,
-    /// The ids of the operations that wait for a person.
-    pub(super) stalled_operations: Vec<String>,
+    /// The operations that wait for a person, by id.
+    pub(super) stalled_operations: BTreeMap<String, Stall>,
     /// Why the mechanism `Comparison` is stalled, if the cause is the result of a comparison.
     pub(super) stalling_verdict: Option<Verdict>,
+    /// A stall that belongs to no mechanism.
+    pub(super) obstacle: Option<Stall>,
     pub(super) waits: Waits,
     /// Explains a wait that has passed its deadline.
-    pub(super) overdue: Option<String>,
+    pub(super) overdue: Option<Stall>,
     pub(super) limits: Vec<Limit>,
     pub(super) deletion: Option<DeletionStage>,
 }
@@ -120,16 +123,17 @@ impl Plan {
         writes: impl IntoIterator<Item = Write>,
     ) {
         for write in writes {
-            self.lack(need, write.code().and_then(|code| inputs.failure(code)));
+            let error = write.code().and_then(|code| inputs.failure(code));
+            self.lack(need, error.map(Stall::from_rejection));
             self.write([write]);
         }
     }
 
     /// Records that a need isn't met, perhaps because of an error.
-    pub(super) fn lack(&mut self, need: Need, error: Option<&String>) {
+    pub(super) fn lack(&mut self, need: Need, error: Option<Stall>) {
         let known = self.unmet.entry(need).or_default();
         if known.is_none() {
-            *known = error.cloned();
+            *known = error;
         }
     }
 
@@ -166,6 +170,11 @@ impl Plan {
     /// Lists the mechanisms that aren't done.
     pub(super) fn open(&self) -> impl Iterator<Item = (Mechanism, &Progress)> {
         self.progress.iter().map(|(mechanism, progress)| (*mechanism, progress))
+    }
+
+    /// Lists the mechanisms' stalls.
+    pub(super) fn stalls(&self) -> impl Iterator<Item = &Stall> {
+        self.progress.values().filter_map(Progress::stall)
     }
 
     pub(super) fn is_open(&self, mechanism: Mechanism) -> bool {

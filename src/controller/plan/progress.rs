@@ -1,6 +1,8 @@
 //! The progress of each mechanism, from which the phase, the conditions about changes and the next
 //! reconciliation follow.
 
+use crate::controller::way_out::Stall;
+
 /// What changes a cluster. Each mechanism has a file in `change`. The mechanisms decide in this
 /// order, before or after the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
@@ -55,23 +57,20 @@ pub(crate) enum Mechanism {
 pub(crate) enum Progress {
     Done,
     Working(String),
-    /// The mechanism waits for something that normally happens by itself.
+    /// The mechanism waits for something that normally happens by itself. `waits` has its deadline,
+    /// and the way out afterwards.
     Waits(String),
     /// The mechanism waits for something that probably needs a person.
-    Stalled(String),
+    Stalled(Stall),
 }
 
 impl Progress {
-    /// Returns a stall with the cause as its message.
-    pub(crate) fn stalled(cause: &impl std::fmt::Display) -> Self {
-        Self::Stalled(cause.to_string())
-    }
-
     /// Returns `None` if the mechanism is done.
     pub(crate) fn message(&self) -> Option<&str> {
         match self {
             Self::Done => None,
-            Self::Working(message) | Self::Waits(message) | Self::Stalled(message) => Some(message),
+            Self::Working(message) | Self::Waits(message) => Some(message),
+            Self::Stalled(stall) => Some(stall.message()),
         }
     }
 
@@ -79,19 +78,23 @@ impl Progress {
         matches!(self, Self::Stalled(_))
     }
 
-    /// Puts a text before the message.
-    pub(crate) fn after(mut self, preface: &str) -> Self {
-        if let Self::Working(message) | Self::Waits(message) | Self::Stalled(message) = &mut self {
-            message.insert_str(0, preface);
-        }
-        self
+    pub(crate) const fn stall(&self) -> Option<&Stall> {
+        if let Self::Stalled(stall) = self { Some(stall) } else { None }
     }
 
-    /// Appends a text to the message.
-    pub(crate) fn followed_by(mut self, suffix: &str) -> Self {
-        if let Self::Working(message) | Self::Waits(message) | Self::Stalled(message) = &mut self {
-            message.push_str(suffix);
+    /// Puts a text before the message.
+    pub(crate) fn after(self, preface: &str) -> Self {
+        match self {
+            Self::Done => Self::Done,
+            Self::Working(message) => Self::Working(format!("{preface}{message}")),
+            Self::Waits(message) => Self::Waits(format!("{preface}{message}")),
+            Self::Stalled(stall) => Self::Stalled(stall.after(preface)),
         }
-        self
+    }
+}
+
+impl From<Stall> for Progress {
+    fn from(stall: Stall) -> Self {
+        Self::Stalled(stall)
     }
 }

@@ -1,7 +1,9 @@
 //! Times whatever keeps an Etcd from being ready and done. The mechanisms have no part in the
-//! timing, so no mechanism can forget a deadline.
+//! timing, so no mechanism can forget a deadline, or the way out afterwards.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use jiff::Timestamp;
 
 use super::{Mechanism, Plan};
 use crate::base::member::WaitReason;
@@ -9,8 +11,9 @@ use crate::controller::observe::absence::Indication;
 use crate::controller::observe::attendance::absences;
 use crate::controller::observe::deadline::{Wait, Waits};
 use crate::controller::observe::{Derived, Membership, Pod};
+use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 use crate::etcd::operation::OpStage;
-use crate::etcd::{ConditionStatus, ConditionType, Reason};
+use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
 
 impl Mechanism {
     const fn wait(self) -> Wait {
@@ -40,34 +43,103 @@ impl Mechanism {
             Self::Upgrade | Self::Verification => Wait::Schedule,
         }
     }
+
+    /// Gives a wait that should have ended by itself its ways out.
+    fn explain_overdue(self, observed: &Derived, cause: &str) -> Stall {
+        let etcd = &observed.etcd;
+        let correct = |field| WayOut::edit(etcd, Edit::Correct(field));
+        let way_out = match self {
+            Self::Growth => return Stall::new(cause, WayOut::repair(Cause::Storage)),
+            Self::Verification => {
+                let repair = correct("spec.backup.verificationSchedule")
+                    .saying("Correct that, or remove spec.backup.verificationSchedule");
+                return Stall::new(cause, repair);
+            }
+            // A fault of the cluster explains all other waits best.
+            _ if let Some(stall) = Stall::find_fault(observed, cause) => return stall,
+            Self::Takeover => WayOut::repair(Cause::Manual("takeover.md")),
+            Self::Secrets | Self::Tls | Self::Authentication => WayOut::repair(Cause::Secret),
+            Self::Objects | Self::Template | Self::Hibernation | Self::Autoscaling => {
+                WayOut::repair(Cause::RejectedRequest)
+            }
+            Self::Bootstrap if observed.is_joining() => {
+                WayOut::repair(Cause::Manual("migrate.md#if-the-move-waits"))
+            }
+            Self::SnapshotFirst => WayOut::repair(Cause::BackupStore),
+            Self::Image if observed.target.pods == 0 => correct("spec.replicas"),
+            Self::Image => WayOut::repair(Cause::Manual("operate.md#upgrade-etcd")),
+            Self::SourceStop => WayOut::repair(Cause::Source),
+            Self::Comparison if !observed.held_sources().is_empty() => {
+                WayOut::allow_source_removal(observed, &observed.held_sources())
+            }
+            Self::Upgrade => correct("spec.maintenanceWindow")
+                .saying("Open spec.maintenanceWindow, or repair the Etcd whose upgrade is stalled"),
+            Self::Rescue
+            | Self::Bootstrap
+            | Self::Rollout
+            | Self::Timing
+            | Self::Departure
+            | Self::Comparison
+            | Self::Operation
+            | Self::Replacement
+            | Self::Return
+            | Self::Deletion => WayOut::repair(Cause::Member),
+        };
+        Stall::new(cause, way_out)
+    }
 }
 
 /// Something that the Etcd waits for.
 struct OpenWait<'a> {
     kind: Wait,
     why: &'a str,
+    /// `None` for a fault that no mechanism repairs.
+    mechanism: Option<Mechanism>,
 }
 
 impl Plan {
     /// Records since when the open waits have lasted, and explains the first overdue wait. With
-    /// `changes_client_ca`, clients are being given time to change their certificates.
-    pub(crate) fn time_waits(&mut self, observed: &Derived, changes_client_ca: bool) {
-        let open = self.open_waits(observed, changes_client_ca);
+    /// `changes_client_ca`, clients are being given time to change their certificates. `obstacle`
+    /// is a stall that belongs to no mechanism.
+    pub(crate) fn time_waits(
+        &mut self,
+        observed: &Derived,
+        changes_client_ca: bool,
+        obstacle: Option<Stall>,
+    ) {
+        let mut open = self.open_waits(observed, changes_client_ca);
+        if let Some(obstacle) = &obstacle {
+            open.push(OpenWait { kind: Wait::Step, why: obstacle.cause(), mechanism: None });
+        }
+
         let kinds: Vec<Wait> = open.iter().map(|wait| wait.kind).collect();
         let mut waits = observed.waits.next(&kinds, milestone(observed), observed.now);
         if was_overdue_before_restart(observed) {
             waits.expire_shortest();
         }
 
-        waits.note_attempt(self.progress(Mechanism::Return).is_stalled(), observed.now);
+        if let Some(since) = hindered_before_restart(observed) {
+            waits.hindrances.note(true, since);
+        }
+
+        let is_hindered = self.stalls().next().is_some() || obstacle.is_some();
+        waits.hindrances.note(is_hindered, observed.now);
+        waits.failures.note(self.progress(Mechanism::Return).is_stalled(), observed.now);
+
         let has_request =
             absences(observed).iter().any(|absence| absence.cause == Indication::Request);
         let since = observed.waits.requested_since.unwrap_or(observed.now);
         waits.requested_since = has_request.then_some(since);
 
         let overdue = open.iter().find(|wait| waits.is_overdue(wait.kind, observed.now));
-        self.overdue = overdue
-            .map(|wait| format!("no progress for over {:#}: {}", wait.kind.deadline(), wait.why));
+        self.overdue = overdue.map(|wait| {
+            let cause = format!("no progress for over {:#}: {}", wait.kind.deadline(), wait.why);
+            match wait.mechanism {
+                Some(mechanism) => mechanism.explain_overdue(observed, &cause),
+                None => explain_unready(observed, &cause),
+            }
+        });
+        self.obstacle = obstacle;
         self.waits = waits;
     }
 
@@ -89,11 +161,11 @@ impl Plan {
                 }
                 _ => mechanism.wait(),
             };
-            open.push(OpenWait { kind: kind.max(least), why });
+            open.push(OpenWait { kind: kind.max(least), why, mechanism: Some(mechanism) });
         }
 
-        if let Some(why) = why_unready(observed) {
-            open.push(OpenWait { kind: least, why });
+        if let Some(failing) = find_failing_condition(observed) {
+            open.push(OpenWait { kind: least, why: &failing.message, mechanism: None });
         }
         open
     }
@@ -113,7 +185,7 @@ fn works_on_data(pod: &Pod) -> bool {
 }
 
 /// Says what is wrong with a cluster, whether or not a mechanism can repair the fault.
-fn why_unready(observed: &Derived) -> Option<&str> {
+fn find_failing_condition(observed: &Derived) -> Option<&OwnedCondition> {
     let status = &observed.etcd.status;
     if observed.target.pods == 0 || status.ready != Some(false) {
         return None;
@@ -130,10 +202,31 @@ fn why_unready(observed: &Derived) -> Option<&str> {
     let mut conditions = kinds.into_iter().filter_map(|kind| status.find(kind));
 
     // The mechanism behind a change has its own deadline.
-    let failing = conditions.find(|condition| {
+    conditions.find(|condition| {
         condition.status != ConditionStatus::True && condition.reason != Reason::Changing
-    })?;
-    Some(&failing.message)
+    })
+}
+
+/// Returns the ways out for a cluster that isn't ready, although no mechanism is at work.
+fn explain_unready(observed: &Derived, cause: &str) -> Stall {
+    let is_about_secrets = find_failing_condition(observed).is_some_and(|failing| {
+        failing.kind == ConditionType::TlsReady
+            || failing.kind == ConditionType::AuthenticationReady
+    });
+    if is_about_secrets {
+        let steps = WayOut::repair(Cause::Secret).saying("Make the Secrets and the cluster agree");
+        return Stall::new(cause, steps);
+    }
+    Stall::from_cluster(observed, cause)
+}
+
+/// Returns since when the status has shown an obstacle, if the controller has just started.
+fn hindered_before_restart(observed: &Derived) -> Option<Timestamp> {
+    let stalled = observed.etcd.status.find(ConditionType::Stalled)?;
+    if observed.waits != Waits::default() || stalled.status != ConditionStatus::Unknown {
+        return None;
+    }
+    stalled.last_transition_time.parse().ok()
 }
 
 /// The times are lost when the controller restarts. A restart alone must not end a stall.

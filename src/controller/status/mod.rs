@@ -9,6 +9,7 @@ mod members;
 mod phase;
 mod reasons;
 mod recommendations;
+pub(crate) mod stall;
 mod takeover;
 pub(crate) mod unnamed;
 mod unsupported;
@@ -49,7 +50,9 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.former_clusters = former_clusters(observed, &plan.status);
     status.other_voters = other_voters(observed);
     record_authentication(observed, &mut status);
+    let way_out = stall::recommend_way_out(observed, plan, &status);
     status.recommendations = recommend(observed, &status);
+    status.recommendations.extend(way_out);
 
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == TlsLevel::Tls).then_some(true);

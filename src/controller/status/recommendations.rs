@@ -110,8 +110,8 @@ fn run_checks(facts: AdviceInputs<'_>) -> Vec<Recommendation> {
 impl AdviceInputs<'_> {
     /// Advises an operation only if the controller would accept the operation.
     fn advise(self, remedy: Remedy<'_>, action: String, evidence: String) -> Advice {
-        match remedy.command(self.observed) {
-            Ok(command) => Advice { action, evidence, command },
+        match remedy.way_out(self.observed) {
+            Ok(way_out) => Advice { action, evidence, command: way_out.command(self.etcd) },
             Err(fault) => Advice {
                 action: format!("no operation can help yet: {}", fault.message),
                 evidence,
@@ -171,8 +171,10 @@ fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
 
 fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     if !facts.status.holds(ConditionType::Ready)
-        && let Some(SizeAdvice { action, evidence, command }) = advise_size(facts.observed)
+        && let Some(SizeAdvice { evidence, scale }) = advise_size(facts.observed)
     {
+        let action = scale.instruction().to_owned();
+        let command = scale.command(facts.etcd);
         return Some(Advice { action, evidence: evidence.to_owned(), command });
     }
 
@@ -239,7 +241,7 @@ fn node_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     }
 
     let action = format!("if its volume is lost with its node, replace {member}");
-    Some(facts.advise(Remedy::Replace(&member), action, evidence))
+    Some(facts.advise(Remedy::Replace(pod), action, evidence))
 }
 
 fn oldest_release(facts: AdviceInputs<'_>) -> Option<Release> {
@@ -380,9 +382,9 @@ fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn unnamed_voter(facts: AdviceInputs<'_>) -> Option<Advice> {
-    let UnnamedVoters { evidence, command, .. } = UnnamedVoters::find(facts.observed)?;
+    let UnnamedVoters { evidence, removal, .. } = UnnamedVoters::find(facts.observed)?;
     let action = format!("to complete the migration, {}", UnnamedVoters::ACTION);
-    Some(Advice { action, evidence, command })
+    Some(Advice { action, evidence, command: removal.command(facts.etcd) })
 }
 
 fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {

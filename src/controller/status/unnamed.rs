@@ -3,6 +3,7 @@
 use crate::base::member::Listed;
 use crate::controller::observe::Derived;
 use crate::controller::observe::membership::unnamed_members;
+use crate::controller::way_out::{Command, Stall, WayOut};
 
 /// The type of the recommendation.
 pub(crate) const UNNAMED_VOTER: &str = "UnnamedVoter";
@@ -11,7 +12,7 @@ pub(crate) const UNNAMED_VOTER: &str = "UnnamedVoter";
 pub(super) struct UnnamedVoters {
     pub(super) evidence: String,
     /// Removes the first voter. Members leave one at a time.
-    pub(super) command: String,
+    pub(super) removal: WayOut,
     /// A learner holds up every other removal.
     has_learner: bool,
 }
@@ -22,30 +23,25 @@ impl UnnamedVoters {
 
     pub(super) fn find(observed: &Derived) -> Option<Self> {
         let voters = unnamed_members(observed);
-        // The source's endpoints may no longer answer.
-        let command = format!(
-            "etcd-warden etcdctl {} -n {} -- member remove {}",
-            observed.etcd.name,
-            observed.etcd.namespace,
-            voters.first()?.id
-        );
+        let removal = WayOut::run(&observed.etcd, Command::RemoveMember(voters.first()?.id));
         let titles: Vec<String> = voters.iter().copied().map(title).collect();
         let evidence = format!(
             "the controller removes only the source members that the join has named, and not {}",
             titles.join(", ")
         );
-        Some(Self { evidence, command, has_learner: voters.iter().any(|member| member.learner) })
+        Some(Self { evidence, removal, has_learner: voters.iter().any(|member| member.learner) })
     }
 
     /// Says why the source can't leave completely, if the spec asks for that. While members
     /// leave, those that the controller removes go first.
-    pub(super) fn explain_stall(observed: &Derived, is_leaving: bool) -> Option<String> {
+    pub(super) fn explain_stall(observed: &Derived, is_leaving: bool) -> Option<Stall> {
         let etcd = &observed.etcd;
         if etcd.spec.source().is_some() || etcd.is_terminating {
             return None;
         }
-        let Self { evidence, command, has_learner } = Self::find(observed)?;
-        (has_learner || !is_leaving).then(|| format!("{evidence}: {}: {command}", Self::ACTION))
+        let Self { evidence, removal, has_learner } = Self::find(observed)?;
+        let removal = removal.saying(format!("To complete the migration, {}", Self::ACTION));
+        (has_learner || !is_leaving).then(|| Stall::new(evidence, removal))
     }
 }
 

@@ -282,8 +282,8 @@ fn bootstrap_without_quorum_names_how_to_restart() {
     assert_eq!(given(&world.settle()), [], "nobody knows who has followed it");
     let message = ready_message(&world);
     assert!(message.contains("the PVCs of main-1, main-2 were replaced"), "{message}");
-    assert!(message.contains("kubectl delete pvc -n shop -l \
-                              app.kubernetes.io/managed-by=etcd-warden,app.kubernetes.io/part-of=main,"), "{message}");
+    let delete = "\"Retain\"}}' && kubectl delete etcd main -n shop && kubectl delete pvc -n shop ";
+    assert!(message.contains(delete), "{message}");
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Bootstrapping"));
 
     world.record("9");

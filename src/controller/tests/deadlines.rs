@@ -22,7 +22,11 @@ fn member_that_stops_answering_stalls_its_etcd() {
     world.pods[1].is_ready = false;
     assert_eq!(after(&mut world, 9), "NotStalled");
     assert_eq!(after(&mut world, 1), "DeadlineExceeded");
-    assert_eq!(world.condition("Stalled").message, "no progress for over 10m: main-1 is not ready");
+    assert_eq!(
+        world.condition("Stalled").message,
+        "no progress for over 10m: main-1 is not ready. If that lasts, repair what the container \
+         logs show"
+    );
 
     world.waits = Waits::default();
     assert_eq!(after(&mut world, 0), "DeadlineExceeded", "after a restart of the controller");

@@ -394,7 +394,7 @@ fn unsafe_leave_waits_and_names_the_reason() {
             report_mut(&mut world.pods[1]).waiting = waits(WaitReason::Unhealthy);
         }),
         ("main-1 has no pod that could take it out", |world| drop(world.pods.remove(1))),
-        ("set spec.replicas to the number of its members", |world| {
+        ("kubectl scale etcd main -n shop --replicas=3", |world| {
             world.pods.clear();
             world.hibernate();
         }),
@@ -609,7 +609,7 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
         })
         .collect();
     assert_eq!(world.decide().writes, []);
-    assert!(world.condition("Left").message.ends_with("new ones wouldn't start: it is denied"));
+    world.assert_message_has("Left", "new ones wouldn't start: it is denied. Correct the spec");
 }
 
 /// When the definition is deleted, the API server deletes its Etcds without calling a webhook. A

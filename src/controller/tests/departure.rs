@@ -366,7 +366,7 @@ fn source_member_is_stopped_only_if_a_quorum_remains() {
             "{members:?}"
         );
         assert_eq!(
-            scaling(&world).message.contains("raise spec.replicas"),
+            scaling(&world).message.contains("kubectl scale etcd main -n shop --replicas=3"),
             !is_stopped,
             "{:?}",
             scaling(&world)

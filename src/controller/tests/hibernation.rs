@@ -38,8 +38,9 @@ fn hibernation_needs_a_quorum_of_the_others() {
 fn hibernation_says_why_it_waits_until_it_is_allowed() {
     let mut world = shared_with(3);
     assert!(!hibernates(&mut world));
-    let why = "the members keep running: the other 3 of 6 voters would be no quorum: set \
-               spec.replicas to 3, or let the cluster stop: kubectl annotate etcd main -n shop \
+    let why = "the members keep running: the other 3 of 6 voters would be no quorum. Set \
+               spec.replicas to 3: kubectl scale etcd main -n shop --replicas=3. Or let the \
+               cluster stop: kubectl annotate etcd main -n shop \
                etcd-warden.dev/allow-quorum-loss=true";
     let expected = ConditionState {
         status: "False".to_owned(),

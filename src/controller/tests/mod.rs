@@ -25,6 +25,7 @@ mod status_record;
 mod succession;
 mod upgrade;
 mod volumes;
+mod ways_out;
 
 use std::collections::BTreeMap;
 

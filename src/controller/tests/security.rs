@@ -171,7 +171,7 @@ fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
         let ConditionState { status, message, .. } = world.condition("TLSReady");
         assert_eq!(status == "False", is_held, "{replicas} {trusting}: {message}");
         assert_eq!(
-            message.contains("main-peer-tls: put back the former Secrets"),
+            message.contains("main-peer-tls. Put back the former Secrets"),
             is_held,
             "{message}"
         );

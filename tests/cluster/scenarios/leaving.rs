@@ -171,7 +171,7 @@ fn without_a_webhook_a_hibernation_waits_for_the_votes_that_the_source_needs() {
             "False",
             "the other 2 of 4 voters would be no quorum",
         );
-        assert!(why.contains("set spec.replicas to 2"), "{why}");
+        assert!(why.contains("Set spec.replicas to 2"), "{why}");
         assert!(why.contains("allow-quorum-loss=true"), "{why}");
         assert_eq!(target.condition("Stalled").1, why);
         assert_eq!(target.object()["status"]["phase"], "Hibernating");
@@ -340,7 +340,7 @@ fn a_member_that_was_removed_is_not_waited_for_and_one_that_sleeps_is_woken() {
     asleep.change(&json!({"replicas": 0}));
     eventually(SOON, "no pod is left", || asleep.pod(0).is_null());
     asleep.delete();
-    asleep.until("Left", "False", "set spec.replicas to the number of its members");
+    asleep.until("Left", "False", "and the members wake up and leave");
     asleep.change(&json!({"replicas": 1}));
     asleep.until_gone();
 

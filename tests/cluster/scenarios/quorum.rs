@@ -100,7 +100,7 @@ fn the_last_source_member_stops_only_next_to_two_others() {
     let writer = Writer::for_etcd(&main, 1);
 
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
-    main.until("ScaleOperationComplete", "False", "raise spec.replicas");
+    main.until("ScaleOperationComplete", "False", "Raise spec.replicas");
     writer.until_more_than(writer.count() + 10);
     main.change(&json!({"replicas": 2}));
     main.until("SourcesLeft", "True", "belongs to this Etcd alone");

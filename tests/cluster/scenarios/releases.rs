@@ -354,7 +354,7 @@ fn clusters_that_b04934c_has_broken_come_back() {
     request(&limited, "16Mi", 5000);
     let advice = moved.until("ScaleOperationComplete", "False", "kubectl scale");
     Shell::new(moved.shop, IMAGE_3_6).run(&advice[advice.find("kubectl scale").unwrap()..]).ok();
-    moved.until_within(SOON, "ScaleOperationComplete", "False", "raise spec.replicas");
+    moved.until_within(SOON, "ScaleOperationComplete", "False", "Raise spec.replicas");
     moved.change(&json!({"replicas": 2}));
     for ((etcd, size), writer) in all.into_iter().zip(writers) {
         until_upgraded(etcd, size, &writer);

@@ -238,7 +238,7 @@ fn secrets_of_an_earlier_etcd_restart_no_member() {
     let (own, other, pods) = (save(&shop), save(&earlier), pod_uids(&main, 2));
 
     overwrite(&other);
-    main.until("Stalled", "Unknown", "put back the former Secrets");
+    main.until("Stalled", "Unknown", "Put back the former Secrets");
     main.until("TLSReady", "False", "doesn't trust the CA");
     overwrite(&own);
     until_carried_out(&main);

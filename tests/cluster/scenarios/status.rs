@@ -26,9 +26,7 @@ fn what_only_a_stateful_set_and_pods_are_told_is_shown_until_it_is_fixed() {
     let enforce = "pod-security.kubernetes.io/enforce";
     shop.bed.kubectl(&["label", "namespace", &shop.name, &format!("{enforce}=restricted")]).ok();
     let main = Etcd::create(&shop, "main", &with_tls(spec(1, IMAGE_3_6)));
-    let hint =
-        format!("main-0 has no pod yet; if it lasts, see etcd-warden status main -n {}", shop.name);
-    main.until("Ready", "Unknown", &hint);
+    main.until("Ready", "Unknown", "main-0 has no pod yet");
     shows(&main, &[" FailedCreate of statefulset/main", "violates PodSecurity \"restricted"]);
 
     shop.bed.kubectl(&["label", "namespace", &shop.name, &format!("{enforce}-")]).ok();

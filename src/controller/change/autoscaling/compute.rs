@@ -124,7 +124,7 @@ impl ScaledResource {
 /// of the running pods.
 fn refusal(observed: &Observed) -> Option<String> {
     if let Some(why) = &observed.refusal {
-        return Some(why.clone());
+        return Some(why.to_string());
     }
 
     // A ResourceQuota still counts a deleted pod for a moment.

@@ -6,7 +6,8 @@ use super::{DeletionPlan, delete_objects, staying_members};
 use crate::base::member::WaitReason;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Write;
-use crate::etcd::{ALLOW_QUORUM_LOSS, ConditionType, Reason};
+use crate::controller::way_out::{Edit, WayOut};
+use crate::etcd::{ConditionType, Reason};
 
 /// How many seconds the controller waits before it gives members up, counted from the last
 /// departure. A restart takes less.
@@ -54,31 +55,24 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
     }
 }
 
-/// Returns the advice for a member that can't leave because the joined cluster may be gone for
-/// good. Returns an empty text for any other wait, where the advice would be wrong.
-pub(super) fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
-    if !observed.namespace_ends
-        && observed.is_broken(leaving)
+/// Returns the way out for a member that can't leave because it is broken, or because the joined
+/// cluster may be gone for good. Returns `None` for any other wait, where that would be wrong.
+pub(super) fn find_reason_to_give_up(observed: &Observed, leaving: &Pod) -> Option<WayOut> {
+    if observed.namespace_ends {
+        return None;
+    }
+    if observed.is_broken(leaving)
         && let Some(id) = observed.member_id(leaving.ordinal)
     {
-        return advise_to_give_up_if(
-            observed,
-            &format!("it won't return, and you have run etcdctl member remove {id}"),
-        );
-    }
-    if observed.namespace_ends
-        || !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster)
-    {
-        return String::new();
+        let condition = format!("it won't return, and you have run etcdctl member remove {id}");
+        return Some(give_up_if(observed, &condition));
     }
 
-    advise_to_give_up_if(observed, "the cluster that it joined is gone for good")
+    let awaits_cluster = leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster);
+    awaits_cluster.then(|| give_up_if(observed, "the cluster that it joined is gone for good"))
 }
 
-pub(super) fn advise_to_give_up_if(observed: &Observed, condition: &str) -> String {
-    format!(
-        " (if {condition}, delete the members as they are: \
-         kubectl annotate etcd {} -n {} {ALLOW_QUORUM_LOSS}=true)",
-        observed.etcd.name, observed.etcd.namespace,
-    )
+pub(super) fn give_up_if(observed: &Observed, condition: &str) -> WayOut {
+    WayOut::edit(&observed.etcd, Edit::AllowQuorumLoss)
+        .saying(format!("If {condition}, delete the members as they are"))
 }

@@ -1,6 +1,6 @@
 //! Before members leave, none may join any more, and the status must show all that have joined.
 
-use super::{DeletionPlan, has_no_owner, writes_for};
+use super::{DeletionPlan, has_no_owner, wait_for_members, writes_for};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::Rendered;
@@ -20,7 +20,7 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     match writes_for(observed, |object| is_needed_to_stop_joins(object, is_silent)) {
         Ok(writes) if writes.is_empty() => {}
         Ok(writes) => return Some(DeletionPlan::StopJoins(writes)),
-        Err(problem) => return Some(DeletionPlan::Waits(problem.message)),
+        Err(stall) => return Some(DeletionPlan::Waits(stall.into())),
     }
 
     let Some(unaware) = running.iter().find(|pod| may_add_itself(pod)) else {
@@ -28,7 +28,8 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     };
 
     let wait = unaware.waits_for().unwrap_or_else(|| format!("{} is about to start", unaware.name));
-    Some(DeletionPlan::Waits(format!("{wait}; it has not seen yet that no member joins any more")))
+    let cause = format!("{wait}; it has not seen yet that no member joins any more");
+    Some(DeletionPlan::Waits(wait_for_members(observed, &cause)))
 }
 
 fn is_needed_to_stop_joins(object: &Rendered, has_silent_agent: bool) -> bool {
@@ -57,11 +58,12 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
     }
 
     let without_pod = observed.missing_pod()?;
-    Some(DeletionPlan::Waits(format!(
+    let cause = format!(
         "{} has no pod, and may have added the member {}, which never started",
         observed.etcd.member(without_pod),
         entry.id
-    )))
+    );
+    Some(DeletionPlan::Waits(wait_for_members(observed, &cause)))
 }
 
 /// Waits for the status to show every member that the cluster still lists: only members in the
@@ -76,9 +78,8 @@ pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
         let Some(id) = observed.listed_id(ordinal).map(|id| id.to_string()) else { continue };
         let name = observed.etcd.member(ordinal);
         if !recorded.iter().any(|member| member.name == name && member.id.as_ref() == Some(&id)) {
-            return Some(DeletionPlan::Waits(format!(
-                "{name} is still in the cluster, by the id {id}"
-            )));
+            let cause = format!("{name} is still in the cluster, by the id {id}");
+            return Some(DeletionPlan::Waits(wait_for_members(observed, &cause)));
         }
     }
 

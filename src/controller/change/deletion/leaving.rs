@@ -1,8 +1,10 @@
 //! Lets the members leave the joined cluster, one at a time. A member needs a running pod to leave.
 
-use super::giving_up::{advice_to_give_up, may_be_given_up};
+use super::giving_up::{find_reason_to_give_up, may_be_given_up};
 use super::joins::{stop_joins, unrecorded_member};
-use super::{DeletionPlan, create_pods, is_combined, stays, writes_for};
+use super::{
+    DeletionPlan, create_pods, into_stall, is_combined, stays, wait_for_members, writes_for,
+};
 use crate::base::member::EvictionRequest;
 use crate::controller::change::departure::{
     BlockedDeparture, evict_if_unready, next_to_leave, propose_removal,
@@ -10,7 +12,8 @@ use crate::controller::change::departure::{
 use crate::controller::change::restart::{can_restart_at_no_cost, needs_repair, propose};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::{Cost, Plan, Priority, Proposal, Write};
+use crate::controller::plan::{Cost, Plan, Priority, Progress, Proposal, Write};
+use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 
 /// Plans the next step while members have to leave. Returns `None` once no member has to leave.
 pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPlan> {
@@ -58,7 +61,8 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
 
     let mut serving = staying.iter().filter(|pod| pod.proves_quorum() && !pod.is_leaving());
     if let Some(asked) = serving.clone().find(|pod| pod.eviction_requested == Some(member)) {
-        return Some(DeletionPlan::Waits(format!("{} is removing {name}", asked.name)));
+        let cause = format!("{} is removing {name}", asked.name);
+        return Some(DeletionPlan::Waits(wait_for_members(observed, &cause)));
     }
 
     // A member's report has room for the result of one eviction only.
@@ -83,16 +87,24 @@ fn members_without_pod(observed: &Observed) -> Vec<String> {
     names.filter(|name| observed.pod_of(name).is_none()).cloned().collect()
 }
 
-fn why_no_pod(observed: &Observed, member: &str) -> String {
-    let next = if observed.namespace_ends {
-        "and none can be created in a namespace that is being deleted"
-    } else if observed.target.pods == 0 {
-        "since the Etcd is hibernated: set spec.replicas to the number of its members, and they \
-         wake up and leave"
-    } else {
-        "and its StatefulSet is about to create one"
-    };
-    format!("{member} has no pod that could take it out of the cluster, {next}")
+fn why_no_pod(observed: &Observed, member: &str) -> Progress {
+    let etcd = &observed.etcd;
+    let cause = format!("{member} has no pod that could take it out of the cluster");
+    if observed.namespace_ends {
+        let cause =
+            format!("{cause}, and none can be created in a namespace that is being deleted");
+        let steps = WayOut::repair(Cause::Manual("delete.md#delete-the-namespace"));
+        return Stall::new(cause, steps).into();
+    }
+    if observed.target.pods > 0 {
+        let cause = format!("{cause}, and its StatefulSet is about to create one");
+        return wait_for_members(observed, &cause);
+    }
+
+    let members = etcd.pods_of_known_members();
+    let wake = WayOut::edit(etcd, Edit::Scale(members))
+        .saying(format!("Set spec.replicas to {members}, and the members wake up and leave"));
+    Stall::new(format!("{cause}, since the Etcd is hibernated"), wake).into()
 }
 
 /// Replaces a pod that doesn't run, or runs no etcd, if the spec has been corrected since. The
@@ -129,7 +141,9 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
 fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> DeletionPlan {
     let (pod, request) = match next_to_leave(staying) {
         Ok(next) => next,
-        Err(BlockedDeparture { why, pod }) => return wait_with_advice(observed, &why, pod),
+        Err(BlockedDeparture { why, pod }) => {
+            return wait_with_advice(observed, Progress::Waits(why), pod);
+        }
     };
 
     // If the other members may be given up, a member leaves as soon as its agent finds that the
@@ -137,12 +151,15 @@ fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> De
     let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
     if let Err(wait) = plan.pass(observed, proposal) {
         let unready = staying.iter().copied().find(|pod| !pod.is_ready);
-        return wait_with_advice(observed, wait.message().unwrap_or_default(), unready);
+        return wait_with_advice(observed, wait, unready);
     }
     DeletionPlan::RequestRemoval(message)
 }
 
-fn wait_with_advice(observed: &Observed, why: &str, pod: Option<&Pod>) -> DeletionPlan {
-    let advice = pod.map(|pod| advice_to_give_up(observed, pod)).unwrap_or_default();
-    DeletionPlan::Waits(format!("{why}{advice}"))
+fn wait_with_advice(observed: &Observed, wait: Progress, pod: Option<&Pod>) -> DeletionPlan {
+    let give_up = pod.and_then(|pod| find_reason_to_give_up(observed, pod));
+    DeletionPlan::Waits(match wait {
+        Progress::Waits(why) if give_up.is_none() => wait_for_members(observed, &why),
+        wait => into_stall(observed, wait).or(give_up).into(),
+    })
 }

@@ -8,14 +8,15 @@ mod leaving;
 use super::hibernation::propose_stop;
 use super::objects;
 use super::revocation::revoke_member_requests;
-use super::template::TEMPLATE_KEPT;
+use super::template::explain_kept_template;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed, RelatedEtcd, replacement};
 use crate::controller::plan::{DeletionStage, Plan, Progress, Write};
-use crate::controller::problem::Problem;
+
 use crate::controller::render::Rendered;
-use crate::etcd::{ALLOW_DELETION, ConditionType, DEFINITION, Reason};
-use giving_up::{advise_to_give_up_if, give_up_after_a_while, may_be_given_up};
+use crate::controller::way_out::{Cause, ObjectChange, Stall, WayOut};
+use crate::etcd::{ConditionType, DEFINITION};
+use giving_up::{give_up_after_a_while, give_up_if, may_be_given_up};
 use leaving::let_members_leave;
 
 /// What comes next in a deletion.
@@ -23,19 +24,19 @@ use leaving::let_members_leave;
 enum DeletionPlan {
     /// The members' configuration is changed, so that no member joins any more.
     StopJoins(Vec<Write>),
-    /// Members have to leave, and no member can leave now. The text says why.
-    Waits(String),
+    /// Members have to leave, and no member can leave now.
+    Waits(Progress),
     /// Members can't leave, and are given up after a while. Has the message, and the writes that
     /// are needed meanwhile.
     GivesUp(String, Vec<Write>),
     /// The members stay in their cluster, because other members need their votes.
-    VotesNeeded(String),
+    VotesNeeded(Stall),
     /// Pods are created or replaced, since a member needs its pod to leave.
     RepairPods(Vec<Write>),
     /// A member is asked to leave.
     RequestRemoval(String),
     /// The StatefulSet is corrected, since its retention policy would delete the PVCs.
-    RetainClaims(String, Vec<Write>),
+    RetainClaims(Stall, Vec<Write>),
     /// Objects are deleted.
     DeleteObjects(Vec<Write>),
     /// Objects are terminating. The text names the objects.
@@ -50,45 +51,43 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 
     let before = plan.writes().len();
-    let failed =
-        if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
-    let next = decide(observed, plan);
-    let waits = matches!(
-        next,
-        DeletionPlan::Waits(_) | DeletionPlan::VotesNeeded(_) | DeletionPlan::RetainClaims(..)
-    );
+    let working = |message: &str| Progress::Working(message.to_owned());
+    let writing = |message: &str| match observed.failures.first() {
+        Some(failure) => {
+            let preface = format!("{message}, which fails: ");
+            Stall::from_problem(observed, failure).after(&preface).into()
+        }
+        None => working(message),
+    };
 
-    let (stage, message, writes) = match next {
+    let (stage, progress, writes) = match decide(observed, plan) {
         DeletionPlan::StopJoins(writes) => {
-            let message = format!(
-                "the members' configuration is changed, so that none joins any more{failed}"
-            );
-            (DeletionStage::MembersLeave, message, writes)
+            let message = "the members' configuration is changed, so that none joins any more";
+            (DeletionStage::MembersLeave, writing(message), writes)
         }
-        DeletionPlan::Waits(why) => {
-            let refusal =
-                observed.refusal.as_ref().map(|refusal| format!("; {TEMPLATE_KEPT}: {refusal}"));
-            (DeletionStage::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
+        DeletionPlan::Waits(wait) => {
+            (DeletionStage::MembersLeave, add_kept_template(observed, wait), Vec::new())
         }
-        DeletionPlan::RequestRemoval(why) => (DeletionStage::MembersLeave, why, Vec::new()),
-        DeletionPlan::VotesNeeded(why) => (DeletionStage::VotesNeeded, why, Vec::new()),
-        DeletionPlan::GivesUp(why, writes) => (DeletionStage::GivingUp, why, writes),
+        DeletionPlan::RequestRemoval(why) => {
+            (DeletionStage::MembersLeave, working(&why), Vec::new())
+        }
+        DeletionPlan::VotesNeeded(stall) => (DeletionStage::VotesNeeded, stall.into(), Vec::new()),
+        DeletionPlan::GivesUp(why, writes) => (DeletionStage::GivingUp, working(&why), writes),
         DeletionPlan::RepairPods(writes) => {
-            let message = format!("pods are created that can take their members out{failed}");
-            (DeletionStage::MembersLeave, message, writes)
+            let message = "pods are created that can take their members out";
+            (DeletionStage::MembersLeave, writing(message), writes)
         }
-        DeletionPlan::RetainClaims(why, writes) => (DeletionStage::ObjectsGo, why, writes),
-        DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, what, Vec::new()),
-        DeletionPlan::DeleteObjects(writes) => (
-            DeletionStage::ObjectsGo,
-            "no member has to leave a cluster any more".to_owned(),
-            writes,
-        ),
-        DeletionPlan::RemoveFinalizer => (
-            DeletionStage::NothingIsLeft,
-            "nothing is left".to_owned(),
-            vec![Write::RemoveFinalizer],
-        ),
+        DeletionPlan::RetainClaims(stall, writes) => {
+            (DeletionStage::ObjectsGo, stall.into(), writes)
+        }
+        DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, working(&what), Vec::new()),
+        DeletionPlan::DeleteObjects(writes) => {
+            let message = "no member has to leave a cluster any more";
+            (DeletionStage::ObjectsGo, working(message), writes)
+        }
+        DeletionPlan::RemoveFinalizer => {
+            (DeletionStage::NothingIsLeft, working("nothing is left"), vec![Write::RemoveFinalizer])
+        }
     };
 
     plan.deletion = Some(stage);
@@ -97,13 +96,51 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if plan.writes().len() == before {
         revoke_member_requests(observed, plan);
     }
+    if matches!(stage, DeletionStage::MembersLeave | DeletionStage::GivingUp) {
+        plan.write(record_progress(observed));
+    }
 
     if stage == DeletionStage::ObjectsGo
-        && let Err(why) = observed.check_nodes()
+        && let Err(lost) = observed.check_nodes()
     {
-        return Progress::stalled(&why);
+        return Stall::from_lost_nodes(observed, &lost).into();
     }
-    if waits { Progress::Stalled(message) } else { Progress::Working(message) }
+    progress
+}
+
+/// Adds why a corrected spec doesn't reach the pods.
+fn add_kept_template(observed: &Observed, wait: Progress) -> Progress {
+    let Some(kept) = explain_kept_template(observed) else { return wait };
+    let stall = into_stall(observed, wait);
+    let kept = kept.after(&format!("{}; ", stall.cause()));
+    stall.ways_out().cloned().fold(kept, Stall::or).into()
+}
+
+/// Waits for the members. That ends by itself, unless something is wrong with the cluster.
+fn wait_for_members(observed: &Observed, why: &str) -> Progress {
+    Stall::find_fault(observed, why).map_or_else(|| Progress::Waits(why.to_owned()), Progress::from)
+}
+
+/// Gives a wait that may need a person its ways out.
+fn into_stall(observed: &Observed, wait: Progress) -> Stall {
+    match wait {
+        Progress::Stalled(stall) => stall,
+        wait => Stall::from_cluster(observed, wait.message().unwrap_or_default()),
+    }
+}
+
+/// Whether the members' configuration says that the Etcd is being deleted.
+fn is_announced(observed: &Observed) -> bool {
+    observed.config_map().is_some() && observed.config().is_some_and(|config| config.ending)
+}
+
+/// Keeps the members' progress in their ConfigMap. It changes all the time while a voter is down,
+/// so its write is no step of the deletion.
+fn record_progress(observed: &Observed) -> Vec<Write> {
+    if !is_announced(observed) {
+        return Vec::new();
+    }
+    objects::apply(observed, |object| object.kind == Kind::ConfigMap, &mut Vec::new())
 }
 
 /// Plans the next step. Members that can leave do so in order, even if a loss of quorum is allowed.
@@ -129,30 +166,31 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
         return delete_objects(observed);
     }
     if observed.definition_ends {
-        return DeletionPlan::Waits(format!(
+        let cause = format!(
             "the CRD {DEFINITION} is being deleted, and every Etcd with it; their clusters keep \
-             running. To delete them all: kubectl annotate crd {DEFINITION} {ALLOW_DELETION}=true. \
-             To keep them, save the manifests first, and apply definition and manifests again \
-             afterwards: the volumes stay, and the clusters go on with their data"
-        ));
+             running"
+        );
+        let delete = WayOut::change(&observed.etcd, ObjectChange::AllowCrdDeletion);
+        let keep = WayOut::repair(Cause::Manual("uninstall.md")).saying(
+            "To keep them, save the manifests first, and apply definition and manifests again \
+             afterwards: the volumes stay, and the clusters go on with their data. All steps",
+        );
+        return DeletionPlan::Waits(Stall::new(cause, delete).or(keep).into());
     }
 
-    let is_giving_up = observed.etcd.status.has_reason(ConditionType::Left, Reason::GivingUp);
     match let_members_leave(observed, plan) {
         None => await_joiners(observed, plan).unwrap_or_else(|| delete_objects(observed)),
         Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
             give_up_after_a_while(observed, Vec::new())
         }
         // No pod can be repaired in a terminating namespace, so any wait may be endless.
-        Some(DeletionPlan::Waits(why)) if observed.namespace_ends => DeletionPlan::Waits(
-            why + &advise_to_give_up_if(
-                observed,
-                "this lasts, and the cluster is no longer needed",
-            ),
-        ),
-        // The configuration keeps changing, since it records each member's progress. Such a change
-        // must not restart the wait.
-        Some(DeletionPlan::StopJoins(writes)) if is_giving_up && may_be_given_up(observed) => {
+        Some(DeletionPlan::Waits(wait)) if observed.namespace_ends => {
+            let give_up = give_up_if(observed, "this lasts, and the cluster is no longer needed");
+            DeletionPlan::Waits(into_stall(observed, wait).or(give_up).into())
+        }
+        Some(DeletionPlan::StopJoins(writes))
+            if may_be_given_up(observed) && !observed.failures.is_empty() =>
+        {
             give_up_after_a_while(observed, writes)
         }
         Some(next) => next,
@@ -176,7 +214,7 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     }
 
     let wait = plan.check(observed, &propose_stop(observed, Write::delete(set))).err()?;
-    Some(DeletionPlan::VotesNeeded(wait.message()?.to_owned()))
+    Some(DeletionPlan::VotesNeeded(into_stall(observed, wait)))
 }
 
 fn is_leaving_joiner(observed: &Observed, related: &RelatedEtcd) -> bool {
@@ -200,14 +238,20 @@ fn create_pods(observed: &Observed) -> Option<DeletionPlan> {
 }
 
 /// Returns the writes that apply the selected objects, or the first problem with these objects.
+/// Leaves out what [`record_progress`] writes.
 fn writes_for(
     observed: &Observed,
     is_selected: impl Fn(&Rendered) -> bool,
-) -> Result<Vec<Write>, Problem> {
+) -> Result<Vec<Write>, Stall> {
+    let is_announced = is_announced(observed);
+    let is_step = |object: &Rendered| {
+        is_selected(object) && !(is_announced && object.kind == Kind::ConfigMap)
+    };
+
     let mut problems = Vec::new();
-    let writes = objects::apply(observed, is_selected, &mut problems);
-    match problems.into_iter().next() {
-        Some(problem) => Err(problem),
+    let writes = objects::apply(observed, is_step, &mut problems);
+    match problems.first() {
+        Some(problem) => Err(objects::explain_problem(observed, problem)),
         None => Ok(writes),
     }
 }
@@ -243,7 +287,10 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
         && sets.iter().any(|set| !set.is_terminating)
     {
         let writes = writes_for(observed, |object| object.kind == Kind::StatefulSet);
-        return DeletionPlan::RetainClaims(why.to_string(), writes.unwrap_or_default());
+        return DeletionPlan::RetainClaims(
+            Stall::from_risk(observed, &why),
+            writes.unwrap_or_default(),
+        );
     }
     if !sets.is_empty() {
         return delete_all(sets, "its pods");

@@ -16,6 +16,7 @@ use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::users::wanted_users;
+use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{OpStage, OpState};
@@ -75,7 +76,7 @@ pub(crate) fn pending_authentication(observed: &Observed) -> Option<&str> {
 
 pub(crate) fn authentication(observed: &Observed) -> Progress {
     if let Some(Err(why)) = &observed.security.passwords {
-        return Progress::stalled(why);
+        return Stall::from_secret(why.to_string()).into();
     }
     if pending_authentication(observed).is_none() || observed.target.pods == 0 {
         return Progress::Done;

@@ -2,9 +2,10 @@
 
 use crate::base::member::{ClusterId, MemberId};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::node::{CHECK_REQUESTS, command_to_replace};
+
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Progress, Proposal, Write};
+use crate::controller::way_out::{Stall, WayOut};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionType, Operation, OperationResult};
 
@@ -68,7 +69,7 @@ pub(super) enum Next {
     /// Nothing can be done now. The text says what the operation waits for.
     Waits(String),
     /// The operation waits for something that probably needs a person.
-    Stalled(String),
+    Stalled(Stall),
     /// A member has a result, which is recorded before anything else is decided.
     Note(OperationResult),
     /// The operation enters a stage that needs no grant, perhaps with a write that takes no voter
@@ -263,25 +264,17 @@ pub(super) const fn has_only_one_member(etcd: &Etcd, pods: u32) -> bool {
 
 /// Says why a member doesn't vote.
 pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
-    let is_replaceable = !has_only_one_member(&observed.etcd, observed.target.pods);
-    match observed.pod_of(member) {
-        Some(pod) if observed.may_only_lack_room(pod) => {
-            format!("{} {CHECK_REQUESTS}", pod.waits_for().unwrap_or_default())
-        }
-        Some(pod) if is_replaceable && observed.is_stranded(pod) => format!(
-            "if the volume of {member} is lost with its node, run {} ({})",
-            command_to_replace(&observed.etcd, member),
-            pod.waits_for().unwrap_or_default()
-        ),
-        // The kubelet may not have noticed the failing disk yet.
-        Some(pod) if is_replaceable && pod.stamp().volume.disk_fails && pod.role().is_none() => {
-            format!(
-                "if the volume of {member} stays unusable, run {} ({})",
-                command_to_replace(&observed.etcd, member),
-                pod.waits_for().unwrap_or_default()
-            )
-        }
-        Some(pod) => pod.waits_for().unwrap_or_else(|| format!("{member} is not ready")),
-        None => format!("{member} has no pod"),
+    let Some(pod) = observed.pod_of(member) else { return format!("{member} has no pod") };
+    let why = pod.waits_for().unwrap_or_else(|| format!("{member} is not ready"));
+    if observed.may_only_lack_room(pod) {
+        return Stall::new(why, WayOut::check_requests(observed)).into();
     }
+
+    // The kubelet may not have noticed the failing disk yet.
+    let disk_fails = pod.stamp().volume.disk_fails && pod.role().is_none();
+    let is_replaceable = !has_only_one_member(&observed.etcd, observed.target.pods);
+    if is_replaceable && (observed.is_stranded(pod) || disk_fails) {
+        return Stall::new(why, WayOut::replace(observed, pod)).into();
+    }
+    why
 }

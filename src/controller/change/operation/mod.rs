@@ -34,6 +34,7 @@ use serde_json::Value;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, replacement};
 use crate::controller::plan::{Plan, Progress};
+use crate::controller::way_out::{Edit, Stall, WayOut};
 use crate::etcd::operation::{OpStage, OpState};
 use crate::etcd::{Operation, OwnedStatus};
 use kind::OperationKind;
@@ -157,15 +158,17 @@ pub(crate) fn is_maintenance(operation: &Operation) -> bool {
 }
 
 pub(super) fn progress(plan: &Plan) -> Progress {
-    let is_stalled = |operation: &Operation| plan.stalled_operations.contains(&operation.id);
+    let stall = |operation: &Operation| plan.stalled_operations.get(&operation.id);
     let first = plan
         .status
         .active_operations()
-        .min_by_key(|operation| (!is_stalled(operation), !is_maintenance(operation)));
+        .min_by_key(|operation| (stall(operation).is_none(), !is_maintenance(operation)));
     let message = |operation: &Operation| format!("{}: {}", operation.title(), operation.message);
     match first {
         None => Progress::Done,
-        Some(operation) if is_stalled(operation) => Progress::Stalled(message(operation)),
+        Some(operation) if let Some(stall) = stall(operation) => {
+            stall.clone().after(&format!("{}: ", operation.title())).into()
+        }
         Some(operation) if is_maintenance(operation) => Progress::Working(message(operation)),
         Some(operation) => Progress::Waits(message(operation)),
     }
@@ -180,8 +183,13 @@ pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
     }
     match plan.status.latest_operation(replace_volumes::NAME) {
         Some(last) if last.is_active() || observed.wants_other_volumes() => {
-            let progress = if last.is_active() { Progress::Working } else { Progress::Stalled };
-            progress(format!("the volumes are replaced ({}): {}", last.state, last.message))
+            let message = format!("the volumes are replaced ({}): {}", last.state, last.message);
+            if last.is_active() {
+                return Progress::Working(message);
+            }
+            let correct = WayOut::edit(&observed.etcd, Edit::Correct("spec.storageClass"))
+                .saying("Correct that, or set spec.storageClass and spec.storageCapacity back");
+            Stall::new(message, correct).into()
         }
         _ => Progress::Done,
     }

@@ -170,7 +170,8 @@ fn advance_one(
     let wait = match &next {
         Next::Succeeded(message) => return operation.end(OpState::Succeeded, message, now),
         Next::Failed(fault) => return operation.fail(OpState::Failed, fault, now),
-        Next::Waits(wait) | Next::Stalled(wait) => wait.clone(),
+        Next::Waits(wait) => wait.clone(),
+        Next::Stalled(stall) => stall.to_string(),
         Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => {
             operation.message.clone()
         }
@@ -204,8 +205,8 @@ fn advance_one(
             entered.enter(&stage, now);
             draft.propose_stage(entered, proposal);
         }
-        Next::Stalled(_) => {
-            draft.stalled_operations.push(operation.id.clone());
+        Next::Stalled(stall) => {
+            draft.stalled_operations.insert(operation.id.clone(), stall);
             operation.say(&wait);
         }
         _ => operation.say(&wait),

@@ -5,36 +5,36 @@ use serde_json::json;
 use super::kind::OpFault;
 use super::records::preflight;
 use super::{OpRequest, recover, replace_member, restore};
-use crate::controller::observe::Observed;
-use crate::controller::observe::node::command_to_replace;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::way_out::{Command, WayOut};
 
 #[derive(Clone, Copy)]
 pub(crate) enum Remedy<'a> {
     Restore,
     Recover,
-    /// This member gets a new volume.
-    Replace(&'a str),
+    /// This pod's member gets a new volume.
+    Replace(&'a Pod),
 }
 
 impl Remedy<'_> {
-    /// Returns the command, or why the controller would reject the operation now.
-    pub(crate) fn command(self, observed: &Observed) -> Result<String, OpFault> {
-        let request = match self {
-            Self::Restore => OpRequest::new(restore::NAME, json!({"moment": "latest"})),
-            Self::Recover => OpRequest::new(recover::NAME, json!({})),
-            Self::Replace(member) => OpRequest::new(
-                replace_member::NAME,
-                json!({"member": member, "deleteVolume": true}),
-            ),
-        };
-        preflight(observed, &request)?;
-
+    /// Returns the way out, or why the controller would reject the operation now.
+    pub(crate) fn way_out(self, observed: &Observed) -> Result<WayOut, OpFault> {
         let etcd = &observed.etcd;
-        Ok(match self {
-            Self::Replace(member) => command_to_replace(etcd, member),
-            Self::Restore | Self::Recover => {
-                format!("etcd-warden {} {} -n {}", request.kind, etcd.name, etcd.namespace)
+        let (request, way_out) = match self {
+            Self::Restore => (
+                OpRequest::new(restore::NAME, json!({"moment": "latest"})),
+                WayOut::run(etcd, Command::Restore),
+            ),
+            Self::Recover => {
+                (OpRequest::new(recover::NAME, json!({})), WayOut::run(etcd, Command::Recover))
             }
-        })
+            Self::Replace(pod) => {
+                let parameters = json!({"member": etcd.member(pod.ordinal), "deleteVolume": true});
+                (OpRequest::new(replace_member::NAME, parameters), WayOut::replace(observed, pod))
+            }
+        };
+
+        preflight(observed, &request)?;
+        Ok(way_out)
     }
 }

@@ -19,9 +19,10 @@ use crate::base::member::{EvictionRequest, MemberId, RemovalRequest, Task};
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_quorum, is_down, seen_in_cluster};
-use crate::controller::observe::node::{command_to_delete, command_to_replace};
+
 use crate::controller::observe::{CORRUPT, Membership, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::controller::way_out::{Stall, WayOut};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
 
@@ -214,13 +215,15 @@ impl ReplaceMember {
         operation: &Operation,
         id: MemberId,
     ) -> Option<Next> {
-        let lacks_room = observed.pod_of(&self.member).is_some_and(|pod| pod.usage().lacks_room);
-        if lacks_room && !self.gets_volume() {
+        if let Some(pod) = observed.pod_of(&self.member)
+            && pod.usage().lacks_room
+            && !self.gets_volume()
+        {
             let message = format!(
                 "{} wasn't removed: it would keep its present data, and its volume has no room for \
                  two more copies of the database. Enlarge the volume, or run {}",
                 self.member,
-                command_to_replace(&observed.etcd, &self.member)
+                WayOut::replace(observed, pod).command(&observed.etcd)
             );
             return Some(Next::Failed(OpFault::new("ERR_NO_SPACE", message)));
         }
@@ -416,10 +419,13 @@ impl ReplaceMember {
         // was seen on that volume.
         let is_stuck = pod.trouble.is_some() && observed.member_id(ordinal) == former;
         if self.new_volume && (id == former || is_stuck) {
-            let command = command_to_delete(&observed.etcd, &pod.name, pod.placement);
-            let message =
-                format!("{name} has left the cluster. To give it a new volume: {command}");
-            return Next::Enter(stage(message), None);
+            let delete = WayOut::new_volume(observed, pod).saying("To give it a new volume");
+            let stall = Stall::new(format!("{name} has left the cluster"), delete);
+            // A broken member has a stall of its own.
+            if operation.is_at(&[OpStage::Join]) && !observed.is_broken(pod) {
+                return Next::Stalled(stall);
+            }
+            return Next::Enter(stage(stall.into()), None);
         }
 
         // The pod was replaced before the agent could record the departure. The new agent assumes

@@ -8,10 +8,11 @@ use std::time::Duration;
 use super::{SecretPlanner, data};
 use crate::base::pki::cluster::ClusterCa;
 use crate::controller::change::operation::CaRotation;
-use crate::controller::change::tls::advice_to_interrupt;
+
 use crate::controller::observe::secrets::{authority, authority_keys};
 use crate::controller::render::protection::TlsLevel;
 use crate::controller::secret::{Secret, SecretData};
+use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::checks;
 use crate::etcd::desired::Port;
 
@@ -45,7 +46,7 @@ impl SecretPlanner<'_> {
         if stored.is_none()
             && let Some(why) = self.why_no_new_ca()
         {
-            self.faults.push(format!("the Secret {name} doesn't exist, and {why}"));
+            self.faults.push(why.after(&format!("the Secret {name} doesn't exist, and ")));
             return PortCas::default();
         }
 
@@ -72,7 +73,7 @@ impl SecretPlanner<'_> {
             match self.next_authority(port, stored.and_then(|secret| authority(secret, port)))? {
                 Ok(next) => next,
                 Err(error) => {
-                    self.faults.push(format!("can't create a CA: {error}"));
+                    self.faults.push(Stall::from_secret(format!("can't create a CA: {error}")));
                     return None;
                 }
             };
@@ -88,27 +89,22 @@ impl SecretPlanner<'_> {
     }
 
     /// Says who wouldn't trust a CA that is created now, and what to do.
-    fn why_no_new_ca(&self) -> Option<String> {
+    fn why_no_new_ca(&self) -> Option<Stall> {
         if self.needs_ca_of_source() {
-            Some(
-                "the source cluster wouldn't trust a new CA: correct \
-                 spec.security.tls.caSecretName, or copy that Secret from the source's namespace, \
-                 with its labels"
-                    .to_owned(),
-            )
-        } else if !self.runs_with_lost_ca() {
-            None
-        } else if self.observed.security.is_shared {
-            Some(
-                "the cluster's other members wouldn't trust a new CA: restore that Secret"
-                    .to_owned(),
-            )
-        } else {
-            Some(format!(
-                "running members wouldn't trust a new CA: restore that Secret{}",
-                advice_to_interrupt(self.observed, false)
-            ))
+            let copy = WayOut::repair(Cause::Secret).saying(
+                "Correct spec.security.tls.caSecretName, or copy that Secret from the source's \
+                 namespace, with its labels",
+            );
+            return Some(Stall::new("the source cluster wouldn't trust a new CA", copy));
         }
+        if !self.runs_with_lost_ca() {
+            return None;
+        }
+
+        let is_shared = self.observed.security.is_shared;
+        let who = if is_shared { "the cluster's other members" } else { "running members" };
+        let cause = format!("{who} wouldn't trust a new CA");
+        Some(Stall::from_lost_ca(self.observed, cause, "Restore that Secret"))
     }
 
     /// Whether running peers trust only a CA that no Secret has any more. A peer that restarts with

@@ -8,6 +8,7 @@ use super::{SecretPlanner, data};
 use crate::base::pki::check::KeyMaterial;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::secret::Secret;
+use crate::controller::way_out::Stall;
 use crate::etcd::desired::{CA_KEY, OwnSecret};
 
 /// A certificate that expires this soon is replaced in any case.
@@ -29,7 +30,7 @@ impl SecretPlanner<'_> {
                 .iter()
                 .any(|pod| pod.security().is_some_and(|report| report.rejected.is_some()))
         {
-            return self.faults.push(hazard.clone());
+            return self.faults.push(Stall::from_hazard(observed, hazard));
         }
 
         let copy = if observed.pods.is_empty() { issued } else { copy.unwrap_or(issued) };

@@ -20,6 +20,7 @@ use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels, members_service, owner, with};
 use crate::controller::secret::SecretData;
+use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::desired::{CA_KEY, Holder, Issuer, Port};
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
 
@@ -199,7 +200,7 @@ impl SecretPlanner<'_> {
                 Some(data([(CA_KEY, &bundle), (CERTIFICATE, &certificate), (KEY, &key)]))
             }
             Err(error) => {
-                self.faults.push(format!("can't issue {name}: {error}"));
+                self.faults.push(Stall::from_secret(format!("can't issue {name}: {error}")));
                 None
             }
         }
@@ -251,9 +252,8 @@ impl SecretPlanner<'_> {
 
         match live {
             Some(live) if !was_created_for(live, etcd) => {
-                self.faults.push(format!(
-                    "the Certificate {name} exists, and isn't this Etcd's: delete it"
-                ));
+                let cause = format!("the Certificate {name} exists, and isn't this Etcd's");
+                self.note_foreign(cause, "Certificate", name);
             }
             Some(live) if self.keeps_issuer(name) && !is_from_issuer(live, issuer) => {}
             Some(live) if self.observed.adjustments.is_applied(&wanted, live) => {
@@ -270,13 +270,15 @@ impl SecretPlanner<'_> {
 }
 
 /// Says why cert-manager hasn't issued a Certificate.
-fn unready(name: &str, certificate: &Value) -> Option<String> {
+fn unready(name: &str, certificate: &Value) -> Option<Stall> {
     match RawCondition::find(certificate, "Ready") {
         Some(ready) if ready.is_true() => None,
-        ready => Some(format!(
-            "cert-manager hasn't issued the Certificate {name} ({}): see \
-             kubectl describe certificaterequests",
-            ready.and_then(|ready| ready.message).unwrap_or("it has no status")
-        )),
+        ready => {
+            let why = ready.and_then(|ready| ready.message).unwrap_or("it has no status");
+            let cause = format!("cert-manager hasn't issued the Certificate {name} ({why})");
+            let repair = WayOut::repair(Cause::Secret)
+                .saying("Repair the issuer: see kubectl describe certificaterequests");
+            Some(Stall::new(cause, repair))
+        }
     }
 }

@@ -16,6 +16,7 @@ use crate::controller::observe::secrets::Secrets;
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::protection::overlapping_cas;
 use crate::controller::secret::{Secret, SecretData};
+use crate::controller::way_out::{ObjectChange, Stall, WayOut};
 use crate::etcd::desired::{OwnSecret, Port};
 
 pub(crate) use certificates::certificate_names;
@@ -29,13 +30,13 @@ struct SecretPlanner<'a> {
     secrets: Secrets<'a>,
     writes: Vec<Write>,
     /// Why something can't be created.
-    faults: Vec<String>,
+    faults: Vec<Stall>,
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let progress = plan_secrets(observed, plan);
     match &observed.secrets_fault {
-        Some(fault) => Progress::Stalled(fault.clone()),
+        Some(fault) => Stall::from_rejection(fault).into(),
         None => progress,
     }
 }
@@ -100,13 +101,16 @@ impl SecretPlanner<'_> {
         let is_shared = kind == authorities::TYPE && secret.kind == kind;
         let is_own = secret.etcd.as_ref().is_some_and(|owner| owner == etcd || is_shared);
         if !is_own {
-            self.faults.push(format!(
-                "the Secret {name} exists, and wasn't created for this Etcd: delete it, or rename \
-                 the Etcd"
-            ));
+            let cause = format!("the Secret {name} exists, and wasn't created for this Etcd");
+            self.note_foreign(cause, "Secret", name);
         } else if secret.data != data {
             self.writes.push(Write::PutSecret(Secret { data, ..secret }));
         }
+    }
+
+    fn note_foreign(&mut self, cause: String, kind: &'static str, name: &str) {
+        let delete = ObjectChange::DeleteForeign { kind, name: name.to_owned() };
+        self.faults.push(Stall::new(cause, WayOut::change(&self.observed.etcd, delete)));
     }
 
     fn value(&self, name: &str, key: &str) -> Option<Zeroizing<String>> {

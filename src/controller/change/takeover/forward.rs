@@ -15,6 +15,7 @@ use crate::controller::observe::Pod;
 use crate::controller::plan::{Cost, MergePatch, Plan, Priority, Progress, Proposal, Write};
 use crate::controller::render::{Hold, MANAGED_BY, MANAGER, Rendered, Target, render_for};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 use crate::etcd::annotations::TAKEOVER;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::{at, items_of};
@@ -43,9 +44,9 @@ impl Takeover<'_> {
         let rendered = match render_for(&self.observed.installation, self.etcd, &target) {
             Ok(rendered) => rendered,
             Err(error) => {
-                return Some(TakeoverStage::without_writes(Progress::Stalled(format!(
-                    "waits: {error}"
-                ))));
+                let correct = WayOut::edit(self.etcd, Edit::Correct("the spec"));
+                let stall = Stall::new(format!("waits: {error}"), correct);
+                return Some(TakeoverStage::without_writes(stall.into()));
             }
         };
         let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
@@ -231,7 +232,8 @@ impl Takeover<'_> {
         } else {
             return None;
         };
-        Some(Progress::Stalled(why))
+        let steps = || Stall::new(&why, WayOut::repair(Cause::Manual("takeover.md")));
+        Some(Stall::find_alarm(observed, &why).unwrap_or_else(steps).into())
     }
 
     /// Removes the fields that an apply leaves, because another field manager has written them.

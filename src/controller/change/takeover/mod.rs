@@ -17,6 +17,7 @@ use crate::controller::observe::condition::RawCondition;
 use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
+use crate::controller::way_out::Stall;
 use crate::etcd::ConditionType;
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 use crate::etcd::raw::at;
@@ -103,10 +104,8 @@ pub(crate) fn next(observed: &Derived) -> Option<(TakeoverState, Plan)> {
         && let Some(failure) = observed.failures.first()
         && let Some(stage) = progress.message()
     {
-        progress = Progress::Stalled(format!(
-            "{stage}. That fails, and is tried again: {}",
-            failure.message
-        ));
+        let preface = format!("{stage}. That fails, and is tried again: ");
+        progress = Stall::from_problem(observed, failure).after(&preface).into();
     }
 
     plan.note(Mechanism::Takeover, progress);

@@ -11,12 +11,13 @@ mod stored_dormancy;
 use crate::base::member::Authentication;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{SecretError, Secrets};
-use crate::controller::observe::security::Security;
+use crate::controller::observe::security::{Hazard, Security};
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
+use crate::controller::render::config;
 use crate::controller::render::protection::{PodCredentials, Protection, SECURITY_HASH, TlsLevel};
-use crate::controller::render::{config, selector};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::way_out::Stall;
 use crate::etcd::ConditionType;
 use crate::etcd::desired::{Port, SecretNames};
 use port::PortSwitch;
@@ -38,7 +39,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
             return Progress::Done;
         }
         if let Some(fault) = security.faults.first() {
-            return Progress::Stalled(fault.clone());
+            return Stall::from_secret(fault).into();
         }
     }
 
@@ -62,10 +63,7 @@ pub(crate) fn why_not_joinable(source: &Etcd) -> Option<String> {
         return None;
     }
 
-    Some(format!(
-        "no member joins before the Etcd {namespace}/{name} has enabled authentication: if it \
-         lasts, check etcd-warden status {name} -n {namespace}"
-    ))
+    Some(format!("no member joins before the Etcd {namespace}/{name} has enabled authentication"))
 }
 
 /// Whether a restart gives a member other TLS settings, or other CAs.
@@ -97,22 +95,6 @@ pub(crate) fn failed_handshake(observed: &Observed) -> Option<String> {
         "no other member gets the TLS settings of {}, which has no peer handshake yet: {why}",
         pod.name
     ))
-}
-
-/// Returns the alternative to restoring the Secrets, if it is safe: all pods restart at once with
-/// the new CA.
-pub(super) fn advice_to_interrupt(observed: &Derived, is_shared: bool) -> String {
-    let Etcd { name, namespace, .. } = &observed.etcd;
-    if is_shared {
-        String::new()
-    } else if observed.on_deleted_claims().next().is_some() {
-        ". Delete no pod, since a PVC is deleted".to_owned()
-    } else {
-        format!(
-            ", or interrupt the cluster with kubectl delete pods -n {namespace} -l {}",
-            selector(name)
-        )
-    }
 }
 
 impl Security {
@@ -169,7 +151,7 @@ impl Security {
         if security.hazard.is_none() && is_same {
             let mut current =
                 observed.pods.iter().filter(|pod| !observed.differs_in(pod, SECURITY_HASH));
-            security.hazard = current.find_map(Pod::rejected_certificates);
+            security.hazard = current.find_map(Pod::rejected_certificates).map(Hazard::Unusable);
         }
 
         security.is_changed = stored.is_some_and(|stored| *stored != security.next);
@@ -180,7 +162,7 @@ impl Security {
     /// Says that the running members would reject a member that starts with the present peer
     /// Secret. The agents detect that too, but only when the kubelet has synced the Secret, which
     /// can take longer than a restart.
-    fn distrust(&self, observed: &Derived) -> Option<String> {
+    fn distrust(&self, observed: &Derived) -> Option<Hazard> {
         let peers = &self.next.peers;
         let secrets = Secrets::from_inputs(observed)?;
         let names = peers.secrets()?;
@@ -197,13 +179,7 @@ impl Security {
         let is_alone_with_others = self.is_shared && observed.pods.len() == 1;
         let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
 
-        Some(format!(
-            "{} doesn't trust the CA that has signed the certificate in the Secret {}: put back \
-             the former Secrets{}",
-            pod.name,
-            names.server,
-            advice_to_interrupt(observed, self.is_shared)
-        ))
+        Some(Hazard::Distrusted { pod: pod.name.clone(), secret: names.server.clone() })
     }
 
     fn next_credentials(&mut self, observed: &Derived) {

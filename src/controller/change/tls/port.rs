@@ -7,7 +7,7 @@ use crate::controller::change::client_ca;
 use crate::controller::observe::Derived;
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::secrets::{SecretError, Secrets};
-use crate::controller::observe::security::Security;
+use crate::controller::observe::security::{Hazard, Security};
 use crate::controller::render::protection::{Side, TlsLevel};
 use crate::etcd::desired::{Certificates, Port};
 
@@ -182,7 +182,8 @@ impl Security {
         }
 
         if self.hazard.is_none() && (!has_wanted || usable.is_err()) {
-            self.hazard = switch.check_restart(&side).err().map(|error| error.to_string());
+            let error = switch.check_restart(&side).err();
+            self.hazard = error.map(|error| Hazard::Unusable(error.to_string()));
         }
         self.faults.extend(usable.err().map(|error| error.to_string()));
         side

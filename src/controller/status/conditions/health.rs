@@ -61,7 +61,7 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
         finding(Reason::Terminating, format!("it is being deleted; {}", waits(observed)))
     } else if observed.record.is_none() {
         // A quorum that never was can't be lost.
-        let why = incomplete_bootstrap(observed).unwrap_or_else(|| waits(observed));
+        let why = incomplete_bootstrap(observed).map_or_else(|| waits(observed), String::from);
         finding(Reason::NotQuorateYet, format!("no member answers linearizable reads yet; {why}"))
     } else if observed.reports().next().is_none() {
         finding(Reason::NotReported, format!("no member reports; {}", waits(observed)))

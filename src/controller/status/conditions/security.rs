@@ -11,16 +11,17 @@ use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::{Mechanism, Plan, Progress};
+use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::render::protection::TlsLevel;
+use crate::controller::way_out::Stall;
 use crate::etcd::Reason;
 use crate::etcd::desired::Port;
 use crate::etcd::operation::OpSource;
 
 /// Returns why a Secret can't be read, written or issued. Such an error is the cause of any fault
 /// in the Secret's content.
-fn secrets_error(plan: &Plan) -> Option<&String> {
-    if let Progress::Stalled(why) = plan.progress(Mechanism::Secrets) { Some(why) } else { None }
+fn secrets_error(plan: &Plan) -> Option<&str> {
+    plan.progress(Mechanism::Secrets).stall().map(Stall::message)
 }
 
 pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
@@ -39,7 +40,8 @@ fn check_tls(observed: &Observed, plan: &Plan) -> Assessment {
     if let Some(why) = secrets_error(plan) {
         return finding(Reason::InvalidSecret, why);
     }
-    if let Some(why) = security.faults.first().or(security.hazard.as_ref()) {
+    let hazard = security.hazard.as_ref().map(|hazard| Stall::from_hazard(observed, hazard));
+    if let Some(why) = security.faults.first().cloned().or(hazard.map(String::from)) {
         if plan.is_open(Mechanism::Secrets) {
             return finding(Reason::Changing, "the certificates are being issued");
         }

@@ -12,9 +12,10 @@ use crate::controller::change::operation::kind::{
 };
 use crate::controller::change::size::advise_size;
 use crate::controller::observe::copies::LostCopies;
-use crate::controller::observe::node::command_to_delete;
+
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::controller::way_out::{Stall, WayOut};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{Operation, OperationResult};
 
@@ -37,7 +38,7 @@ pub(super) fn prepare(
     let present = present_cluster(observed).map_err(Next::Failed)?;
     let origin = kind.origin(observed, present).map_err(Next::Failed)?;
     check_claims(observed).map_err(Next::Failed)?;
-    observed.check_nodes().map_err(|why| Next::Stalled(format!("waits: {why}")))?;
+    observed.check_nodes().map_err(|lost| wait_for(Stall::from_lost_nodes(observed, &lost)))?;
     check_preparer(observed, operation).map_err(Next::Failed)?;
 
     let replicas = awake_size(&observed.etcd, observed.target.pods);
@@ -71,7 +72,7 @@ pub(super) fn prepare(
         for pod in &observed.pods {
             observed
                 .check_deletion(&pod.name)
-                .map_err(|why| Next::Stalled(format!("waits: {why}")))?;
+                .map_err(|why| wait_for(Stall::from_no_successor(observed, &why)))?;
         }
 
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
@@ -95,6 +96,10 @@ pub(super) fn prepare(
         }
     };
     ask_to_prepare(observed, operation, pod, origin)
+}
+
+fn wait_for(stall: Stall) -> Next {
+    Next::Stalled(stall.after("waits: "))
 }
 
 /// Whether an operation is a succession whose new cluster has yet to start.
@@ -125,7 +130,8 @@ fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), OpFa
 /// present data.
 pub(super) fn check_claims(observed: &Observed) -> Result<(), OpFault> {
     let Err(why) = observed.check_copies(LostCopies::Cluster) else { return Ok(()) };
-    Err(OpFault::new(NOT_READY, format!("the cluster wasn't replaced, since {why}")))
+    let stall = Stall::from_risk(observed, &why).after("the cluster wasn't replaced, since ");
+    Err(OpFault::new(NOT_READY, stall))
 }
 
 /// Returns the present cluster, if all its members belong to this Etcd.
@@ -145,7 +151,7 @@ fn present_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
         }
         None if let Some(advice) = advise_size(observed) => Err(OpFault::new(
             NOT_READY,
-            format!("{} has no cluster yet. {}", etcd.name, advice.sentence()),
+            format!("{} has no cluster yet. {}", etcd.name, advice.way_out()),
         )),
         None => {
             let message = format!(
@@ -167,11 +173,10 @@ fn can_work(pod: &Pod) -> bool {
 fn why_none_can_restore(observed: &Observed) -> Next {
     let is_lost = |pod: &Pod| observed.is_stranded(pod) || pod.has_failing_disk();
     match observed.pods.first() {
-        Some(pod) if observed.pods.iter().all(is_lost) => Next::Stalled(format!(
-            "no member has a usable volume ({}). To give up the data on that volume: {}",
-            pod.waits_for().unwrap_or_default(),
-            command_to_delete(&observed.etcd, &pod.name, pod.placement)
-        )),
+        Some(pod) if observed.pods.iter().all(is_lost) => {
+            let cause = format!("no member has a usable volume ({})", pod.explain_unready());
+            Next::Stalled(Stall::new(cause, WayOut::new_volume(observed, pod)))
+        }
         _ => Next::Waits("no member reports".to_owned()),
     }
 }
@@ -321,6 +326,7 @@ fn ask_to_prepare(
     };
     let (restore, from) = match origin {
         DataOrigin::Backup(_) if let Some(why) = &observed.refusal => {
+            let why = Stall::from_refusal(observed, why);
             return Err(Next::Waits(format!("waits: no pod can get access to the backup: {why}")));
         }
         DataOrigin::Backup(backup) => (Some(backup), None),
@@ -387,11 +393,9 @@ fn failing_template(observed: &Observed) -> Option<Next> {
     if current().any(|pod| pod.report().is_some()) {
         return None;
     }
-    let why =
-        current().find(|pod| pod.trouble.is_some() && !observed.is_stranded(pod))?.waits_for()?;
-    Some(Next::Stalled(format!(
-        "waits: no serving member stops while a new pod can't start: {why}"
-    )))
+    let pod = current().find(|pod| pod.trouble.is_some() && !observed.is_stranded(pod))?;
+    let stall = Stall::from_member(observed, pod);
+    Some(wait_for(stall.after("no serving member stops while a new pod can't start: ")))
 }
 
 /// Whether the members have had their time to answer.

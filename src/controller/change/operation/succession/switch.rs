@@ -10,6 +10,7 @@ use crate::controller::change::operation::kind::{Next, StageEntry, why_no_voter}
 use crate::controller::observe::node::Placement;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
+use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
 
@@ -37,7 +38,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
 
     match observed.check_nodes() {
         Ok(()) => Next::Waits("all members stop".to_owned()),
-        Err(why) => Next::Stalled(why.to_string()),
+        Err(lost) => Next::Stalled(Stall::from_lost_nodes(observed, &lost)),
     }
 }
 

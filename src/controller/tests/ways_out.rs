@@ -1,0 +1,144 @@
+//! Tests the ways out of stalls: when a stall counts, and what may delete data.
+
+use super::comparison::set_unhealthy;
+use super::deletion::joined;
+use super::*;
+use crate::admin::overview::{Ages, Summary};
+
+/// Decides once, and keeps what a running controller keeps.
+fn step(world: &mut World, seconds: i64) -> Vec<Write> {
+    world.pass(seconds);
+    let outcome = world.reconcile();
+    world.etcd.status = outcome.status;
+    world.waits = outcome.waits;
+    outcome.writes
+}
+
+fn stalled(world: &World) -> ConditionState {
+    world.condition("Stalled")
+}
+
+#[test]
+fn progress_in_the_config_map_is_no_step_of_a_deletion() {
+    let mut world = joined();
+    set_unhealthy(&mut world, 3, true);
+
+    for round in 0..13 {
+        report_mut(&mut world.pods[0]).committed = Some(100 + round);
+        assert_writes!(step(&mut world, 10), [Write::Apply { kind: Kind::ConfigMap, .. }]);
+        assert_ne!(world.etcd.status.condition("Stalled").unwrap().status, "False", "{round}");
+
+        world.make();
+        step(&mut world, 0);
+    }
+
+    world.assert_condition("Stalled", "True", "Start src-0");
+    world.assert_condition("Left", "False", "etcdctl main -n shop -- member remove 3");
+}
+
+#[test]
+fn stall_that_pauses_without_progress_keeps_its_time() {
+    let mut world = at_rest(&three());
+    world.pods[1].is_ready = false;
+
+    for round in 0..=12 {
+        let is_rejected = round % 2 == 0;
+        let failure = Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy");
+        world.failures = Vec::from_iter(is_rejected.then_some(failure));
+        step(&mut world, 10);
+        assert_eq!(stalled(&world).reason == "NoProgress", round == 12, "{round}");
+    }
+}
+
+#[test]
+fn real_progress_gives_a_stall_its_patience_again() {
+    let mut world = at_rest(&three());
+    world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
+    world.pods[1].is_ready = false;
+    step(&mut world, 0);
+    step(&mut world, 100);
+
+    world.pods[1].is_ready = true;
+    step(&mut world, 0);
+    step(&mut world, 100);
+    assert_eq!(stalled(&world).reason, "Hindered");
+
+    step(&mut world, 20);
+    assert_eq!(stalled(&world).reason, "NoProgress");
+}
+
+/// Lets the last member wait with the data of a cluster.
+fn wait_with_data(world: &mut World, cluster: u64, why: WaitReason) {
+    let pod = &mut world.pods[2];
+    pod.is_ready = false;
+    pod.claim.as_mut().unwrap().volume = Some("pv-2".to_owned());
+    lose_role(pod, why);
+    report_mut(pod).volume =
+        Volume::Data { member: MemberId(2), cluster: ClusterId(cluster), starts: 1 };
+}
+
+#[test]
+fn volume_is_deleted_only_if_others_serve_its_data() {
+    const DELETE: &str = "kubectl delete pvc/main-main-2 pod/main-2 -n shop";
+    const RETAIN: &str = "kubectl patch pv pv-2 -p \
+                          '{\"spec\":{\"persistentVolumeReclaimPolicy\":\"Retain\"}}' && ";
+
+    let cases: [(&str, u64, WaitReason, Change); 4] = [
+        ("", 9, WaitReason::Removed, |_| {}),
+        (RETAIN, 77, WaitReason::ForeignData, |_| {}),
+        (RETAIN, 9, WaitReason::Removed, |world| {
+            world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
+        }),
+        (RETAIN, 9, WaitReason::Removed, |world| {
+            let alarm = json!({"kind": "CORRUPT", "member": "1"});
+            report_mut(&mut world.pods[0]).alarms = vec![serde_json::from_value(alarm).unwrap()];
+        }),
+    ];
+    for (number, (first, cluster, why, change)) in cases.into_iter().enumerate() {
+        let mut world = at_rest(&three());
+        wait_with_data(&mut world, cluster, why);
+        change(&mut world);
+
+        let message = stalled(&world).message;
+        assert!(message.ends_with(&format!(": {first}{DELETE}")), "{number}: {message}");
+    }
+}
+
+/// The policies in `data-deletion.yaml` look for these words.
+#[test]
+fn foreign_stateful_set_is_not_to_be_deleted() {
+    let mut world = World::new(&three());
+    world.pods.clear();
+    world.first_mut(Kind::StatefulSet)["metadata"] = json!({"name": "main"});
+
+    let status = world.decide().status;
+    let error = &status.last_errors[0].description;
+    assert!(error.starts_with("the StatefulSet ") && error.contains("rename it"), "{error}");
+    assert!(stalled(&world).message.ends_with("kubectl delete etcd main -n shop"));
+}
+
+#[test]
+fn status_takes_the_next_step_from_no_message() {
+    let mut world = at_rest(&three());
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        lose_role(pod, WaitReason::Version);
+        report_mut(pod).waiting.as_mut().unwrap().message =
+            "it is too old. To go on: kubectl get nothing".to_owned();
+    }
+    step(&mut world, 0);
+    let next_step = |world: &World| {
+        let lines = Summary::new(world.etcd.clone(), &world.pods, None).lines(Ages::Without);
+        let after = lines.into_iter().map(|line| line.text).skip_while(|it| it != "next step");
+        after.skip(1).take(2).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        next_step(&world),
+        ["  Correct spec.etcd.image", "    kubectl edit etcd main -n shop"]
+    );
+
+    // The controller of 0.7.0 replaces all recommendations, and writes no way out.
+    world.etcd.status.recommendations.clear();
+    world.etcd.status.conditions.retain(|condition| condition.kind != "Stalled");
+    assert_eq!(next_step(&world), ["  To go on", "    kubectl get nothing"]);
+}

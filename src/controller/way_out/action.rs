@@ -1,0 +1,158 @@
+//! What a person can do to end a wait.
+
+use super::other_copy::OtherCopy;
+use crate::base::member::MemberId;
+use crate::controller::observe::Claim;
+
+/// The four kinds of ways out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    Edit(Edit),
+    Run(Command),
+    Change(ObjectChange),
+    Repair(Cause),
+}
+
+/// A request about the Etcd itself, which has to pass admission.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Edit {
+    Scale(u32),
+    AllowQuorumLoss,
+    /// These source members may leave without a comparison. Each keeps its data.
+    AllowSourceRemoval(Vec<String>),
+    /// This field gets a value that only the person knows.
+    Correct(&'static str),
+    /// The Etcd is deleted, and created again on its PVCs.
+    Recreate,
+    /// The Etcd is deleted, and created under another name.
+    Rename,
+    /// The Etcd is deleted, and created again without these volumes.
+    StartEmpty(KeptVolumes),
+}
+
+/// A command of etcd-warden.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    Recover,
+    /// Restores the latest backup. The members set their present data aside.
+    Restore,
+    RescueVolumes,
+    SaveBackup,
+    /// Replaces the member with this name, and deletes its PVC.
+    ReplaceMember(String, OtherCopy),
+    /// Removes a member that isn't this Etcd's from the cluster. The member keeps its data.
+    RemoveMember(MemberId),
+}
+
+/// A change of another object than the Etcd.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ObjectChange {
+    /// The PVC of the member with this ordinal is deleted, and so is the pod.
+    DeleteVolume {
+        ordinal: u32,
+        by_force: bool,
+        proof: OtherCopy,
+    },
+    /// The same, but the `PersistentVolume` stays.
+    SetVolumeAside {
+        ordinal: u32,
+        by_force: bool,
+        kept: KeptVolumes,
+    },
+    /// PVCs without a pod are deleted, and their `PersistentVolumes` stay.
+    SetClaimsAside(KeptVolumes),
+    /// The members with these ordinals get each other's volumes.
+    SwapVolumes(u32, u32),
+    /// The PVC with this name loses its owner references.
+    DisownClaim(String),
+    DeleteAllPods,
+    /// These nodes are marked as out of service.
+    FenceNodes(Vec<String>),
+    /// The StatefulSet loses these finalizers.
+    RemoveFinalizers(Vec<String>),
+    /// A source's StatefulSet, given as kubectl's arguments, is scaled out.
+    ScaleSource {
+        set: String,
+        replicas: u64,
+    },
+    /// The controller may scale this StatefulSet of a source down.
+    AllowSourceStop {
+        set: String,
+    },
+    /// Another owner's object is deleted. It must be of a kind that has no pods and no volumes.
+    DeleteForeign {
+        kind: &'static str,
+        name: String,
+    },
+    /// The objects of an earlier Etcd of this name are deleted, apart from its PVCs.
+    DeleteEarlierObjects,
+    /// The deletion of the CRD is confirmed. All PVCs stay.
+    AllowCrdDeletion,
+}
+
+/// A cause outside of etcd-warden, which a person repairs by other means.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The pod with this name doesn't reach the API server.
+    ApiServer(String),
+    Network,
+    /// The node of the pod with this name is down.
+    Node(String),
+    /// The pod with this name doesn't start or end. Its events say why.
+    Pod(String),
+    /// A member fails, and its container log says why.
+    Member,
+    /// These voters of other owners are down.
+    Voters(Vec<String>),
+    /// The source doesn't fit the spec, or takes no new member.
+    Source,
+    /// Another Etcd of the cluster, given as `NAMESPACE/NAME`, has to go on first.
+    OtherEtcd(String),
+    /// The storage provides no volume, doesn't expand one, or fails.
+    Storage,
+    /// Something sets a retention policy that deletes PVCs.
+    RetentionPolicy,
+    /// The `ResourceQuota` with this name is too small.
+    Quota(String),
+    /// The API server, or a policy, rejects a request.
+    RejectedRequest,
+    /// A Secret or a ConfigMap is missing, or has the wrong content.
+    Secret,
+    BackupStore,
+    /// Members have different keys, and a person has to choose the right copy.
+    DifferentKeys,
+    /// A later release has written what this release can't read.
+    Release,
+    /// This page of the manual has the steps.
+    Manual(&'static str),
+}
+
+/// PVCs whose data outlasts them, because their `PersistentVolumes` are retained first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct KeptVolumes {
+    pub(super) claims: Vec<String>,
+    pub(super) volumes: Vec<String>,
+}
+
+/// Stands for a volume whose name isn't known. The command then fails before it deletes anything.
+const UNKNOWN_VOLUME: &str = "PV";
+
+impl KeptVolumes {
+    pub(crate) fn from_claims<'c>(claims: impl IntoIterator<Item = &'c Claim>) -> Self {
+        let mut kept = Self { claims: Vec::new(), volumes: Vec::new() };
+        for claim in claims {
+            kept.claims.push(claim.name.clone());
+            match &claim.volume {
+                Some(volume) => kept.volumes.push(volume.clone()),
+                None if claim.capacity.is_some() => kept.volumes.push(UNKNOWN_VOLUME.to_owned()),
+                None => {}
+            }
+        }
+        kept
+    }
+
+    /// Stands for a PVC that the controller hasn't seen.
+    pub(super) fn from_unseen_claim(name: String) -> Self {
+        Self { claims: vec![name], volumes: vec![UNKNOWN_VOLUME.to_owned()] }
+    }
+}

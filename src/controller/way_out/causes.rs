@@ -1,0 +1,164 @@
+//! The ways out for errors about objects, volumes, nodes and Secrets.
+
+use super::action::{Cause, Command, Edit, ObjectChange};
+use super::stall::{Stall, WayOut};
+use crate::controller::observe::copies::DataRisk;
+use crate::controller::observe::membership::has_quorum;
+use crate::controller::observe::node::LostNodes;
+use crate::controller::observe::quota::TrialError;
+use crate::controller::observe::security::Hazard;
+use crate::controller::observe::trial::{NoSuccessor, PodRefusal};
+use crate::controller::observe::{Derived, Observed};
+use crate::controller::problem::{Problem, ProblemCode};
+
+impl Stall {
+    /// Gives a request that fails its way out.
+    pub(crate) fn from_rejection(error: impl Into<String>) -> Self {
+        Self::new(error, WayOut::repair(Cause::RejectedRequest))
+    }
+
+    /// Gives an error about the content of a Secret its way out.
+    pub(crate) fn from_secret(error: impl Into<String>) -> Self {
+        Self::new(error, WayOut::repair(Cause::Secret))
+    }
+
+    pub(crate) fn from_problem(observed: &Derived, problem: &Problem) -> Self {
+        let way_out = match problem.code {
+            ProblemCode::Unreadable | ProblemCode::Render => {
+                WayOut::edit(&observed.etcd, Edit::Correct("the spec"))
+            }
+            ProblemCode::ConfigMap | ProblemCode::Record => WayOut::repair(Cause::Release),
+            ProblemCode::ForeignObject | ProblemCode::ForeignOptionalObject => {
+                WayOut::edit(&observed.etcd, Edit::Rename)
+            }
+            ProblemCode::GrowVolume(_) => WayOut::repair(Cause::Storage),
+            ProblemCode::Sync(_)
+            | ProblemCode::Delete(_)
+            | ProblemCode::Finalizer
+            | ProblemCode::PatchEtcd
+            | ProblemCode::ReplacePod
+            | ProblemCode::ResizePod
+            | ProblemCode::ResizeUnsupported
+            | ProblemCode::PatchPod
+            | ProblemCode::RecordCluster
+            | ProblemCode::CreateOpsTask => WayOut::repair(Cause::RejectedRequest),
+        };
+        Self::new(&problem.message, way_out)
+    }
+
+    /// Gives the message about members with different keys its way out.
+    pub(crate) fn from_difference(difference: String) -> Self {
+        Self::new(difference, WayOut::repair(Cause::DifferentKeys))
+    }
+
+    pub(crate) fn from_lost_nodes(observed: &Derived, lost: &LostNodes) -> Self {
+        let fence = ObjectChange::FenceNodes(lost.nodes.iter().cloned().collect());
+        Self::new(lost.to_string(), WayOut::change(&observed.etcd, fence))
+    }
+
+    pub(crate) fn from_refusal(observed: &Derived, refusal: &PodRefusal) -> Self {
+        let way_out = match refusal {
+            PodRefusal::TerminatingSet { finalizers, .. } => {
+                WayOut::change(&observed.etcd, ObjectChange::RemoveFinalizers(finalizers.clone()))
+            }
+            PodRefusal::OverQuota { quota, .. } => WayOut::repair(Cause::Quota(quota.clone())),
+            PodRefusal::FailedTrial(
+                TrialError::MissingObject { .. } | TrialError::MissingKey { .. },
+            ) => WayOut::repair(Cause::Secret).saying("Create it, or correct the spec"),
+            PodRefusal::FailedTrial(TrialError::Rejected(_) | TrialError::RequestFailed(_)) => {
+                WayOut::repair(Cause::RejectedRequest)
+            }
+        };
+        Self::new(refusal.to_string(), way_out)
+    }
+
+    pub(crate) fn from_no_successor(observed: &Derived, error: &NoSuccessor) -> Self {
+        let preface = format!("{} isn't deleted, since it wouldn't return: ", error.pod);
+        Self::from_refusal(observed, &error.refusal).after(&preface)
+    }
+
+    pub(crate) fn from_risk(observed: &Derived, risk: &DataRisk) -> Self {
+        let way_out = match risk {
+            DataRisk::RetentionPolicy { .. } => WayOut::repair(Cause::RetentionPolicy),
+            DataRisk::OwnedClaim { claim } => {
+                WayOut::change(&observed.etcd, ObjectChange::DisownClaim(claim.clone()))
+            }
+            DataRisk::DeletedClaims(_) => return for_deleted_claims(observed, risk.to_string()),
+            DataRisk::DeletedClaimsOfOthers { etcd, .. } => {
+                WayOut::repair(Cause::OtherEtcd(etcd.clone()))
+            }
+        };
+        Self::new(risk.to_string(), way_out)
+    }
+
+    pub(crate) fn from_hazard(observed: &Observed, hazard: &Hazard) -> Self {
+        match hazard {
+            Hazard::Unusable(why) => Self::from_secret(why),
+            Hazard::Distrusted { .. } => {
+                Self::from_lost_ca(observed, hazard.to_string(), "Put back the former Secrets")
+            }
+        }
+    }
+
+    /// Returns the ways out if running members trust only a CA that the Secrets no longer have.
+    /// All pods may restart at once with the new CA, if that is safe.
+    pub(crate) fn from_lost_ca(observed: &Observed, cause: String, instruction: &str) -> Self {
+        let restore = WayOut::repair(Cause::Secret);
+        if observed.security.is_shared {
+            return Self::new(cause, restore.saying(instruction));
+        }
+        if observed.on_deleted_claims().next().is_some() {
+            let instruction = format!("{instruction}. Delete no pod, since a PVC is deleted");
+            return Self::new(cause, restore.saying(instruction));
+        }
+
+        Self::new(cause, restore.saying(instruction))
+            .or(WayOut::change(&observed.etcd, ObjectChange::DeleteAllPods))
+    }
+}
+
+impl Derived {
+    /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is
+    /// deleted.
+    pub(crate) fn explain_deleted_claims(&self) -> Option<Stall> {
+        Some(Stall::from_risk(self, &self.find_deleted_claims()?))
+    }
+
+    /// Names the links that have stayed broken, and their consequence.
+    pub(crate) fn explain_partition(&self) -> Option<Stall> {
+        let confirmed = self.broken_links().into_iter().filter(|link| link.is_confirmed);
+        let confirmed: Vec<String> = confirmed.map(|link| link.describe()).collect();
+        if confirmed.is_empty() {
+            return None;
+        }
+
+        let repair = WayOut::repair(Cause::Network).saying(
+            "Repair the network between them. Until then, evictions wait, since the loss of \
+             another member could stop the cluster",
+        );
+        Some(Stall::new(confirmed.join(", "), repair))
+    }
+}
+
+fn for_deleted_claims(observed: &Derived, cause: String) -> Stall {
+    let etcd = &observed.etcd;
+    if observed.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
+        let retain = WayOut::repair(Cause::Manual("deleted-pvc.md#no-member-can-start"))
+            .saying("If no member can start in its present pod, retain the volume");
+        return Stall::new(cause, retain);
+    }
+    if !has_quorum(observed) {
+        let save = WayOut::run(etcd, Command::SaveBackup)
+            .saying("Without a quorum, no member can copy it. Save it now");
+        let steps = WayOut::repair(Cause::Manual("deleted-pvc.md#without-a-quorum"));
+        return Stall::new(cause, save).or(steps.saying("Then follow the steps"));
+    }
+    if etcd.spec.replicas > 0 {
+        return Stall::new(cause, WayOut::run(etcd, Command::RescueVolumes));
+    }
+
+    let pods = observed.target.pods;
+    let wake = WayOut::edit(etcd, Edit::Scale(pods))
+        .saying(format!("Set spec.replicas to {pods}, so that it can move to new volumes"));
+    Stall::new(cause, wake)
+}

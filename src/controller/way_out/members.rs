@@ -1,0 +1,252 @@
+//! The ways out for a member that doesn't serve, and for whatever waits for the members.
+
+use super::action::{Cause, Command, Edit, KeptVolumes, ObjectChange};
+use super::other_copy::OtherCopy;
+use super::stall::{Stall, WayOut};
+use crate::base::member::{Listed, Report, Volume, WaitReason};
+use crate::controller::observe::membership::{has_quorum, is_own, unhealthy_others};
+use crate::controller::observe::node::{Blame, Placement};
+use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Pod, ReportState};
+use crate::controller::render::claim_name;
+
+const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the memory or CPU request in \
+                              spec.etcd.resources, or check spec.schedulingConstraints. If its \
+                              node is lost, see docs/lost-nodes.md";
+
+impl Stall {
+    /// Quotes what a pod waits for, with the ways out.
+    pub(crate) fn from_member(observed: &Derived, pod: &Pod) -> Self {
+        let cause = pod.explain_unready();
+        let stall = find_own_fault(observed, pod, &cause);
+        stall.unwrap_or_else(|| Self::from_cluster(observed, &cause)).quoting(&pod.name)
+    }
+
+    /// Gives a wait for the members the ways out of whatever is wrong with the cluster.
+    pub(crate) fn from_cluster(observed: &Derived, cause: &str) -> Self {
+        Self::find_fault(observed, cause)
+            .unwrap_or_else(|| Self::new(cause, WayOut::repair(Cause::Member)))
+    }
+
+    /// The same, but returns `None` if no fault of the cluster is known.
+    pub(crate) fn find_fault(observed: &Derived, cause: &str) -> Option<Self> {
+        let mut pods = observed.pods.iter().filter(|pod| !observed.membership(pod).is_departed());
+        pods.find_map(|pod| find_own_fault(observed, pod, cause))
+            .or_else(|| Self::find_alarm(observed, cause))
+            .or_else(|| Self::find_down_voters(observed, cause))
+            .or_else(|| Some(Self::new(cause, WayOut::repair(find_missing_part(observed)?))))
+    }
+
+    /// Returns the ways out for the voters of other owners that are down.
+    pub(crate) fn find_down_voters(observed: &Derived, cause: &str) -> Option<Self> {
+        let down = unhealthy_others(observed);
+        let (id, name) = down.first_key_value()?;
+        let start = WayOut::repair(Cause::Voters(down.values().cloned().collect()));
+
+        // If members differ, the right copy may be on that voter.
+        let can_remove = has_quorum(observed) && observed.difference().is_none();
+        let remove = WayOut::run(&observed.etcd, Command::RemoveMember(*id))
+            .saying(format!("If {name} is gone for good, remove it"));
+        Some(Self::new(cause, start).or(can_remove.then_some(remove)))
+    }
+
+    /// Returns the way out for an alarm of etcd.
+    pub(crate) fn find_alarm(observed: &Derived, cause: &str) -> Option<Self> {
+        let way_out = if observed.has_alarm(CORRUPT) {
+            WayOut::repair(Cause::Manual("member-down.md#members-have-different-data"))
+        } else if !observed.has_alarm(NOSPACE) {
+            return None;
+        } else if observed.target.others.all > 0 {
+            WayOut::repair(Cause::Manual("database-full.md"))
+        } else {
+            correct(observed, "spec.etcd.quota").saying("Raise spec.etcd.quota, or delete keys")
+        };
+        Some(Self::new(cause, way_out))
+    }
+}
+
+impl WayOut {
+    /// Gives a member a new volume. The present volume is only deleted if its data exists
+    /// elsewhere.
+    pub(crate) fn new_volume(observed: &Derived, pod: &Pod) -> Self {
+        let ordinal = pod.ordinal;
+        let by_force = pod.placement == Placement::Lost;
+        let change = match (OtherCopy::find(observed, pod), &pod.claim) {
+            (Some(proof), _) => ObjectChange::DeleteVolume { ordinal, by_force, proof },
+            (None, Some(claim)) => {
+                let kept = KeptVolumes::from_claims([claim]);
+                ObjectChange::SetVolumeAside { ordinal, by_force, kept }
+            }
+            (None, None) => {
+                let kept = KeptVolumes::from_unseen_claim(claim_name(&observed.etcd, &pod.name));
+                ObjectChange::SetVolumeAside { ordinal, by_force, kept }
+            }
+        };
+        Self::change(&observed.etcd, change)
+    }
+
+    /// The same by `replace-member`, which first removes the member from the cluster.
+    pub(crate) fn replace(observed: &Derived, pod: &Pod) -> Self {
+        let Some(proof) = OtherCopy::find(observed, pod) else {
+            return Self::new_volume(observed, pod);
+        };
+        let member = observed.etcd.member(pod.ordinal);
+        Self::run(&observed.etcd, Command::ReplaceMember(member, proof))
+    }
+
+    /// Lets these source members leave without a comparison, with those that are named already.
+    pub(crate) fn allow_source_removal(observed: &Derived, members: &[&str]) -> Self {
+        let all = observed.named_sources().into_iter().chain(members.iter().copied());
+        Self::edit(&observed.etcd, Edit::AllowSourceRemoval(all.map(str::to_owned).collect()))
+    }
+
+    /// Returns the way out for a pod that may be unschedulable only because of its spec.
+    pub(crate) fn check_requests(observed: &Derived) -> Self {
+        correct(observed, "spec.etcd.resources").saying(CHECK_REQUESTS)
+    }
+}
+
+fn correct(observed: &Derived, field: &'static str) -> WayOut {
+    WayOut::edit(&observed.etcd, Edit::Correct(field))
+}
+
+/// Finds what keeps members from a quorum, if no member has a fault of its own.
+fn find_missing_part(observed: &Derived) -> Option<Cause> {
+    if let Some(ordinal) = observed.missing_pod() {
+        return Some(Cause::Pod(observed.etcd.pod_name(ordinal)));
+    }
+    if let Some(related) = observed.related_etcds.iter().find(|other| !other.absences.is_empty()) {
+        return Some(Cause::OtherEtcd(related.etcd.clone()));
+    }
+
+    let is_cut_off = |pod: &Pod| pod.wait_reason().is_some_and(WaitReason::is_about_the_cluster);
+    if !observed.pods.iter().any(is_cut_off) && observed.broken_links().is_empty() {
+        return None;
+    }
+    let others = &observed.etcd.status.other_voters;
+    Some(if others.is_empty() || has_quorum(observed) {
+        Cause::Network
+    } else {
+        Cause::Voters(others.clone())
+    })
+}
+
+/// Returns `None` if the member serves, or only waits for other members.
+fn find_own_fault(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
+    let way_out = match &pod.report_state {
+        _ if observed.lost_node(pod).is_some() => WayOut::repair(Cause::Node(pod.name.clone())),
+        _ if pod.is_terminating => WayOut::repair(Cause::Pod(pod.name.clone())),
+        ReportState::Missing | ReportState::Stale => for_pod_without_agent(observed, pod),
+        ReportState::Invalid(_) => WayOut::repair(Cause::Release),
+        ReportState::Expired { .. } => WayOut::repair(Cause::ApiServer(pod.name.clone())),
+        ReportState::Current(report) => return for_wait_reason(observed, pod, report, cause),
+    };
+    Some(Stall::new(cause, way_out))
+}
+
+fn for_pod_without_agent(observed: &Derived, pod: &Pod) -> WayOut {
+    let Some(trouble) = &pod.trouble else { return WayOut::repair(Cause::Pod(pod.name.clone())) };
+    if let Some(claim) = pod.claim.as_ref().filter(|claim| claim.capacity.is_none()) {
+        let hint = claim.hint(&observed.etcd.namespace);
+        return WayOut::repair(Cause::Storage).saying(format!("Give the PVC a volume: {hint}"));
+    }
+    if pod.placement != Placement::Unschedulable {
+        return correct(observed, "spec.etcd")
+            .saying("Correct the spec, or the image or Secret that it names");
+    }
+
+    match Blame::from_message(trouble) {
+        Blame::Spec => correct(observed, "spec.etcd.resources")
+            .saying("Add a node, or correct spec.etcd.resources or spec.schedulingConstraints"),
+        Blame::Unclear => WayOut::check_requests(observed),
+        Blame::Node => WayOut::repair(Cause::Node(pod.name.clone())),
+    }
+}
+
+/// Has the ways out for each reason why an agent waits. `change::returning` adds the operations,
+/// which the controller must be known to accept.
+fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) -> Option<Stall> {
+    let way_out = match report.waiting.as_ref()?.why {
+        WaitReason::Unhealthy if pod.is_withdrawn() => {
+            WayOut::repair(Cause::Manual("prepare-join.md#room-in-the-quota"))
+        }
+        WaitReason::AwaitingBootstrap
+        | WaitReason::Unreachable
+        | WaitReason::Unhealthy
+        | WaitReason::CatchingUp
+        | WaitReason::Terminating
+        | WaitReason::RolledBack => return None,
+        WaitReason::ApiServer => WayOut::repair(Cause::ApiServer(pod.name.clone())),
+        WaitReason::Certificate => WayOut::repair(Cause::Secret),
+        WaitReason::Authentication => correct(observed, "spec.etcd.authSecretRef"),
+        WaitReason::SourceMismatch => WayOut::repair(Cause::Manual("migrate.md#if-the-move-waits")),
+        WaitReason::OtherLearner => {
+            let mut learners = report.members.iter().filter(|member| member.learner);
+            remove(observed, learners.find(|learner| !is_own(observed, learner))?)
+        }
+        WaitReason::Version => correct(observed, "spec.etcd.image"),
+        WaitReason::Space => correct(observed, "spec.storageCapacity")
+            .saying("Raise the volume's size, or the quota"),
+        WaitReason::ForeignData => match find_owner_of_volume(observed, pod, report) {
+            Some(owner) => {
+                WayOut::change(&observed.etcd, ObjectChange::SwapVolumes(pod.ordinal, owner))
+            }
+            None => WayOut::new_volume(observed, pod),
+        },
+        // A member with an empty volume joins again once the others have a quorum.
+        WaitReason::DataLost if report.volume == Volume::Empty => return None,
+        WaitReason::DataLost => {
+            OtherCopy::find(observed, pod)?;
+            WayOut::new_volume(observed, pod)
+        }
+        WaitReason::Collision => return Some(for_collision(observed, report, cause)),
+        WaitReason::Removed if observed.is_to_leave(pod) => return None,
+        WaitReason::Removed => WayOut::new_volume(observed, pod),
+        // A member that leaves stops its etcd.
+        WaitReason::EtcdCrashLooping if pod.is_leaving() => return None,
+        WaitReason::EtcdCrashLooping => WayOut::repair(Cause::Member),
+        WaitReason::Configuration if pod.has_failing_disk() => WayOut::repair(Cause::Storage),
+        WaitReason::Configuration => correct(observed, "spec.etcd")
+            .saying("Correct the spec, or the image, Secret or storage that it names"),
+        WaitReason::Restoring | WaitReason::RestoreFailed => WayOut::repair(Cause::BackupStore),
+        WaitReason::Other => WayOut::repair(Cause::Release),
+    };
+    Some(Stall::new(cause, way_out))
+}
+
+fn remove(observed: &Derived, member: &Listed) -> WayOut {
+    WayOut::run(&observed.etcd, Command::RemoveMember(member.id))
+}
+
+/// Returns the ordinal of the other member whose data a pod's volume has, while the cluster may
+/// still count on that data.
+fn find_owner_of_volume(observed: &Derived, pod: &Pod, report: &Report) -> Option<u32> {
+    let held = report.held_id()?;
+    let is_removed =
+        !report.members.is_empty() && report.members.iter().all(|member| member.id != held);
+    if is_removed {
+        return None;
+    }
+
+    let mut others = (0..observed.target.pods).filter(|ordinal| *ordinal != pod.ordinal);
+    others.find(|ordinal| {
+        let name = observed.etcd.member(*ordinal);
+        let last = observed.target.starts.of(&observed.etcd.pod_name(*ordinal));
+        last.is_some_and(|last| last.member == held)
+            || report.members.iter().any(|member| member.id == held && member.name == name)
+    })
+}
+
+/// The name and the URLs of an Etcd's members can't be changed.
+fn for_collision(observed: &Derived, report: &Report, cause: &str) -> Stall {
+    // An entry that was never started has no name.
+    let has_name = |member: &&Listed| member.name == report.name;
+    let named = report.members.iter().find(has_name);
+    let unstarted = report.members.iter().find(|member| member.name.is_empty());
+    if let (None, Some(unstarted)) = (named, unstarted) {
+        return Stall::new(cause, remove(observed, unstarted));
+    }
+
+    let dead = named.filter(|member| member.unhealthy);
+    Stall::new(cause, WayOut::edit(&observed.etcd, Edit::Rename))
+        .or(dead.map(|member| remove(observed, member)))
+}

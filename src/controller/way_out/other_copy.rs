@@ -1,0 +1,62 @@
+//! The proof that the data on a member's volume exists elsewhere.
+
+use crate::base::member::{ClusterId, Volume, quorum};
+use crate::controller::observe::membership::has_quorum;
+use crate::controller::observe::{CORRUPT, Derived, Pod};
+
+/// Proves that a quorum serves a volume's data from other volumes. Only [`OtherCopy::find`]
+/// creates the proof, and every way out that deletes data needs it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct OtherCopy(());
+
+impl OtherCopy {
+    /// Returns the proof for a pod's volume.
+    pub(crate) fn find(observed: &Derived, pod: &Pod) -> Option<Self> {
+        // If members differ, this volume may have the right copy.
+        if observed.difference().is_some() || observed.has_alarm(CORRUPT) {
+            return None;
+        }
+
+        let served = find_served_cluster(observed, pod)?;
+        let is_served = match pod.report().map(|report| &report.volume) {
+            Some(Volume::Data { cluster, .. }) => {
+                *cluster == served || was_succeeded(observed, *cluster)
+            }
+            Some(Volume::Empty) => true,
+            // Only its member's past shows whose data such a volume has.
+            Some(Volume::Unreadable(_)) | None => {
+                observed.lists(pod) || !observed.etcd.status.former_clusters.is_empty()
+            }
+        };
+        is_served.then_some(Self(()))
+    }
+
+    /// Whether the members of other Etcds that serve from lasting volumes are a quorum of all
+    /// voters.
+    pub(crate) fn have_others_a_lasting_quorum(observed: &Derived) -> bool {
+        let mut lasting = 0;
+        for related in &observed.related_etcds {
+            let serving = related.serving.iter();
+            lasting += serving.filter(|member| !related.endangered.contains(member)).count();
+        }
+        let status = &observed.etcd.status;
+        lasting >= quorum(status.members.len() + status.other_voters.len().max(lasting))
+    }
+}
+
+/// Returns the cluster that another member serves with a quorum, from a lasting volume.
+fn find_served_cluster(observed: &Derived, pod: &Pod) -> Option<ClusterId> {
+    let mut others = observed.pods.iter().filter(|other| other.name != pod.name);
+    let witness = others.find(|other| other.proves_quorum() && !other.has_deleted_claim());
+    match witness {
+        Some(witness) if has_quorum(observed) => witness.report()?.cluster,
+        _ if OtherCopy::have_others_a_lasting_quorum(observed) => observed.cluster(),
+        _ => None,
+    }
+}
+
+/// Whether a person has had this cluster replaced, by `restore`, `recover` or `revert`.
+fn was_succeeded(observed: &Derived, cluster: ClusterId) -> bool {
+    let mut former = observed.etcd.status.former_clusters.iter();
+    former.any(|former| former.id.parse().ok() == Some(cluster))
+}

@@ -1,0 +1,134 @@
+//! Each way out of a stall ends that stall, not only the first that a person would take.
+
+use std::time::Duration;
+
+use super::obstacles::Obstacle;
+use super::pairs::{conclude, settle, until, until_quiet};
+use super::run::Run;
+use super::searches::one;
+use super::surroundings::begin;
+use super::world::{SOURCE, World};
+use crate::controller::way_out::{Action, Cause, Command, Edit, ObjectChange};
+
+/// Forms a cluster with so many source members and own members, and lets something happen.
+fn after(sources: u64, members: u32, happen: impl FnOnce(&mut Run)) -> Run {
+    let mut run = begin(&one(sources, members, None), "");
+    assert!(settle(&mut run), "no cluster is formed");
+    happen(&mut run);
+    run.end_of_pods();
+    run
+}
+
+/// Returns the ways out once `Stalled` is `True`, which must take less than three minutes.
+fn await_stall(run: &mut Run) -> Vec<Action> {
+    let deadline = run.world.borrow().now + Duration::from_mins(3);
+    until(run, |world| world.sites[0].etcd.status.is_true("Stalled") || world.now > deadline);
+
+    let world = &mut *run.world.borrow_mut();
+    if !world.sites[0].etcd.status.is_true("Stalled") {
+        world.violation("it waits, and doesn't stall".to_owned());
+    }
+    assert!(world.violations.is_empty(), "{}", world.history.join("\n"));
+    world.sites[0].stall().unwrap().ways_out().map(|it| it.action().clone()).collect()
+}
+
+/// Takes one way out in each run, until `has_ended` holds. Returns all of them.
+fn take_each(prepare: impl Fn() -> Run, has_ended: fn(&mut World) -> bool) -> Vec<Action> {
+    let mut taken = Vec::new();
+    loop {
+        let mut run = prepare();
+        let actions = await_stall(&mut run);
+        let action = &actions[taken.len()];
+        assert!(run.carry_out(0, action), "{action:?} does nothing");
+
+        if !until(&mut run, has_ended) {
+            run.world.borrow_mut().violation("the wait goes on".to_owned());
+        }
+        conclude(&run, &format!("{action:?}")).unwrap_or_else(|found| panic!("{found}"));
+
+        taken.push(action.clone());
+        if taken.len() == actions.len() {
+            return taken;
+        }
+    }
+}
+
+fn is_gone(world: &mut World) -> bool {
+    world.sites[0].is_gone
+}
+
+fn lose_source_member(run: &mut Run) {
+    Obstacle::DeadSource.begin(&mut run.world.borrow_mut());
+    until_quiet(run, 18);
+}
+
+#[test]
+fn cancellation_with_a_dead_source_member_ends() {
+    let cancel = |run: &mut Run| {
+        lose_source_member(run);
+        assert!(run.world.borrow_mut().delete(0));
+    };
+    let taken = take_each(|| after(3, 1, cancel), is_gone);
+    assert!(
+        matches!(
+            taken[..],
+            [Action::Repair(Cause::Voters(_)), Action::Run(Command::RemoveMember(_))]
+        ),
+        "{taken:?}"
+    );
+}
+
+#[test]
+fn cancellation_without_a_quorum_ends() {
+    let cancel = |run: &mut Run| {
+        lose_source_member(run);
+        assert!(run.world.borrow_mut().delete(0));
+    };
+    let taken = take_each(|| after(1, 1, cancel), is_gone);
+    assert!(taken.contains(&Action::Edit(Edit::AllowQuorumLoss)), "{taken:?}");
+}
+
+#[test]
+fn cancellation_during_a_hibernation_ends() {
+    let cancel = |run: &mut Run| {
+        assert!(run.world.borrow_mut().scale(0, 0));
+        assert!(until(run, |world| world.sites[0].pods.is_empty()));
+        assert!(run.world.borrow_mut().delete(0));
+    };
+    assert_eq!(take_each(|| after(3, 1, cancel), is_gone), [Action::Edit(Edit::Scale(1))]);
+}
+
+#[test]
+fn swapped_volumes_are_swapped_back() {
+    let swap = |run: &mut Run| assert!(run.world.borrow_mut().sites[0].swap(1, 2));
+    let taken = take_each(|| after(0, 3, swap), World::is_complete);
+    assert_eq!(taken, [Action::Change(ObjectChange::SwapVolumes(1, 2))]);
+}
+
+/// The only member of an Etcd can't show that the cluster which answers has its data.
+#[test]
+fn volume_of_a_removed_member_is_deleted_only_on_proof() {
+    let remove = |run: &mut Run| {
+        let world = &mut *run.world.borrow_mut();
+        let member = world.members(SOURCE).into_iter().find(|it| it.name == "main-0").unwrap();
+        let _ = world.remove(SOURCE, member.id, /* own */ true);
+    };
+
+    let taken = take_each(|| after(3, 3, remove), World::is_complete);
+    assert!(matches!(taken[..], [Action::Change(ObjectChange::DeleteVolume { .. })]), "{taken:?}");
+
+    let taken = take_each(|| after(3, 1, remove), World::is_complete);
+    assert!(
+        matches!(taken[..], [Action::Change(ObjectChange::SetVolumeAside { .. })]),
+        "{taken:?}"
+    );
+}
+
+#[test]
+fn lost_quorum_ends_by_a_recovery() {
+    let lose = |run: &mut Run| (1..3).for_each(|at| run.world.borrow_mut().lose_disk(0, at));
+    assert_eq!(
+        take_each(|| after(0, 3, lose), World::is_complete),
+        [Action::Run(Command::Recover)]
+    );
+}
