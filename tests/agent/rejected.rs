@@ -153,7 +153,7 @@ async fn a_foreign_data_volume_stops_a_join_until_it_is_taken_away() {
     let mut shop = with_source(1).await;
     super::files::copy(&other.volume(0).join("new.etcd"), &shop.volume(0).join("new.etcd"));
     shop.start(0);
-    let words = ["holds data of member", &foreign.to_string(), "delete the PVC"];
+    let words = ["holds data of member", &foreign.to_string(), "nothing was changed"];
     shop.until_waiting(0, WaitReason::ForeignData, &words).await;
     nothing_happened(&shop, 1);
     std::fs::remove_dir_all(shop.volume(0).join("new.etcd")).unwrap();

@@ -9,11 +9,10 @@ use crate::base::member::{ClusterId, MemberId, Owner, WaitReason, quorum};
 /// Prevents a copy of a volume from running. etcd takes the peers from the data directory, so the
 /// copy would act as the original's member.
 pub(super) fn another_namespaces_data(facts: &Facts) -> Option<Step> {
-    let Owner { name, namespace, .. } = &facts.config.owner;
+    let Owner { namespace, .. } = &facts.config.owner;
     let origin = facts.record.copied_from(namespace)?;
     let message = format!(
-        "{} is a copy from the namespace {origin}, and must not contact the cluster there. To make \
-         it a cluster of its own: etcd-warden recover {name} -n {namespace}",
+        "{} is a copy from the namespace {origin}, and must not contact the cluster there",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::ForeignData, message))
@@ -28,7 +27,7 @@ pub(super) fn another_members_data(facts: &Facts) -> Option<Step> {
     let message = if is_removed {
         format!(
             "{claim} holds the data of {other}, whose member {member} was removed from the \
-             cluster: delete the PVC and the pod, and a new member joins"
+             cluster"
         )
     } else {
         format!(
@@ -102,8 +101,8 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
     let restored =
         "; if it was restored, delete the Etcd, keep the PVC, and create it again with one replica";
     let message = format!(
-        "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}: if \
-         you don't need that data, delete the PVC and the pod{}; nothing was changed",
+        "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}{}; \
+         nothing was changed",
         describe_pvc(facts),
         if may_be_restored { restored } else { "" }
     );
@@ -184,7 +183,7 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
         (Data::None, RecordState::Unreadable(fault)) if facts.live().is_none() => {
             let message = format!(
                 "{} has no data, and its record can't be read ({fault}), so it may have been a \
-                 member's: to begin with an empty volume, delete the PVC and the pod",
+                 member's",
                 describe_pvc(facts)
             );
             return Some(wait(WaitReason::DataLost, message));
@@ -194,8 +193,7 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
     };
 
     let message = format!(
-        "{} holds what can't be read ({fault}), and nothing was changed. While the other members \
-         have a quorum, delete the PVC and the pod: the member joins again",
+        "{} holds what can't be read ({fault}), and nothing was changed",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))

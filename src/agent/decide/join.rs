@@ -5,7 +5,7 @@ use super::acceptance::{blocker_of_add, blocker_of_replacement};
 use super::common::{describe_pvc, wait};
 use super::facts::{Data, Facts, Live, Member, Sibling};
 use super::{Step, entry};
-use crate::base::member::{Owner, Volume, WaitReason};
+use crate::base::member::{Volume, WaitReason};
 
 /// Whether this member has no data and belongs to a cluster: to the source cluster, or to a cluster
 /// that is known to be this Etcd's. A cluster that merely answers proves nothing.
@@ -66,11 +66,10 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
         _ => return Some(wait(unseen.why, unseen.message.clone())),
     };
 
-    let Owner { name, namespace, .. } = &facts.config.owner;
     let remedy = if facts.sibling_data().next().is_some() {
-        format!("restore a backup, or run etcd-warden recover {name} -n {namespace}")
+        "recover from a surviving member, or restore a backup"
     } else {
-        "restore a backup".to_owned()
+        "restore a backup"
     };
 
     let message = format!(

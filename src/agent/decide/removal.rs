@@ -100,8 +100,7 @@ fn after_leaving(facts: &Facts, id: MemberId) -> Step {
 
 fn after_leaving_earlier_etcd(facts: &Facts, id: MemberId) -> Step {
     let message = format!(
-        "{} is that of member {id}, which left its cluster with an earlier Etcd of this name: if \
-         you don't need its data, delete the PVC and the pod",
+        "{} is that of member {id}, which left its cluster with an earlier Etcd of this name",
         describe_pvc(facts)
     );
     let may_join = facts.config.source.is_some();
@@ -171,10 +170,10 @@ pub(super) fn removed_by_somebody(facts: &Facts) -> Option<Step> {
     let doubt = if has_sibling {
         ""
     } else {
-        ". But if the source was created again, keep the PVC, and stop that source instead"
+        ". If the source was created again, keep the PVC, and stop that source"
     };
     let message = format!(
-        "member {member} was removed from cluster {}: delete {} and the pod to join again{doubt}",
+        "member {member} was removed from cluster {}, and {} still has its data{doubt}",
         live.cluster,
         describe_pvc(facts)
     );

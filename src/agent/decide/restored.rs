@@ -10,7 +10,7 @@ use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Facts, Sibling};
 use super::rollback::replace_data;
 use crate::base::member::stamp::{RestoredVolume, Stamp};
-use crate::base::member::{Owner, Volume, WaitReason, quorum};
+use crate::base::member::{Volume, WaitReason, quorum};
 
 /// What is known about a volume that has got a new PVC, or was rolled back, since etcd's last
 /// start.
@@ -81,15 +81,13 @@ impl Restored {
                 .unwrap_or_else(|| wait(WaitReason::RolledBack, why));
         }
 
-        let Owner { name, namespace, .. } = &facts.config.owner;
-        let recover = format!("continue without it: etcd-warden recover {name} -n {namespace}");
+        let remedy = if self.voters.others > 0 {
+            "see docs/restore-new.md#a-shared-cluster"
+        } else {
+            "recover without it"
+        };
         if self.volume.learner {
             // The learner may have been promoted before the other snapshots were taken.
-            let remedy = if self.voters.others > 0 {
-                "see docs/restore-new.md#a-shared-cluster"
-            } else {
-                &recover
-            };
 
             let message = format!(
                 "{fact} with a learner's data, and waits for a quorum of the voters. If they all \
@@ -105,13 +103,6 @@ impl Restored {
             return Step::Start;
         }
 
-        let remedy = if self.voters.others > 0 {
-            "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: \
-             see docs/restore-new.md#a-shared-cluster"
-                .to_owned()
-        } else {
-            recover
-        };
         let newer = newer.join(", ");
         let message = format!(
             "{fact}, and waits for {newer}, whose data may be newer. If a volume won't return, \

@@ -96,11 +96,9 @@ fn rollback_remedy(facts: &Facts) -> String {
         );
     }
 
-    format!(
-        "it waits until the others have a quorum, and then joins again: with what it has \
-         forgotten, it must not vote. If half of the volumes are older or lost: \
-         etcd-warden recover {name} -n {namespace}"
-    )
+    "it waits until the others have a quorum, and then joins again: with what it has forgotten, it \
+     must not vote"
+        .to_owned()
 }
 
 fn is_older_or_empty(sibling: &Sibling) -> bool {

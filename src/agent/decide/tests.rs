@@ -47,7 +47,7 @@ fn copy_from_another_namespace_never_starts() {
     facts.record = RecordState::Record(Box::new(original));
     decides(&facts, "own_data", &Step::Start);
     facts.config.owner.namespace = "staging".to_owned();
-    let words = ["namespace shop", "etcd-warden recover main -n staging"];
+    let words = ["namespace shop", "must not contact"];
     waits(&facts, "another_namespaces_data", WaitReason::ForeignData, &words);
 }
 
@@ -146,7 +146,7 @@ fn member_that_left_joins_once_it_is_wanted_again() {
 fn member_that_was_removed_as_planned_has_left() {
     let mut facts = restarted();
     facts.cluster = Ok(live(vec![others(1), others(2)]));
-    waits(&facts, "removed_by_somebody", WaitReason::Removed, &["delete the PVC"]);
+    waits(&facts, "removed_by_somebody", WaitReason::Removed, &["was removed"]);
     facts.config.remaining = Some(0);
     decides(&facts, "removed_as_planned", &Step::Leave(OWN));
 
@@ -229,18 +229,13 @@ fn claim_of_member_that_left_joins_once_it_is_unlisted() {
     facts.config.owner.uid = "uid-2".to_owned();
     decides(&facts, "leave", &Step::Forget);
     facts.cluster.as_mut().unwrap().members.push(own_voter());
-    waits(
-        &facts,
-        "leave",
-        WaitReason::Removed,
-        &["PVC of pod main-0", "an earlier Etcd", "delete the PVC"],
-    );
+    waits(&facts, "leave", WaitReason::Removed, &["PVC of pod main-0", "an earlier Etcd"]);
     facts.cluster = unseen();
     waits(&facts, "leave", WaitReason::Unreachable, &["rejected"]);
 
     // Without a source, there is no cluster to ask.
     facts.config.source = None;
-    waits(&facts, "leave", WaitReason::Removed, &["an earlier Etcd", "delete the PVC"]);
+    waits(&facts, "leave", WaitReason::Removed, &["an earlier Etcd"]);
 }
 
 #[test]
@@ -391,7 +386,7 @@ fn unstarted_entry_is_removed_after_patience() {
 fn swapped_claim_of_removed_member_can_be_deleted() {
     let record = saved_by_main_1(MembershipState::Running { id: OWN, cluster: CLUSTER });
     let facts = Facts { record, cluster: Ok(live(vec![others(1)])), ..restarted() };
-    let words = ["main-1", "was removed", "delete the PVC and the pod"];
+    let words = ["main-1", "was removed"];
     waits(&facts, "another_members_data", WaitReason::ForeignData, &words);
 }
 
@@ -601,7 +596,7 @@ fn damaged_data_of_learner_is_set_aside() {
 #[test]
 fn damaged_data_of_voter_waits_for_a_person() {
     let facts = Facts { data: Data::Unreadable("crc".to_owned()), ..restarted() };
-    waits(&facts, "unreadable", WaitReason::DataLost, &["crc", "delete the PVC"]);
+    waits(&facts, "unreadable", WaitReason::DataLost, &["crc", "nothing was changed"]);
     let mut facts =
         Facts { data: Data::None, record: RecordState::Unreadable("half".to_owned()), ..facts };
     controller_view(&mut facts).formed = Some(CLUSTER);
@@ -801,7 +796,7 @@ fn unreachable_cluster_with_lost_volume_is_reported() {
     );
 
     set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), None]);
-    waits(&facts, "unreachable", WaitReason::DataLost, &["etcd-warden recover main -n shop"]);
+    waits(&facts, "unreachable", WaitReason::DataLost, &["recover from a surviving member"]);
 
     // The member's own record shows that it gave up its entry to join again.
     facts.record = running();

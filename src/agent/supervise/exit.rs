@@ -7,16 +7,13 @@ use tokio::time::timeout;
 
 use super::{EtcdRun, SHUTDOWN_GRACE};
 use crate::agent::decide::Blocked;
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::facts::Facts;
 use crate::agent::process::child::Ended;
 use crate::agent::state::{AfterStep, Agent};
-use crate::base::member::{MemberId, WaitReason};
+use crate::base::member::MemberId;
 
 /// An etcd that has run for this long has started successfully.
 const STABLE_UPTIME: Duration = Duration::from_mins(1);
-/// Number of exits in a row after which the agent explains how to replace data that etcd reports as
-/// damaged.
-const EARLY_EXITS_MAX: u32 = 2;
 /// Time limit for reporting, after etcd's exit, where the WAL ends.
 const LAST_REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -24,7 +21,6 @@ impl Agent {
     /// Decides when an etcd that has exited by itself starts again.
     pub(super) fn handle_exit(
         &mut self,
-        facts: &Facts,
         run: &EtcdRun,
         Ended { why, message }: Ended,
     ) -> AfterStep {
@@ -36,21 +32,7 @@ impl Agent {
         let wait = self.backoff.failed();
         self.early_exits += 1;
 
-        // Advise replacing the data only if etcd itself reports damage. A learner copies the data
-        // again without help.
-        let is_damaged = why == WaitReason::DataLost
-            && self.early_exits >= EARLY_EXITS_MAX
-            && run.join.is_none();
-        let remedy = if is_damaged && matches!(facts.data, Data::Log { .. }) {
-            format!(
-                ". While the other members have a quorum, delete the PVC of pod {} and the pod: \
-                 the member joins again",
-                facts.pod()
-            )
-        } else {
-            String::new()
-        };
-        let message = format!("{message}; it is started again in {} s{remedy}", wait.as_secs());
+        let message = format!("{message}; it is started again in {} s", wait.as_secs());
         AfterStep::Restart(Blocked::new(why, message), wait)
     }
 

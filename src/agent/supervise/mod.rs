@@ -114,7 +114,7 @@ impl Agent {
             let mut finished = None;
             let quota_alarm = run.copy().map(|copy| copy.alarm.clone()).unwrap_or_default();
             tokio::select! {
-                ended = run.child.ended() => return Ok(self.handle_exit(facts, &run, ended)),
+                ended = run.child.ended() => return Ok(self.handle_exit(&run, ended)),
                 () = stop.cancelled() => {
                     return self.stop(facts, run).await.map(|()| AfterStep::End);
                 }

@@ -79,8 +79,8 @@ fn explain_wait(reason: WaitReason) -> Explanation {
              the same Kubernetes cluster, `spec.memberNamePrefix` is enough. If the other member \
              is dead or has a wrong URL, run `etcdctl member remove` or `member update`."),
         WaitReason::ForeignData => (DISK_PAGE,
-            "The volume has the data of another cluster or member, and the message names both. If \
-             you don't need that data, delete the PVC and the pod."),
+            "The volume has the data of another cluster or member, and the message names both. \
+             That may be the only copy. `Stalled` names a step that keeps it."),
         WaitReason::DataLost => (DISK_PAGE,
             "The volume is empty although it had data, or its data is damaged. While the other \
              members have a quorum, a member with an empty volume joins again by itself."),
@@ -89,7 +89,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
              not vote yet. Once the other members have a quorum, it returns by itself."),
         WaitReason::Removed => (DISK_PAGE,
             "The member was removed from the cluster, by hand or on request. If that was a \
-             mistake, delete the PVC and the pod, and it joins again."),
+             mistake, give it a new volume as `Stalled` says, and it joins again."),
         WaitReason::EtcdCrashLooping => (MEMBER_PAGE,
             "etcd keeps exiting, and the agent starts it again at growing intervals. The message \
              quotes the end of the container log."),

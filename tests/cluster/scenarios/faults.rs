@@ -39,7 +39,12 @@ fn a_spec_that_differs_foreign_data_a_stale_learner_and_a_dead_voter_are_named_a
     let misnames_one = ["src-0 (", "by the name source-zero", "created again", "[SourceMismatch]"];
     fewer.until_held_up(&lacks_one);
     renamed.until_held_up(&misnames_one);
-    occupied.until_held_up(&["holds data of member", &foreign, "delete the PVC", "[ForeignData]"]);
+    occupied.until_held_up(&[
+        "holds data of member",
+        &foreign,
+        "nothing was changed",
+        "[ForeignData]",
+    ]);
     assert_eq!(source.members(), before);
 
     let late = waits_for_a_stale_learner(&source, &create);

@@ -247,7 +247,7 @@ fn copy_stays_apart(wanted: &Value, has_objects: bool) {
         Etcd::create(&staging, "main", &spec(1, IMAGE_3_6));
     }
     copy.until("DataVolumesReady", "False", &format!("is a copy from the namespace {}", shop.name));
-    copy.until("Ready", "False", "etcd-warden recover main");
+    super::surroundings::until_hindered(&copy, "etcd-warden recover main");
     let log = eventually(SOON, "the agent of main-0 waits", || {
         let log = staging.kubectl(&["logs", "main-0", "--container=etcd"]).attempt()?;
         if log.contains("is a copy") { Ok(log) } else { Err(log) }

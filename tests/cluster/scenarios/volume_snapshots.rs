@@ -117,7 +117,8 @@ fn snapshot_from_before_a_promotion_names_the_recovery() {
     provide(&main, &snapshots, 0);
     provide(&main, &snapshots, 1);
     main.change(&json!({"replicas": 1}));
-    until_hindered(&main, "have none, continue without it: etcd-warden recover main");
+    until_hindered(&main, "have none, recover without it");
+    until_hindered(&main, "etcd-warden recover main");
     command(&main, "recover", &["--yes", "--timeout=4m"]).ok();
     main.until_ready();
 
