@@ -94,6 +94,17 @@ impl Endpoint {
         metrics.contains("etcd_server_has_leader").then(|| ids.collect())
     }
 
+    /// Returns the member's arguments, which Go's `expvar` publishes. They may hold credentials.
+    pub(crate) async fn command_line(&self) -> Option<Vec<String>> {
+        #[derive(serde::Deserialize)]
+        struct Variables {
+            cmdline: Vec<String>,
+        }
+
+        let variables: Variables = serde_json::from_str(&self.fetch("/debug/vars").await?).ok()?;
+        Some(variables.cmdline)
+    }
+
     pub(crate) async fn has_v2_keys(&self) -> bool {
         self.v2_keys().await == V2Keys::Present
     }

@@ -1,5 +1,7 @@
 //! Finds out settings that etcd doesn't publish. No request here enters the Raft log.
 
+use std::ops::RangeInclusive;
+
 use prost::Message;
 
 use super::endpoint::READ_TIMEOUT;
@@ -45,9 +47,22 @@ fn read_one_key(revision: i64) -> RangeRequest {
 }
 
 impl Endpoint {
-    /// Whether the member is known to have every revision since the first.
-    pub(crate) async fn has_whole_history(&self) -> bool {
-        self.unary::<_, ()>(Method::Range, READ_TIMEOUT, read_one_key(1)).await.is_ok()
+    /// Returns the revisions that the member can still read, by a binary search.
+    pub(crate) async fn kept_revisions(&self) -> Result<RangeInclusive<i64>, Fault> {
+        let newest = self.status().await?.header.unwrap_or_default().revision;
+
+        // The oldest revision is in `low..=high`.
+        let mut low = 1;
+        let mut high = newest;
+        while low < high {
+            let middle = low.midpoint(high);
+            match self.unary(Method::Range, READ_TIMEOUT, read_one_key(middle)).await {
+                Ok(()) => high = middle,
+                Err(fault) if fault.is(Kind::Compacted) => low = middle + 1,
+                Err(fault) => return Err(fault),
+            }
+        }
+        Ok(low..=newest)
     }
 
     /// Returns the version to which a downgrade is enabled.

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::shop::{Shop, etcd};
 use super::source::Traits;
@@ -47,7 +47,7 @@ async fn open_with_source(minor: &str, flags: &'static [&'static str]) -> Shop {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
-async fn import_keeps_the_history_until_the_source_compacts() {
+async fn import_keeps_as_much_history_as_the_source() {
     for minor in ["3.4", "3.5", "3.6", "3.7"] {
         let shop = open_with_source(minor, &[]).await;
         let spec = imported_spec(&shop, &[]);
@@ -55,7 +55,18 @@ async fn import_keeps_the_history_until_the_source_compacts() {
         assert_eq!(spec["etcd"]["settings"], Value::Null, "{minor}");
 
         shop.etcdctl(&shop.source_url(1), &["compact", "2"]);
-        assert_eq!(imported_spec(&shop, &[])["sharedConfig"], Value::Null, "{minor}");
+        let derived = json!({"autoCompactionMode": "revision", "autoCompactionRetention": "1000"});
+        assert_eq!(imported_spec(&shop, &[])["sharedConfig"], derived, "{minor}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn import_copies_a_compaction_that_has_not_run_yet() {
+    for minor in ["3.4", "3.5", "3.6", "3.7"] {
+        let shop = open_with_source(minor, &["--auto-compaction-retention=1h"]).await;
+        let copied = json!({"autoCompactionMode": "periodic", "autoCompactionRetention": "1h"});
+        assert_eq!(imported_spec(&shop, &[])["sharedConfig"], copied, "{minor}");
     }
 }
 

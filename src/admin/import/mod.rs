@@ -2,6 +2,7 @@
 //! the cluster.
 
 mod dialler;
+mod history;
 mod notes;
 mod plan;
 mod srv;

@@ -267,21 +267,9 @@ fn network(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn compaction(join: &PlannedJoin<'_>) -> Option<String> {
-    const RETENTION: &str = "spec.sharedConfig.autoCompactionRetention";
-
-    match at(join.manifest, RETENTION).as_str() {
-        None => Some(format!(
-            "a new member that leads compacts the history of the whole cluster to 30 minutes. If \
-             clients need older revisions, set {RETENTION}"
-        )),
-        Some("0") if join.survey.settings.has_whole_history => Some(format!(
-            "the source has never compacted, so the manifest keeps its history too. The database \
-             then grows with each write, until it reaches its quota and rejects writes. If the \
-             source has --auto-compaction-retention, write that in {RETENTION}. If no client needs \
-             old revisions, remove the field, which keeps 30 minutes"
-        )),
-        Some(_) => None,
-    }
+    let history = &join.survey.settings.history;
+    let is_patched = *at(join.manifest, "spec.sharedConfig") != history.shared_config();
+    if is_patched { None } else { history.note() }
 }
 
 fn transaction_limit(join: &PlannedJoin<'_>) -> Option<String> {

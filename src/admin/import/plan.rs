@@ -107,6 +107,10 @@ fn enabled_downgrade(survey: &Survey) -> Option<String> {
 pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let mut manifest = manifest(survey, wish);
     if let Some(patch) = &wish.patch {
+        // A retention means something else in each mode, so the patch replaces both.
+        if !at(patch, "spec.sharedConfig").is_null() {
+            json_patch::merge(&mut manifest, &json!({"spec": {"sharedConfig": null}}));
+        }
         json_patch::merge(&mut manifest, patch);
     }
 
@@ -298,11 +302,10 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
 
 /// Returns the parts of a spec that keep what the source's clients may rely on.
 fn kept_settings(survey: &Survey) -> impl Iterator<Item = Value> {
-    let history = json!({"sharedConfig": {"autoCompactionRetention": "0"}});
-    let history = survey.settings.has_whole_history.then_some(history);
+    let history = json!({"sharedConfig": survey.settings.history.shared_config()});
     let txn_ops = survey.settings.txn_ops.filter(|limit| *limit > DEFAULT_TXN_OPS);
     let txn_ops = txn_ops.map(|limit| json!({"etcd": {"settings": {"max-txn-ops": limit}}}));
-    history.into_iter().chain(txn_ops)
+    [history].into_iter().chain(txn_ops)
 }
 
 /// Chooses the peer URLs that the rules accept. If a member has no such URL, the rules say what is
@@ -319,6 +322,7 @@ fn peer_urls(member: &Member, has_tls: bool) -> Vec<&String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::admin::import::history::History;
     use crate::admin::import::survey::{SignOfLife, Silent, SourceSettings};
     use crate::base::member::{Alarm, ClusterId, MemberId};
     use crate::base::pb::etcdserverpb::StatusResponse;
@@ -433,6 +437,19 @@ mod tests {
             let advised = ["etcdctl defrag", "raise --quota"].map(|words| notes.contains(words));
             assert_eq!(advised, [defragment, raise], "{notes}");
         }
+    }
+
+    #[test]
+    fn patched_retention_gets_no_derived_mode() {
+        let mut survey = survey();
+        survey.settings.history = History::Revisions(5000);
+        let compaction = json!({"autoCompactionRetention": "2"});
+        let patch = Some(json!({"spec": {"sharedConfig": compaction}}));
+
+        let Import { manifest, notes, .. } = plan(&survey, &Wish { patch, ..wish() });
+
+        assert_eq!(manifest["spec"]["sharedConfig"], compaction);
+        assert!(!notes.join("\n").contains("revisions"), "{notes:?}");
     }
 
     #[test]

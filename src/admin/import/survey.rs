@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use url::Url;
 
+use super::history::History;
 use crate::agent::decide::facts::{self, Live};
 use crate::agent::etcd::contact::{AtClientPort, Contact, Dial};
 use crate::agent::etcd::observe::why_unhealthy;
@@ -53,19 +54,20 @@ pub(crate) struct Survey {
 /// What the source's clients may rely on, or what breaks a new member.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SourceSettings {
-    pub(super) has_whole_history: bool,
+    pub(super) history: History,
     pub(super) downgrade_target: Option<String>,
     /// The highest `--max-txn-ops` of the members that could be asked.
     pub(super) txn_ops: Option<usize>,
 }
 
 impl SourceSettings {
-    async fn probe(endpoint: &Endpoint, contacts: &[Contact]) -> Self {
+    async fn probe(endpoint: &Endpoint, contacts: &[Contact], has_kubernetes_keys: bool) -> Self {
         let voters = contacts.iter().filter(|contact| !contact.member.is_learner);
         let txn_ops = join_all(voters.flat_map(|voter| &voter.client).map(probe_txn_ops));
-        let (has_whole_history, downgrade_target, txn_ops) =
-            tokio::join!(endpoint.has_whole_history(), endpoint.downgrade_target(), txn_ops);
-        Self { has_whole_history, downgrade_target, txn_ops: txn_ops.into_iter().flatten().max() }
+        let history = History::probe(endpoint, has_kubernetes_keys);
+        let (history, downgrade_target, txn_ops) =
+            tokio::join!(history, endpoint.downgrade_target(), txn_ops);
+        Self { history, downgrade_target, txn_ops: txn_ops.into_iter().flatten().max() }
     }
 }
 
@@ -174,7 +176,8 @@ impl Survey {
                 .map(|member| Contact::find(dial, list.cluster, member.clone(), &known));
             let contacts = join_all(asked).await;
             survey.add_members(&contacts).await;
-            survey.settings = SourceSettings::probe(endpoint, &contacts).await;
+            survey.settings =
+                SourceSettings::probe(endpoint, &contacts, survey.has_kubernetes_keys).await;
             survey.compare(contacts, options).await;
         }
 

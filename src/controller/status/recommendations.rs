@@ -44,7 +44,7 @@ struct Advice {
 type RecommendationCheck = (&'static str, fn(AdviceInputs<'_>) -> Option<Advice>);
 
 /// All types, the most urgent first.
-const CHECKS: [RecommendationCheck; 15] = [
+const CHECKS: [RecommendationCheck; 16] = [
     ("QuorumLost", quorum_lost),
     ("NodeLost", node_lost),
     ("KnownDataFault", known_data_fault),
@@ -54,6 +54,7 @@ const CHECKS: [RecommendationCheck; 15] = [
     (UNNAMED_VOTER, unnamed_voter),
     ("VotersOnOneNode", voters_on_one_node),
     ("EvenVoters", even_voters),
+    ("CompactionOff", compaction_off),
     ("NoBackup", no_backup),
     ("BackupNotVerified", backup_not_verified),
     ("Unprotected", unprotected),
@@ -397,6 +398,21 @@ fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {
         action: "have an odd number of voters".to_owned(),
         evidence: format!("{voters} tolerate no more failures than {} do", voters - 1),
         command: facts.patch(&json!({"replicas": voters + 1})),
+    })
+}
+
+/// `import` turns compaction off for a source that has never compacted.
+fn compaction_off(facts: AdviceInputs<'_>) -> Option<Advice> {
+    let is_off = facts.etcd.desired().compaction_retention() == "0";
+    if !is_off || !facts.status.holds(ConditionType::SourcesLeft) {
+        return None;
+    }
+
+    let compaction = json!({"autoCompactionMode": "periodic", "autoCompactionRetention": "24h"});
+    Some(Advice {
+        action: "turn compaction on, unless a client compacts, or needs every revision".to_owned(),
+        evidence: "it is off since the move, so the database grows with each write".to_owned(),
+        command: facts.patch(&json!({"sharedConfig": compaction})),
     })
 }
 
