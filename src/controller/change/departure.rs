@@ -12,7 +12,7 @@ use crate::controller::observe::node::LostNodes;
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Membership, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
-use crate::controller::way_out::{Command, Stall, WayOut};
+use crate::controller::way_out::{Command, Edit, Stall, WayOut};
 
 /// A member that another member has to remove.
 pub(super) struct DueEviction {
@@ -37,6 +37,9 @@ pub(super) fn propose_removal(
 }
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
+    if let Some(stall) = explain_hibernation(observed) {
+        return stall.into();
+    }
     let Some(evictions) = evictions(observed) else { return Progress::Done };
     if draft.is_open(Mechanism::SourceStop) {
         return Progress::Done;
@@ -75,6 +78,27 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         }
         Err(BlockedDeparture { why, .. }) => Progress::Waits(why),
     }
+}
+
+/// Explains why the source members that the spec no longer lists stay while no pod exists. Without a
+/// member list, the status has the last known voters.
+fn explain_hibernation(observed: &Observed) -> Option<Stall> {
+    let etcd = &observed.etcd;
+    if observed.target.pods > 0 || !observed.pods.is_empty() {
+        return None;
+    }
+
+    let mut names: Vec<&str> = leaving(etcd).iter().map(|source| source.name.as_str()).collect();
+    names.retain(|name| etcd.status.other_voters.iter().any(|voter| voter == name));
+    if names.is_empty() {
+        return None;
+    }
+
+    let members = etcd.pods_of_known_members();
+    let wake = WayOut::edit(etcd, Edit::Scale(members))
+        .saying(format!("Set spec.replicas to {members}, so that the source can leave"));
+    let cause = format!("no member can remove {}, since the Etcd is hibernated", names.join(", "));
+    Some(Stall::new(cause, wake))
 }
 
 /// Explains why there are still pods whose members have all left.

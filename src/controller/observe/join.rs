@@ -30,7 +30,7 @@ pub(crate) enum Join {
         /// Who waits for what.
         why: Vec<String>,
     },
-    /// Every member votes in this cluster, which still lists every source member. The cluster has
+    /// Every member votes in this cluster, which lists a member of the source. The cluster has
     /// yet to be recorded as the Etcd's.
     Unrecorded(ClusterId),
     /// The same holds, and the cluster is recorded.
@@ -128,12 +128,19 @@ impl Derived {
         Some(Join::Waits { joined, why })
     }
 
-    /// Returns `status.bootstrapWithExistingCluster`, which is written once.
+    /// Returns `status.bootstrapWithExistingCluster`, which is written once. It has the members of
+    /// the spec that are in the cluster.
     pub(crate) fn snapshot(&self, now: String) -> Option<OwnedSnapshot> {
         match self.join()? {
             Join::Waits { .. } | Join::Unrecorded(_) => None,
             Join::Proved => {
-                let members = self.etcd.spec.source()?.members.clone();
+                let named = &self.etcd.spec.source()?.members;
+                let mut members = named.clone();
+                members.retain(|member| self.reports().any(|report| lists(report, &member.name)));
+                // The CRD demands a member. Only a source that has left has none.
+                if members.is_empty() {
+                    members.clone_from(named);
+                }
                 Some(OwnedSnapshot { joined_at: now, members })
             }
             Join::Done => self.etcd.status.bootstrap_with_existing_cluster.clone(),
@@ -181,7 +188,7 @@ fn why_not_joined(pod: &Pod) -> Option<String> {
 }
 
 /// Returns the cluster if every report names the same cluster, and one member list has all own
-/// members as voters and all source members.
+/// members as voters, and a member of the source.
 fn joined_cluster(
     reports: &[&Report],
     source: &OwnedBootstrap,
@@ -212,7 +219,12 @@ pub(crate) fn clusters(report: &Report) -> impl Iterator<Item = ClusterId> {
     report.cluster.into_iter().chain(data)
 }
 
-/// Names the own voters and the source members that the member list of one report lacks.
+fn lists(report: &Report, member: &str) -> bool {
+    report.members.iter().any(|listed| listed.name == member)
+}
+
+/// Names the own voters that the member list of one report lacks. One member of the source shows
+/// that this is the source's cluster: its owner may have removed the others.
 fn missing_in(seen_by: &Report, reports: &[&Report], source: &OwnedBootstrap) -> Vec<String> {
     let list = &seen_by.members;
     let mut missing = Vec::new();
@@ -223,10 +235,8 @@ fn missing_in(seen_by: &Report, reports: &[&Report], source: &OwnedBootstrap) ->
         }
     }
 
-    for member in &source.members {
-        if !list.iter().any(|listed| listed.name == member.name) {
-            missing.push(format!("the source's {}", member.name));
-        }
+    if !source.members.iter().any(|member| lists(seen_by, &member.name)) {
+        missing.extend(source.members.iter().map(|member| format!("the source's {}", member.name)));
     }
     missing
 }

@@ -525,6 +525,29 @@ fn deleted_namespace_never_waits_without_a_way_out() {
     }
 }
 
+#[test]
+fn source_in_the_deleted_namespace_is_not_protected() {
+    for (host, namespace_ends, is_given_up) in [
+        ("src-0.src.shop.svc", true, true),
+        ("src-0.src.shop.svc.cluster.local", true, true),
+        ("src-0.src.shop.svc", false, false),
+        ("src-0.src.workshop.svc", true, false),
+        ("src-0.east.src.shop.svc.clusterset.local", true, false),
+        ("10.0.0.1", true, false),
+    ] {
+        let mut world = joined();
+        world.namespace_ends = namespace_ends;
+        let join = world.etcd.status.bootstrap_with_existing_cluster.as_mut().unwrap();
+        join.members[0].peer_urls = vec![format!("http://{host}:2380")];
+        for pod in &mut world.pods {
+            stop(pod, ReportState::Missing);
+            pod.node = Some("node-1".to_owned());
+        }
+
+        assert_eq!(world.condition("Left").reason == "GivingUp", is_given_up, "{host}");
+    }
+}
+
 /// Whatever the reason is: no member joins any more, and the others don't depend on this one.
 #[test]
 fn pod_without_member_does_not_block_others() {

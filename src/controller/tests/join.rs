@@ -126,6 +126,55 @@ fn each_stage_has_its_condition_snapshot_and_orders() {
 }
 
 #[test]
+fn join_completes_with_the_source_members_that_are_present() {
+    let mut spec = joining();
+    let members = spec["etcd"]["bootstrapWithExistingCluster"]["members"].as_array_mut().unwrap();
+    members.push(json!({"name": "removed", "peerUrls": ["http://10.0.0.2:2380"]}));
+    let mut world = World::running(&spec);
+    set_list(&mut world, &["src-0"]);
+
+    complete(&mut world);
+
+    let recorded = world.etcd.status.bootstrap_with_existing_cluster.as_ref().unwrap();
+    assert_eq!(recorded.members.iter().map(|member| &member.name).collect::<Vec<_>>(), ["src-0"]);
+}
+
+#[test]
+fn source_that_a_hibernated_etcd_drops_is_a_stall() {
+    let mut world = joined();
+    world.pods.clear();
+    world.hibernate();
+    world.settle();
+    assert_eq!(world.condition("Stalled").status, "False");
+
+    drop_source(&mut world);
+    world.settle();
+    world.pass(130);
+
+    let stalled = world.condition("Stalled");
+    assert_eq!(stalled.status, "True", "{stalled:?}");
+    assert!(stalled.message.contains("src-0"), "{stalled:?}");
+    assert!(stalled.message.contains("--replicas=3"), "{stalled:?}");
+}
+
+#[test]
+fn compaction_that_is_off_is_recalled_after_the_move() {
+    let mut spec = joining();
+    spec["sharedConfig"] = json!({"autoCompactionRetention": "0"});
+    let mut world = World::settled(&spec);
+    let is_recalled = |world: &World| {
+        world.etcd.status.recommendations.iter().any(|advice| advice.kind == "CompactionOff")
+    };
+    assert!(!is_recalled(&world));
+
+    drop_source(&mut world);
+    set_list(&mut world, &[]);
+    world.settle();
+
+    assert!(is_recalled(&world));
+}
+
+#[test]
 fn joined_at_never_changes() {
     let mut world = joined();
     let snapshot = world.etcd.status.bootstrap_with_existing_cluster.clone();

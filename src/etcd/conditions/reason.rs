@@ -187,8 +187,7 @@ reasons! {
         "migrate.md#4-let-the-old-members-leave",
         "The members of the source are leaving, one at a time.";
     BootstrapSucceeded: True, [Bootstrapped], "",
-        "Every new member has a vote in the source's cluster, and every source member was still in \
-         it.";
+        "Every new member has a vote in the source's cluster.";
     BootstrapInProgress: False, [Bootstrapped], "prepare-join.md",
         "The message counts the members that have joined, and says what each of the others waits \
          for.";

@@ -41,6 +41,7 @@ mod imports;
 mod in_a_row;
 mod installed;
 mod interrupted;
+mod interrupted_moves;
 mod joining;
 mod kubectl;
 mod leaving;

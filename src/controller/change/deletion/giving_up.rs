@@ -7,22 +7,49 @@ use crate::base::member::WaitReason;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Write;
 use crate::controller::way_out::{Edit, WayOut};
-use crate::etcd::{ConditionType, Reason};
+use crate::etcd::{ConditionType, MemberUrl, Reason};
 
 /// How many seconds the controller waits before it gives members up, counted from the last
 /// departure. A restart takes less.
 const GIVE_UP_SECONDS: i64 = 60;
 
 /// Whether members that can't leave may stay in the cluster's member list. Either the administrator
-/// allows that, or the namespace is being deleted, so that no pod can be created or scheduled to
-/// remove the members.
+/// allows that, or the namespace is being deleted: with the whole cluster, or so that no pod can be
+/// created or scheduled to remove the members.
 pub(super) fn may_be_given_up(observed: &Observed) -> bool {
     let never_runs = |member: &str| {
         observed.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none())
     };
     let mut members = observed.etcd.status.members.iter();
     let is_stuck = observed.namespace_ends && members.any(|member| never_runs(&member.name));
-    observed.etcd.allows_quorum_loss() || is_stuck
+    observed.etcd.allows_quorum_loss() || is_stuck || is_source_deleted_too(observed)
+}
+
+/// Whether all other voters are pods that go with the namespace. Another Etcd may be protected, and
+/// waits for its joiners instead.
+fn is_source_deleted_too(observed: &Observed) -> bool {
+    let etcd = &observed.etcd;
+    if !observed.namespace_ends || observed.sharing_etcd().is_some() {
+        return false;
+    }
+
+    let recorded = etcd.status.bootstrap_with_existing_cluster.as_ref().map(|join| &join.members);
+    let sources = recorded.or_else(|| Some(&etcd.spec.source()?.members));
+    let is_here = |voter: &String| {
+        let mut named = sources.into_iter().flatten().filter(|source| source.name == *voter);
+        named.any(|source| source.peer_urls.iter().any(|url| is_in_namespace(url, &etcd.namespace)))
+    };
+    let others = &etcd.status.other_voters;
+    !others.is_empty() && others.iter().all(is_here)
+}
+
+/// Whether a URL names a Service of this namespace, or a pod behind it. Any other domain may belong
+/// to another Kubernetes cluster.
+fn is_in_namespace(url: &str, namespace: &str) -> bool {
+    let host = MemberUrl::read(url).host();
+    let host = host.trim_end_matches('.');
+    let host = host.strip_suffix(".cluster.local").unwrap_or(host);
+    host.ends_with(&format!(".{namespace}.svc"))
 }
 
 pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPlan {
