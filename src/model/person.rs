@@ -261,7 +261,9 @@ impl World {
         let site = &mut self.sites[at];
         match cause {
             Cause::ApiServer(_) => site.mute_since.take().is_some(),
-            Cause::RetentionPolicy => std::mem::take(&mut site.has_cost_policy),
+            Cause::RetentionPolicy | Cause::RejectedRequest => {
+                std::mem::take(&mut site.has_cost_policy)
+            }
             Cause::Network
             | Cause::Node(_)
             | Cause::Pod(_)
@@ -271,7 +273,6 @@ impl World {
             | Cause::OtherEtcd(_)
             | Cause::Storage
             | Cause::Quota(_)
-            | Cause::RejectedRequest
             | Cause::Secret
             | Cause::BackupStore
             | Cause::DifferentKeys

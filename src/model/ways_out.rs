@@ -105,6 +105,20 @@ fn swapped_volumes_are_swapped_back() {
     assert_eq!(taken, [Action::Change(ObjectChange::SwapVolumes(1, 2))]);
 }
 
+/// The member with the empty volume comes first, and a recovery would give up its data.
+#[test]
+fn misplaced_volume_is_advised_before_a_recovery() {
+    let misplace = |run: &mut Run| {
+        let world = &mut *run.world.borrow_mut();
+        let lost = world.sites[0].claims[&2].clone();
+        assert!(world.sites[0].swap(0, 2));
+        world.sites[0].claims.remove(&0);
+        world.damaged.insert(lost);
+    };
+    let taken = take_each(|| after(0, 3, misplace), World::is_complete);
+    assert_eq!(taken, [Action::Change(ObjectChange::SwapVolumes(2, 0))]);
+}
+
 /// The only member of an Etcd can't show that the cluster which answers has its data.
 #[test]
 fn volume_of_a_removed_member_is_deleted_only_on_proof() {

@@ -46,6 +46,8 @@ pub(super) fn next(observed: &Observed) -> Progress {
 /// What keeps a member away, in the order in which a person should try the remedies.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum AbsenceCause {
+    /// The volume may have the data that another member lacks.
+    ForeignData,
     Data,
     /// A corrected spec or more room may help.
     Pod,
@@ -57,9 +59,8 @@ enum AbsenceCause {
 impl AbsenceCause {
     fn find(observed: &Observed, pod: &Pod) -> Self {
         match pod.wait_reason() {
-            Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData) => {
-                Self::Data
-            }
+            Some(WaitReason::ForeignData) => Self::ForeignData,
+            Some(WaitReason::RolledBack | WaitReason::DataLost) => Self::Data,
             _ if observed.is_stranded(pod) || pod.has_failing_disk() => Self::NodeOrDisk,
             _ if pod.runs_no_etcd() || pod.trouble.is_some() => Self::Pod,
             _ => Self::Others,
@@ -81,8 +82,8 @@ fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
 
 /// Returns what helps if no quorum can form, because of what this member's volume has.
 fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
-    let is_about_data = AbsenceCause::find(observed, pod) == AbsenceCause::Data;
-    if !is_about_data || has_quorum(observed) || observed.succession().is_some() {
+    let cause = AbsenceCause::find(observed, pod);
+    if cause > AbsenceCause::Data || has_quorum(observed) || observed.succession().is_some() {
         return None;
     }
 
@@ -91,7 +92,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     if findings.copied_from.is_some() {
         return Some(recover?.saying("To make it a cluster of its own"));
     }
-    if pod.wait_reason() == Some(WaitReason::ForeignData) {
+    if cause == AbsenceCause::ForeignData {
         return None;
     }
 

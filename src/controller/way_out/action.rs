@@ -114,7 +114,7 @@ pub(crate) enum Cause {
     RetentionPolicy,
     /// The `ResourceQuota` with this name is too small.
     Quota(String),
-    /// The API server, or a policy, rejects a request.
+    /// The API server, a policy or a webhook rejects a request, or changes what it must not.
     RejectedRequest,
     /// A Secret or a ConfigMap is missing, or has the wrong content.
     Secret,

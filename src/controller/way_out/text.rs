@@ -179,7 +179,9 @@ impl Cause {
             Self::Storage => "Repair the storage".to_owned(),
             Self::RetentionPolicy => "Exempt it from whatever sets that field".to_owned(),
             Self::Quota(_) => "Raise it, or request less".to_owned(),
-            Self::RejectedRequest => "Correct the spec, or whatever rejects the request".to_owned(),
+            Self::RejectedRequest => {
+                "Correct the spec, or whatever rejects or changes the request".to_owned()
+            }
             Self::Secret => "Correct the Secret, or the field that names it".to_owned(),
             Self::BackupStore => "Check the store, and its credentials".to_owned(),
             Self::DifferentKeys => "Choose the right copy".to_owned(),
