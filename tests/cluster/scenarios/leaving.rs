@@ -7,13 +7,38 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Etcd, Follow, IMAGE_3_6, IMAGE_WITHOUT, Installed, Namespace, Source, Writer, eventually,
+    Etcd, Follow, IMAGE_3_6, IMAGE_WITHOUT, Installed, Namespace, Shell, Source, Writer, eventually,
 };
 
 const SOON: Duration = Duration::from_mins(2);
 
 fn joining(replicas: u32, source: &Source<'_>) -> Value {
     crate::harness::joining(replicas, IMAGE_3_6, &source.bootstrap())
+}
+
+/// While a voter is down, each write of a client changes the members' ConfigMap.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn cancelled_move_with_a_dead_source_member_stalls_and_ends() {
+    let shop = Installed::with_controller().namespace();
+    let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
+    let main = Etcd::create(&shop, "main", &joining(1, &source));
+    main.until_joined();
+    source.stop(2);
+    until_unhealthy(&main, "src-2");
+    let _writer = Writer::start(&shop, "http://src:2379", None);
+
+    main.delete();
+
+    let message = main.until_within(Duration::from_mins(3), "Stalled", "True", "Start src-2");
+    let shown = main.shown();
+    println!("{shown}");
+    let command = &message[message.find("etcd-warden etcdctl").unwrap()..];
+    assert!(shown.split_once("next step").unwrap().1.contains(command));
+
+    Shell::new(&shop, IMAGE_3_6).run(command).ok();
+    main.until_gone();
+    assert_eq!(source.voters(), ["src-0", "src-1"]);
 }
 
 /// Foreground deletion starts with the objects that an Etcd owns, and orphaning removes its
