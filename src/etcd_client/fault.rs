@@ -125,6 +125,8 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("invalid auth token", Kind::Authentication),
     ("permission denied", Kind::PermissionDenied),
     ("revision of auth store is old", Kind::Authentication),
+    // The same from etcd 3.4.18 and earlier.
+    ("revision in header is old", Kind::Authentication),
     ("certificate", Kind::Certificate),
     ("CertificateRequired", Kind::Certificate),
     // The server answers without TLS.
@@ -371,6 +373,7 @@ mod tests {
             (Code::Unavailable, "tcp connect error", Kind::Unreachable),
             (Code::Unknown, "raft: stopped", Kind::Unknown),
             (Code::InvalidArgument, "etcdserver: user name is empty", Kind::Authentication),
+            (Code::Unknown, "auth: revision in header is old", Kind::Authentication),
             (Code::DeadlineExceeded, "context deadline exceeded", Kind::Unknown),
             (Code::Unavailable, "invalid peer certificate: UnknownIssuer", Kind::Certificate),
         ] {
