@@ -10,7 +10,7 @@ pub(crate) mod kv;
 mod login;
 mod method;
 pub(crate) mod scan;
-mod settings;
+pub(crate) mod settings;
 pub(crate) mod tls;
 mod users;
 pub(crate) mod watch;

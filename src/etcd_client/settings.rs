@@ -42,6 +42,13 @@ struct DowngradeInfo {
     target_version: String,
 }
 
+/// A downgrade that is enabled.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct EnabledDowngrade {
+    /// The earlier version. etcd 3.5 doesn't tell it.
+    pub(crate) target: Option<String>,
+}
+
 fn read_one_key(revision: i64) -> RangeRequest {
     RangeRequest { key: vec![0], revision, serializable: true, ..RangeRequest::default() }
 }
@@ -65,17 +72,17 @@ impl Endpoint {
         Ok(low..=newest)
     }
 
-    /// Returns the version to which a downgrade is enabled.
-    pub(crate) async fn downgrade_target(&self) -> Option<String> {
+    /// Returns the downgrade that is enabled, if any.
+    pub(crate) async fn enabled_downgrade(&self) -> Option<EnabledDowngrade> {
         let status: DowngradeStatus =
             self.unary(Method::Status, READ_TIMEOUT, StatusRequest::default()).await.ok()?;
         if let Some(info) = status.downgrade {
-            return info.enabled.then_some(info.target_version);
+            return info.enabled.then_some(EnabledDowngrade { target: Some(info.target_version) });
         }
 
         // etcd 3.5 shows it only by rejecting a validation.
         let fault = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
-        fault.is(Kind::DowngradeEnabled).then(|| "3.4".to_owned())
+        fault.is(Kind::DowngradeEnabled).then_some(EnabledDowngrade { target: None })
     }
 
     /// Returns how many operations a transaction is proved to take, and at least the default.

@@ -121,6 +121,10 @@ async fn import_rejects_an_enabled_downgrade() {
         let output = try_import(&shop, 1, &[]);
         let errors = String::from_utf8(output.stderr).unwrap();
         assert!(errors.contains("etcdctl downgrade cancel"), "{errors}");
+        // A member of 3.5 gives the same answer on the way from 3.6.
+        let named = if minor == "3.5" { String::new() } else { format!("to etcd {target}") };
+        assert!(errors.contains(&format!("a downgrade {named}")), "{errors}");
+        assert!(minor != "3.5" || errors.contains("a downgrade is enabled"), "{errors}");
         assert_eq!((output.status.code(), output.stdout.len()), (Some(1), 0));
     }
 }

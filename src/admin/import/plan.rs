@@ -96,9 +96,10 @@ fn disagreement(survey: &Survey) -> Option<String> {
 
 /// A member of the source's own minor crashes in a cluster whose downgrade is enabled.
 fn enabled_downgrade(survey: &Survey) -> Option<String> {
-    let target = survey.settings.downgrade_target.as_ref()?;
+    let target = survey.settings.downgrade.as_ref()?.target.as_ref();
+    let to_target = target.map(|target| format!(" to etcd {target}")).unwrap_or_default();
     Some(format!(
-        "a downgrade to etcd {target} is enabled, so new members would crash: finish it, or run \
+        "a downgrade{to_target} is enabled, so new members would crash: finish it, or run \
          etcdctl downgrade cancel"
     ))
 }

@@ -22,6 +22,7 @@ use crate::base::member::{Alarm, ClusterId, MemberId};
 use crate::base::pb::etcdserverpb::{Member, StatusResponse};
 use crate::base::pki::is_automatic;
 use crate::etcd::{Minor, Release};
+use crate::etcd_client::settings::EnabledDowngrade;
 use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Endpoint, Fault, Kind, List, V2Keys};
 
@@ -55,7 +56,7 @@ pub(crate) struct Survey {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SourceSettings {
     pub(super) history: History,
-    pub(super) downgrade_target: Option<String>,
+    pub(super) downgrade: Option<EnabledDowngrade>,
     /// The highest `--max-txn-ops` of the members that could be asked.
     pub(super) txn_ops: Option<usize>,
 }
@@ -65,9 +66,9 @@ impl SourceSettings {
         let voters = contacts.iter().filter(|contact| !contact.member.is_learner);
         let txn_ops = join_all(voters.flat_map(|voter| &voter.client).map(probe_txn_ops));
         let history = History::probe(endpoint, has_kubernetes_keys);
-        let (history, downgrade_target, txn_ops) =
-            tokio::join!(history, endpoint.downgrade_target(), txn_ops);
-        Self { history, downgrade_target, txn_ops: txn_ops.into_iter().flatten().max() }
+        let (history, downgrade, txn_ops) =
+            tokio::join!(history, endpoint.enabled_downgrade(), txn_ops);
+        Self { history, downgrade, txn_ops: txn_ops.into_iter().flatten().max() }
     }
 }
 
