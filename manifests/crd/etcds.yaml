@@ -698,8 +698,8 @@ spec:
                   image:
                     description: >-
                       Image with etcd. The default is set at the controller. The minor version of
-                      etcd can rise by one at a time, and go back only with allowDowngrade. Changing it
-                      can restart members or downgrade etcd.
+                      etcd can rise by one at a time, and go back while a voter runs the earlier one, or
+                      with allowDowngrade. Changing it can restart members or downgrade etcd.
                     maxLength: 1024
                     type: string
                   metrics:
@@ -857,12 +857,6 @@ spec:
                     format: int32
                     type: integer
                 type: object
-                x-kubernetes-validations:
-                - fieldPath: .image
-                  message: breaks the rule [image-minor-jump]
-                  messageExpression: "'etcd\\'s minor version can stay or rise by one: an older one can\\'t read the data, and skipping one destroys the cluster. Write an image with the stored minor version or the next. To go back by one from 3.6 or newer, set allowDowngrade' + ' [image-minor-jump]'"
-                  reason: FieldValueForbidden
-                  rule: "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !self.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || !oldSelf.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || (int(self.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2))) in (has(self.allowDowngrade) && self.allowDowngrade && int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) >= 6 ? [-1, 0, 1] : [0, 1])"
               externallyManagedMemberAddresses:
                 description: >-
                   Host names or IP addresses of members that run outside of the Etcd's pods, one
@@ -2286,6 +2280,12 @@ spec:
                 - joinedAt
                 - members
                 type: object
+              clusterVersion:
+                description: >-
+                  The oldest minor version of etcd that a voter runs, such as 3.6. Each member
+                  must run this minor or the next.
+                maxLength: 16
+                type: string
               conditions:
                 description: "What is true for the cluster, with one entry for each type: Ready, Writable, AllMembersReady, AllMembersUpdated, BootstrappedWithExistingCluster and others."
                 items:
@@ -2723,6 +2723,11 @@ spec:
           messageExpression: "'can\\'t wake with fewer members than are known (status.members): they may have no quorum. Write their number' + ' [replicas-no-shrink]'"
           reason: FieldValueForbidden
           rule: "!(has(oldSelf.spec) && has(oldSelf.spec.replicas)) || oldSelf.spec.replicas != 0 || !(has(self.spec) && has(self.spec.replicas)) || self.spec.replicas <= 0 || !(has(oldSelf.status) && has(oldSelf.status.members)) || self.spec.replicas >= size(oldSelf.status.members)"
+        - fieldPath: .spec.etcd.image
+          message: breaks the rule [image-minor-jump]
+          messageExpression: "'etcd\\'s minor version can stay or rise by one: an older one can\\'t read the data, and skipping one destroys the cluster. Write an image with the stored minor version or the next. To go back by one from 3.6 or newer, set allowDowngrade' + ' [image-minor-jump]'"
+          reason: FieldValueForbidden
+          rule: "!(has(self.spec) && has(self.spec.etcd) && has(self.spec.etcd.image)) || !(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.image)) || self.spec.etcd.image == oldSelf.spec.etcd.image || !self.spec.etcd.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || !oldSelf.spec.etcd.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || (int(self.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - int(oldSelf.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2))) in (has(self.spec.etcd.allowDowngrade) && self.spec.etcd.allowDowngrade && int(oldSelf.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) >= 6 ? [-1, 0, 1] : [0, 1]) || (has(oldSelf.status) && has(oldSelf.status.clusterVersion)) && oldSelf.status.clusterVersion.matches('^3\\\\.[0-9]{1,4}$') && (int(self.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - int(oldSelf.status.clusterVersion.substring(2))) in [0, 1] && int(self.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) < int(oldSelf.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) && (!(has(oldSelf.status) && has(oldSelf.status.members)) || size(oldSelf.status.members) == 0 || int(oldSelf.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) >= 6 && int(self.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) == int(oldSelf.spec.etcd.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - 1)"
         - fieldPath: .status.bootstrapWithExistingCluster
           message: breaks the rule [status-snapshot-write-once]
           messageExpression: "'can\\'t be changed or removed: it records which cluster was joined, and deletion and hibernation depend on it. Restore the stored value' + ' [status-snapshot-write-once]'"

@@ -25,8 +25,7 @@ use crate::agent::state::{AfterStep, Agent};
 use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
-use crate::backup::data_dir::database::cluster_version;
-use crate::etcd::{Minor, Release};
+use crate::etcd::Release;
 
 /// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before
 /// etcd knows the cluster.
@@ -117,28 +116,19 @@ impl Agent {
             return Some(blocked);
         }
 
-        let mut before: Option<Release> =
-            record.release.as_ref().and_then(|text| text.parse().ok());
-        before.take_if(|before| before.minor.can_go_back_to(own.minor) && self.has_data_of(own));
-
+        // An earlier release matters only for the data that it has written.
+        let before = facts.identity().and_then(|_| record.release.as_ref()?.parse().ok());
         let cluster = match record.membership.cluster() {
             Some(cluster) => reach::version_of(&self.context.mounted, facts, cluster).await,
             None => None,
         };
-        preflight::blocker_of_start(own, before, cluster)
-    }
-
-    /// Whether the cluster had this minor when the database was last written: after a downgrade, or
-    /// during an update.
-    fn has_data_of(&self, release: Release) -> bool {
-        let version = cluster_version(&self.context.volume.database());
-        version.ok().flatten().and_then(|version| Minor::of_version(&version))
-            == Some(release.minor)
+        preflight::blocker_of_start(own, before, cluster, &self.context.volume.stored_cluster())
     }
 
     fn pending_join(&self, facts: &Facts, record: &Record) -> Option<PendingJoin> {
-        let id = record.membership.id()?;
         let live = facts.live()?;
+        let identity = record.membership.identity()?;
+        let id = identity.id_in(live.cluster)?;
         if !live.is_learner(id) {
             return None;
         }
@@ -147,7 +137,7 @@ impl Agent {
         let private = PRIVATE_URL_DELAY.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
         let copy = CopyWatch::start(
             self.observer.clone(),
-            OwnCluster::Member(id, live.cluster),
+            OwnCluster::Member(identity),
             self.context.volume.clone(),
             has_foreign_voter(facts, live),
         );

@@ -5,7 +5,7 @@ use crate::agent::decide::peer::PeerMember;
 use crate::agent::decide::restored::{Restored, StoredVoters};
 use crate::agent::decide::{Blocked, Step, was_rolled_back};
 use crate::agent::state::Agent;
-use crate::backup::data_dir::{database, wal};
+use crate::backup::data_dir::wal;
 use crate::base::member::stamp::RestoredVolume;
 use crate::base::member::{Config, WaitReason};
 
@@ -27,7 +27,7 @@ impl Agent {
 
         // Without access to the PVC, the pod's name identifies the volume.
         let claim = claim.unwrap_or_else(|| facts.pod());
-        let members = self.read_members();
+        let members = self.context.volume.stored_cluster().members;
         let is_learner = members.iter().any(|member| member.learner && member.name == facts.name());
         let volume = match known {
             Some(known) => known,
@@ -49,8 +49,8 @@ impl Agent {
 
     /// Reports how many pods the voters in the stored data need, if the Etcd has another number and
     /// no cluster answers.
-    pub(super) fn report_stored_replicas(&mut self, facts: &Facts) {
-        let members = if facts.live().is_none() { self.read_members() } else { Vec::new() };
+    pub(super) fn report_stored_replicas(&mut self, facts: &Facts, stored: &[PeerMember]) {
+        let members = if facts.live().is_none() { stored } else { &[] };
         let voters = members.iter().filter(|member| !member.learner);
         let ordinals: Option<Vec<u32>> =
             voters.map(|voter| facts.config.ordinal_of(&voter.name)).collect();
@@ -68,12 +68,6 @@ impl Agent {
             .map_err(|error| Blocked::new(WaitReason::DataLost, error.to_string()))?
             .unwrap_or_default();
         Ok(RestoredVolume { term: last.term, index: last.index, claim, learner })
-    }
-
-    /// Returns the members in the database, or none if the database can't be read.
-    fn read_members(&self) -> Vec<PeerMember> {
-        let stored = database::members(&self.context.volume.database()).unwrap_or_default();
-        stored.iter().filter_map(|json| serde_json::from_slice(json).ok()).collect()
     }
 }
 

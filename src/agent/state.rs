@@ -177,8 +177,7 @@ impl Agent {
 
     /// Notes the member that etcd runs as.
     pub(super) fn note_member(&mut self, record: &Record) {
-        let ids = record.membership.id().zip(record.membership.cluster());
-        self.started_as = ids.map(|(member, cluster)| OwnCluster::Member(member, cluster));
+        self.started_as = record.membership.identity().map(OwnCluster::Member);
     }
 
     /// Observes the cluster of the member that runs.

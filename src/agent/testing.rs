@@ -41,6 +41,7 @@ pub(crate) fn record(membership: MembershipState) -> Record {
         given_up: None,
         rolled_back: None,
         release: None,
+        source_urls: Vec::new(),
         config: Some(config(3, &[])),
     }
 }

@@ -59,6 +59,10 @@ pub(crate) enum Safeguard {
     CountLinks,
     /// The budget counts the voters that the cluster lists, and not those of the join.
     CountListedVoters,
+    /// A version of etcd must fit all voters of the cluster, whoever runs them.
+    JudgeAllVoters,
+    /// A member id counts only in the cluster that it belongs to.
+    MatchCluster,
 }
 
 #[cfg(test)]

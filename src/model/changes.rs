@@ -313,6 +313,8 @@ impl Change {
             }
             Self::LoseDisk => world.lose_disk(at, 2),
             Self::Upgrade => world.upkeep.upgrades += 1,
+            // Admission rejects it. `mistaken_moves` has the upgrade during a move.
+            Self::NextMinor if site.etcd.spec.source().is_some() => {}
             Self::NextMinor => {
                 world.upkeep.v2_until.get_or_insert(world.now + Duration::from_secs(15));
                 site.change(|etcd| {

@@ -93,9 +93,7 @@ impl Endpoints {
         evidence: OwnCluster<'_>,
     ) -> Result<CheckedLists<Live>, Unseen> {
         let evidence = match evidence {
-            OwnCluster::Member(_, cluster) if world.lacks("origin") => {
-                OwnCluster::Id(Some(cluster))
-            }
+            OwnCluster::Member(own) if world.lacks("origin") => OwnCluster::Id(Some(own.cluster())),
             evidence => evidence,
         };
         let answer =

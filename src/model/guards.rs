@@ -9,6 +9,7 @@ use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
 use super::former_source::drain_next_to_the_last_source;
 use super::incidents::{Act, Incident};
+use super::mistaken_moves::{take_back_join, upgrade_during_move};
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
 use super::repairs::repair;
@@ -200,6 +201,14 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
             Safeguard::CountListedVoters => {
                 let found = drain_next_to_the_last_source(guard.into());
                 assert!(found.contains("has lost its quorum"), "{found}");
+            }
+            Safeguard::JudgeAllVoters => {
+                let found = upgrade_during_move(Enforcement::Deny, guard.into());
+                assert!(found.contains("runs next to a voter of 3.5"), "{found}");
+            }
+            Safeguard::MatchCluster => {
+                let found = take_back_join(true, guard.into());
+                assert!(found.contains("another cluster, and is written"), "{found}");
             }
             Safeguard::RecallStatus => {
                 find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed");

@@ -103,6 +103,19 @@ impl Kubernetes {
         Self { is_stranger: true, last: self.last + 1_000_000, ..self }
     }
 
+    /// Creates an Etcd that is gone again, on its PVCs.
+    pub(super) fn create_again(&mut self, spec: &Value) {
+        assert!(self.is_gone, "the Etcd still exists");
+        let number = self.next();
+        self.etcd = Self::new(self.place, &self.etcd.name, spec).etcd;
+        self.etcd.uid = format!("again-{number}");
+        self.etcd.resource_version = number.to_string();
+        self.is_gone = false;
+        self.last_reports.clear();
+        // The garbage collector has deleted what the former Etcd owned.
+        self.objects = Rc::default();
+    }
+
     /// Returns the name of a pod.
     pub(super) fn pod(&self, ordinal: u32) -> String {
         format!("{}-{ordinal}", self.etcd.name)
@@ -401,6 +414,9 @@ impl Kubernetes {
     fn complete_report(&self, ordinal: u32, report: &Report) -> Report {
         let pod = &self.pods[&ordinal];
         let mut stamp = pod.stamp.clone();
+        stamp.volume.is_foreign = report.stamp.volume.is_foreign;
+        stamp.volume.source_left = report.stamp.volume.source_left;
+        stamp.cluster.cluster_version.clone_from(&report.stamp.cluster.cluster_version);
         // Only the age of a report that isn't renewed matters.
         stamp.written = self.mute_since.map(|since| since.to_string());
         stamp.volume.disk_fails = self.read_only.as_ref() == Some(&pod.claim);

@@ -7,6 +7,7 @@
 //! | `run`, `pairs`, `edits`, `choices` | runs with faults while a cluster forms, with two changes afterwards, and with random edits |
 //! | `surroundings` | runs in which other people and tools change the objects around an Etcd |
 //! | `advice`, `ways_out` | each way out is accepted, and ends its wait |
+//! | `mistaken_moves` | runs with an upgrade or an old manifest at the wrong moment of a move |
 //! | `changes`, `obstacles`, `incidents`, `person` | what happens to a cluster, and what a user does |
 //! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
 //! | `truth`, `harm` | what each statement in a status claims, and what no edit may cost |
@@ -31,6 +32,7 @@ mod harm;
 mod incidents;
 mod kubernetes;
 mod last_to_leave;
+mod mistaken_moves;
 mod namespace;
 mod obstacles;
 mod pairs;
@@ -47,6 +49,7 @@ mod succession;
 mod surroundings;
 mod truth;
 mod upkeep;
+mod versions;
 mod ways_out;
 mod world;
 mod writes;

@@ -78,7 +78,9 @@ impl Run {
             Edit::AllowQuorumLoss | Edit::AllowSourceRemoval(_) => {
                 world.update(at, |manifest| json_patch::merge(manifest, &patch_of(edit).unwrap()))
             }
-            Edit::Recreate | Edit::StartEmpty(_) | Edit::Rename => world.delete(at),
+            Edit::Recreate | Edit::RecreateWithoutSource | Edit::StartEmpty(_) | Edit::Rename => {
+                world.delete(at)
+            }
         };
         if !is_admitted {
             world.violation(format!("admission rejects the way out {edit:?}"));
@@ -89,8 +91,11 @@ impl Run {
             world.create_under_another_name(at);
         }
         drop(world);
-        if matches!(edit, Edit::Recreate | Edit::StartEmpty(_)) {
-            self.create_again(at, *edit == Edit::Recreate);
+        if matches!(edit, Edit::Recreate | Edit::RecreateWithoutSource | Edit::StartEmpty(_)) {
+            self.create_again(at, !matches!(edit, Edit::StartEmpty(_)));
+        }
+        if *edit == Edit::RecreateWithoutSource {
+            self.world.borrow_mut().sites[at].etcd.spec.etcd.bootstrap_with_existing_cluster = None;
         }
         true
     }
@@ -134,7 +139,11 @@ pub(super) fn patch_of(edit: &Edit) -> Option<Value> {
         Edit::Scale(replicas) => Some(json!({"spec": {"replicas": replicas}})),
         Edit::AllowQuorumLoss => Some(annotate(ALLOW_QUORUM_LOSS, "true")),
         Edit::AllowSourceRemoval(names) => Some(annotate(ALLOW_SOURCE_REMOVAL, &names.join(","))),
-        Edit::Correct(_) | Edit::Recreate | Edit::Rename | Edit::StartEmpty(_) => None,
+        Edit::Correct(_)
+        | Edit::Recreate
+        | Edit::RecreateWithoutSource
+        | Edit::Rename
+        | Edit::StartEmpty(_) => None,
     }
 }
 

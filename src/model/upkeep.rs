@@ -50,6 +50,8 @@ pub(super) struct Upkeep {
     pub(super) snapshots: u32,
     /// When the logs lose their last entry of etcd 3.5.
     pub(super) v2_until: Option<Duration>,
+    /// The release that each member has started with last.
+    pub(super) releases: BTreeMap<MemberId, crate::etcd::Release>,
     /// Whether a pod may have a certificate that peers reject.
     pub(super) has_misfits: bool,
     /// Whether the Secrets may have certificates of a CA that the controller didn't create.

@@ -237,6 +237,7 @@ mod tests {
             given_up: Some(MemberId(7)),
             rolled_back: None,
             release: Some(text("3.6.16")),
+            source_urls: Vec::new(),
             config: Some(config()),
         }
     }

@@ -15,7 +15,7 @@ use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::volume::Volume;
 use crate::base::member::stamp::Shortage;
-use crate::base::member::{MemberId, WaitReason};
+use crate::base::member::{Identity, MemberId, WaitReason};
 use crate::base::text::size;
 use crate::etcd_client::Endpoint;
 use transfer::{SenderState, Transfer, has_shortage_ended};
@@ -195,7 +195,7 @@ impl WriteCount {
         shortage: Shortage,
     ) -> Option<Blocked> {
         let Some(leader) = seen.leader() else { return Some(explain_shortage(shortage)) };
-        let own = OwnCluster::Member(leader, seen.live.cluster);
+        let own = OwnCluster::Member(Identity::new(leader, seen.live.cluster));
         let Some(now) = read_with_quota(observer, own).await else {
             let name = seen.live.member(leader).map_or("", |member| &member.name);
             return Some(explain_unread_leader(name, leader));

@@ -54,15 +54,15 @@ fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
     };
 
     let mut unstarted = live.members.iter().filter(|member| member.never_started());
-    let stray = unstarted.find(|member| is_entry_of_record(facts, record, member))?;
+    let stray = unstarted.find(|member| is_entry_of_record(facts, record, live, member))?;
     Some(Step::RemoveStray(stray.id))
 }
 
 /// Whether an entry belongs to the pod that wrote the record: by the recorded id, or else by the
 /// pod's URLs.
-fn is_entry_of_record(facts: &Facts, record: &Record, member: &Member) -> bool {
-    if let Some(id) = record.membership.id() {
-        return member.id == id;
+fn is_entry_of_record(facts: &Facts, record: &Record, live: &Live, member: &Member) -> bool {
+    if let Some(identity) = record.membership.identity() {
+        return identity.id_in(live.cluster) == Some(member.id);
     }
 
     let config = &facts.config;
@@ -111,7 +111,7 @@ fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
 /// to join and no cluster of this Etcd is recorded yet.
 pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
     let view = facts.controller_view()?;
-    let is_new = facts.data == Data::None && facts.recorded_id().is_none();
+    let is_new = facts.data == Data::None && facts.recorded_identity().is_none();
     if !is_new || facts.config.source.is_some() || view.formed.is_some() {
         return None;
     }

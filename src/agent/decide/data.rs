@@ -1,10 +1,11 @@
 //! Rows for a volume with data. etcd starts only on data that is known to be this member's.
 
-use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
+use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Data, Facts};
+use super::peer::Peer;
 use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
-use crate::base::member::{ClusterId, MemberId, Owner, WaitReason, quorum};
+use crate::base::member::{Identity, MemberId, Owner, WaitReason, quorum};
 
 /// Prevents a copy of a volume from running. etcd takes the peers from the data directory, so the
 /// copy would act as the original's member.
@@ -19,7 +20,7 @@ pub(super) fn another_namespaces_data(facts: &Facts) -> Option<Step> {
 }
 
 pub(super) fn another_members_data(facts: &Facts) -> Option<Step> {
-    let (member, _) = ids_in_log(facts)?;
+    let member = facts.id_in_log()?;
     let other = other_owner(facts, member)?;
 
     let claim = describe_pvc(facts);
@@ -63,34 +64,34 @@ fn other_owner(facts: &Facts, member: MemberId) -> Option<String> {
 }
 
 pub(super) fn own_data(facts: &Facts) -> Option<Step> {
-    let (member, cluster) = ids_in_log(facts)?;
-    if facts.controller_view().and_then(|view| view.formed).is_some_and(|formed| formed != cluster)
-    {
+    let identity = facts.identity()?;
+    if facts.holds_another_cluster() {
         return None;
     }
 
     let is_own = match facts.live() {
-        Some(live) => live.cluster == cluster && live.lists(member),
-        None if facts.record().is_some() => is_own_by_record(facts, member, cluster),
-        None => is_own_by_api_server(facts, member, cluster),
+        Some(live) => identity.id_in(live.cluster).is_some_and(|id| live.lists(id)),
+        None if facts.record().is_some() => is_own_by_record(facts, identity),
+        None => is_own_by_api_server(facts, identity),
     };
     is_own.then_some(Step::Start)
 }
 
-fn is_own_by_record(facts: &Facts, member: MemberId, cluster: ClusterId) -> bool {
+fn is_own_by_record(facts: &Facts, identity: Identity) -> bool {
     let Some(Record { etcd, membership, .. }) = facts.own_record() else { return false };
     let is_bootstrapping = matches!(membership, MembershipState::Bootstrapping { .. });
-    let has_same_ids = membership.id() == Some(member) && membership.cluster() == Some(cluster);
+    let has_same_ids = membership.identity() == Some(identity);
     *etcd == facts.config.owner.uid && (is_bootstrapping || has_same_ids)
 }
 
-fn is_own_by_api_server(facts: &Facts, member: MemberId, cluster: ClusterId) -> bool {
-    let is_formed = facts.controller_view().is_some_and(|view| view.formed == Some(cluster));
-    is_formed && facts.seen(member).is_some()
+fn is_own_by_api_server(facts: &Facts, identity: Identity) -> bool {
+    let Some(formed) = facts.controller_view().and_then(|view| view.formed) else { return false };
+    identity.id_in(formed).is_some_and(|member| facts.seen(member).is_some())
 }
 
 pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
-    let (member, cluster) = ids_in_log(facts)?;
+    let identity = facts.identity()?;
+    let cluster = identity.cluster();
     let formed = facts.controller_view().and_then(|view| view.formed);
     let live = facts.live().map(|live| live.cluster);
     let sibling = facts.sibling_data().map(|(_, _, cluster)| cluster);
@@ -101,8 +102,7 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
     let restored =
         "; if it was restored, delete the Etcd, keep the PVC, and create it again with one replica";
     let message = format!(
-        "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}{}; \
-         nothing was changed",
+        "{} holds data of {identity}, and this is cluster {other}{}; nothing was changed",
         describe_pvc(facts),
         if may_be_restored { restored } else { "" }
     );
@@ -110,21 +110,21 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
 }
 
 pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
-    let (member, cluster) = ids_in_log(facts)?;
+    let identity = facts.identity()?;
+    let cluster = identity.cluster();
     let unseen = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
 
     // The cluster may have no quorum without this very member, so one peer that lists the member is
     // proof enough.
-    if facts.came_from_elsewhere()
-        && facts.peers.iter().any(|peer| peer.cluster == cluster && peer.lists(member))
-    {
+    let lists_member = |peer: &Peer| identity.id_in(peer.cluster).is_some_and(|id| peer.lists(id));
+    if facts.came_from_elsewhere() && facts.peers.iter().any(lists_member) {
         return Some(Step::Start);
     }
     if facts.config.source.is_some() {
         let message = format!(
-            "{}; {} holds member {member} of cluster {cluster} already: it is started once another \
-             member of that cluster answers at its peer URL",
+            "{}; {} holds {identity} already: it is started once another member of that cluster \
+             answers at its peer URL",
             unseen.message,
             describe_pvc(facts)
         );
@@ -152,8 +152,8 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     };
 
     let message = format!(
-        "{} holds member {member} of a former cluster {cluster}; {volumes} of {needed} volumes \
-         that a quorum needs are there{next}",
+        "{} holds {identity}, which an earlier Etcd has run; {volumes} of {needed} volumes that a \
+         quorum needs are there{next}",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))
@@ -162,6 +162,10 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
 /// Sets aside data that the cluster can do without, while the cluster answers: without a WAL, etcd
 /// has acknowledged nothing, and a learner's data is a copy.
 pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
+    if facts.holds_another_cluster() {
+        return None;
+    }
+
     let without_log = facts.data == Data::Half;
     let is_unreadable = matches!(facts.data, Data::Unreadable(_));
     let is_learner = |live| entry::own(facts, live).is_some_and(|own| own.learner);
@@ -189,7 +193,7 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
             return Some(wait(WaitReason::DataLost, message));
         }
         (Data::Half, _) => "half a data directory, without a log".to_owned(),
-        (Data::None | Data::Log { .. }, _) => return None,
+        (Data::None | Data::Log(_), _) => return None,
     };
 
     let message = format!(

@@ -25,7 +25,7 @@ pub(crate) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
 /// the API server knows, or else the entry with this member's name and URL, if that entry can't
 /// belong to another member.
 pub(crate) fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
-    if let Some(recorded) = facts.recorded_id().and_then(|id| live.member(id)) {
+    if let Some(recorded) = facts.recorded_id(live).and_then(|id| live.member(id)) {
         return Some(recorded);
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::base::member;
 use crate::base::member::{
-    BootstrapPermit, ClusterId, Config, MemberId, RemovalRequest, SeenStarts,
+    BootstrapPermit, ClusterId, Config, Identity, MemberId, RemovalRequest, SeenStarts,
 };
 
 use crate::agent::decide::peer::Peer;
@@ -47,17 +47,22 @@ pub(crate) enum Data {
     /// There is no data.
     None,
     /// There is a member's WAL.
-    Log {
-        /// Id of the member.
-        member: MemberId,
-        /// Id of the member's cluster.
-        cluster: ClusterId,
-    },
+    Log(Identity),
     /// etcd started, but exited before writing a WAL. The member has neither voted nor acknowledged
     /// an entry.
     Half,
     /// There is data, but the WAL can't be read. The text explains why.
     Unreadable(String),
+}
+
+impl Data {
+    /// Returns the member whose WAL this is.
+    pub(crate) const fn identity(&self) -> Option<Identity> {
+        match self {
+            Self::Log(identity) => Some(*identity),
+            Self::None | Self::Half | Self::Unreadable(_) => None,
+        }
+    }
 }
 
 /// What the agent reads from the API server: requests of the controller, and reports of the pods.
@@ -145,6 +150,11 @@ impl Live {
     /// Whether the member list has this id.
     pub(crate) fn lists(&self, id: MemberId) -> bool {
         self.member(id).is_some()
+    }
+
+    /// Whether this is the member's own cluster, and no longer lists the member.
+    pub(crate) fn has_removed(&self, identity: Identity) -> bool {
+        identity.id_in(self.cluster).is_some_and(|id| !self.lists(id))
     }
 
     /// Whether the member with this id is a learner of the cluster.
@@ -255,9 +265,45 @@ impl Facts {
         })
     }
 
-    /// Returns the member id in the record that this pod wrote on the volume.
-    pub(crate) fn recorded_id(&self) -> Option<MemberId> {
-        self.own_record().and_then(|record| record.membership.id())
+    /// Returns the member in the record that this pod wrote on the volume.
+    pub(crate) fn recorded_identity(&self) -> Option<Identity> {
+        self.own_record()?.membership.identity()
+    }
+
+    /// Returns the recorded member's id, if that member belongs to this cluster.
+    pub(crate) fn recorded_id(&self, live: &Live) -> Option<MemberId> {
+        self.recorded_identity()?.id_in(live.cluster)
+    }
+
+    /// Returns the member whose WAL the volume holds.
+    pub(crate) const fn identity(&self) -> Option<Identity> {
+        self.data.identity()
+    }
+
+    /// Returns the cluster that the volume's member belongs to, by the WAL or else by the record.
+    pub(crate) fn cluster_in_volume(&self) -> Option<ClusterId> {
+        self.identity().map(Identity::cluster).or_else(|| self.record()?.membership.cluster())
+    }
+
+    /// Returns this Etcd's cluster, if known: the recorded cluster, the cluster in which this Etcd
+    /// has run the volume's member, or else the cluster that answers.
+    pub(crate) fn cluster_of_etcd(&self) -> Option<ClusterId> {
+        let formed = self.controller_view().and_then(|view| view.formed);
+        let record = self.record().filter(|record| record.etcd == self.config.owner.uid);
+        formed.or_else(|| record?.membership.cluster()).or_else(|| Some(self.live()?.cluster))
+    }
+
+    /// Whether the volume holds data of another cluster than this Etcd's.
+    pub(crate) fn holds_another_cluster(&self) -> bool {
+        let Some(held) = self.cluster_in_volume() else { return false };
+        self.data != Data::None && self.cluster_of_etcd().is_some_and(|own| own != held)
+    }
+
+    /// Returns the id in the WAL, unless the WAL is another cluster's. The bare ids that the
+    /// controller sends are those of the Etcd's cluster.
+    pub(crate) fn id_in_log(&self) -> Option<MemberId> {
+        let identity = self.identity()?;
+        identity.id_in(self.cluster_of_etcd().unwrap_or(identity.cluster()))
     }
 
     /// Returns what the controller or this pod itself has observed of a member with this id in this
@@ -286,14 +332,26 @@ impl Facts {
             }),
             rolled_back: None,
             release: before.and_then(|record| record.release.clone()),
+            source_urls: match (&self.config.source, before) {
+                (Some(source), _) => source.peer_urls(),
+                (None, Some(before)) => before.joined_urls(),
+                (None, None) => Vec::new(),
+            },
             config: Some(self.config.clone()),
         }
     }
 
+    /// Returns the record of a member that has left, or `None` if the volume holds another
+    /// cluster's data: nothing is written on such a volume.
+    pub(crate) fn record_of_departure(&self, left: Identity) -> Option<Record> {
+        let membership = left.store(|id, cluster| MembershipState::Left { id, cluster });
+        (!self.holds_another_cluster()).then(|| self.next_record(membership))
+    }
+
     /// Whether the volume's record shows that the member with this id was added, but never started.
     pub(crate) fn is_prepared(&self, id: MemberId) -> bool {
-        self.own_record().is_some_and(
-            |record| matches!(record.membership, MembershipState::Prepared { id: prepared, .. } if prepared == id),
-        )
+        let Some(record) = self.own_record() else { return false };
+        matches!(record.membership, MembershipState::Prepared { .. })
+            && self.live().is_some_and(|live| self.recorded_id(live) == Some(id))
     }
 }

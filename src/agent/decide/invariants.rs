@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use crate::agent::decide::acceptance::SETTLED;
-use crate::agent::decide::common::{ids_in_log, own_cluster};
+use crate::agent::decide::common::own_cluster;
 use crate::agent::decide::facts::{ControllerView, Data, Live, Member, Sibling, Unseen};
 use crate::agent::decide::record::{MembershipState, RecordState};
 use crate::agent::decide::*;
@@ -39,7 +39,7 @@ fn cluster_id() -> impl Strategy<Value = ClusterId> {
 fn data() -> impl Strategy<Value = Data> {
     prop_oneof![
         3 => Just(Data::None),
-        3 => (id(), cluster_id()).prop_map(|(member, cluster)| Data::Log { member, cluster }),
+        3 => (id(), cluster_id()).prop_map(|(id, of)| Data::Log(Identity::new(id, of))),
         1 => Just(Data::Half),
         1 => Just(Data::Unreadable("broken".to_owned())),
     ]
@@ -183,7 +183,7 @@ fn learners(live: &Live, without: MemberId) -> usize {
 /// used with another volume, and other members only have data of the cluster that this permit
 /// forms.
 fn assert_bootstrap_is_safe(facts: &Facts, permit: &BootstrapPermit) {
-    assert!(ids_in_log(facts).is_none());
+    assert!(facts.identity().is_none());
     assert!(!matches!(facts.data, Data::Unreadable(_)));
     assert_eq!(facts.config.source, None);
 
@@ -219,7 +219,7 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     let own = entry::own(facts, live).unwrap();
     assert_eq!(own.id, id);
 
-    let is_known = facts.recorded_id() == Some(id) || facts.seen(id).is_some();
+    let is_known = facts.recorded_id(live) == Some(id) || facts.seen(id).is_some();
     let is_recorded = facts.controller_view().and_then(|view| view.formed) == Some(live.cluster);
     let permit = facts.controller_view().and_then(|view| view.permit.as_ref());
     let is_permitted = permit.is_some_and(|permit| permit.member(&facts.name()) == Some(id));
@@ -269,7 +269,7 @@ fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
 }
 
 fn assert_starts_own_cluster(facts: &Facts) {
-    let (_, cluster) = ids_in_log(facts).unwrap();
+    let cluster = facts.identity().unwrap().cluster();
     assert!(facts.live().is_none_or(|live| live.cluster == cluster));
     assert!(
         facts
@@ -288,13 +288,19 @@ fn assert_add_is_safe(facts: &Facts) {
 
 /// Asserts that a member leaves at the controller's request, or that it is out of the cluster
 /// because it wasn't wanted.
-fn assert_leaves_as_planned(facts: &Facts, id: MemberId) {
+fn assert_leaves_as_planned(facts: &Facts, own: Identity) {
+    let id = own.store(|id, _| id);
+    if facts.record_of_departure(own).is_some() {
+        assert!(facts.identity().is_none_or(|held| held == own), "another member's volume");
+    }
+
     let view = facts.controller_view().unwrap();
     if view.removal_request.as_ref().is_some_and(|request| request.member == id) {
         return;
     }
     assert!(!facts.config.wants(0) || facts.config.departed.get("main-0") == Some(&id));
-    assert_eq!((ids_in_log(facts).unwrap().0, facts.live().unwrap().member(id)), (id, None));
+    assert_eq!(facts.identity(), Some(own));
+    assert!(facts.live().unwrap().has_removed(own));
 }
 
 /// Asserts that the volume's past may be forgotten: there was never a log; or the member left its
@@ -319,16 +325,17 @@ fn assert_forget_is_safe(facts: &Facts) {
     if record.pod != facts.pod() {
         assert!(record.membership.had_no_log());
         assert!(matches!(facts.data, Data::None | Data::Half));
-    } else if let MembershipState::Left { id, .. } = record.membership {
+    } else if let MembershipState::Left { id, cluster } = record.membership {
         let is_of_this_etcd = record.etcd == facts.config.owner.uid;
         assert!(if is_of_this_etcd {
             facts.config.wants(0)
         } else {
             facts.config.source.is_some()
         });
-        assert_eq!(facts.live().unwrap().member(id), None);
+        let left = Identity::new(id, cluster);
+        assert!(facts.data == Data::None || facts.live().unwrap().has_removed(left));
     } else {
-        assert!(ids_in_log(facts).is_none());
+        assert!(facts.identity().is_none());
         assert!(!matches!(facts.data, Data::Unreadable(_)));
     }
 }

@@ -62,7 +62,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     }
 
     let lost = match view.starts_seen.iter().max_by_key(|seen| seen.starts) {
-        Some(lost) if facts.recorded_id().is_none() => lost,
+        Some(lost) if facts.recorded_identity().is_none() => lost,
         _ => return Some(wait(unseen.why, unseen.message.clone())),
     };
 
@@ -135,12 +135,12 @@ pub(super) fn own_entry_prepared(facts: &Facts) -> Option<Step> {
 }
 
 pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
-    let (_, own) = entry_without_data(facts)?;
+    let (live, own) = entry_without_data(facts)?;
     if !own.learner {
         return None;
     }
 
-    let is_known = facts.recorded_id() == Some(own.id) || facts.seen(own.id).is_some();
+    let is_known = facts.recorded_id(live) == Some(own.id) || facts.seen(own.id).is_some();
     // A namesake in another Kubernetes cluster may have added the entry, and may still start its
     // etcd. So the entry's id doesn't become this member's.
     Some(if is_known { Step::RemoveOwn(own.id) } else { Step::RemoveStray(own.id) })

@@ -8,6 +8,7 @@ mod common;
 mod data;
 pub(crate) mod entry;
 pub(crate) mod facts;
+pub(crate) mod findings;
 mod join;
 pub(crate) mod origin;
 pub(crate) mod peer;
@@ -19,7 +20,7 @@ pub(crate) mod running;
 
 use std::time::Duration;
 
-use crate::base::member::{BootstrapPermit, MemberId, WaitReason};
+use crate::base::member::{BootstrapPermit, Identity, MemberId, WaitReason};
 
 pub(crate) use acceptance::{Blocked, obstacles_to_add};
 use common::wait;
@@ -37,7 +38,7 @@ pub(crate) enum Step {
     /// Do nothing, report why, and decide again.
     Wait(Blocked),
     /// Remove this member from the cluster for good, by this id.
-    Leave(MemberId),
+    Leave(Identity),
     /// Start etcd on the existing data.
     Start,
     /// Start etcd as a member that is already listed, with `initial-cluster-state` `existing`.

@@ -6,10 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 
-use super::common::ids_in_log;
 use super::facts::{Facts, Live, Sibling, Unseen};
 use super::record::MembershipState;
-use crate::base::member::{ClusterId, MemberId, Starts, Volume, WaitReason};
+use crate::base::member::{ClusterId, Identity, MemberId, Starts, Volume, WaitReason};
 
 /// What the agent has learned from member lists that passed the check of their origin. Only
 /// [`OwnCluster::select`] creates this type.
@@ -48,7 +47,7 @@ pub(crate) struct ListAnswer<E> {
 pub(crate) enum OwnCluster<'a> {
     /// This member is in the cluster. A running etcd is such a member, since it exits when it is
     /// removed.
-    Member(MemberId, ClusterId),
+    Member(Identity),
     /// etcd doesn't run, so its member may be removed, or not added yet.
     Volume {
         facts: &'a Facts,
@@ -77,7 +76,7 @@ impl OwnCluster<'_> {
         });
 
         prefer(&mut answers, |live| Some(live.cluster) == self.cluster());
-        prefer(&mut answers, |live| self.member().is_some_and(|own| live.lists(own)));
+        prefer(&mut answers, |live| self.id_in(live).is_some_and(|own| live.lists(own)));
         let clusters: BTreeMap<ClusterId, &str> =
             answers.iter().map(|answer| (answer.live.cluster, answer.url.as_str())).collect();
         if clusters.len() > 1 {
@@ -99,7 +98,7 @@ impl OwnCluster<'_> {
 
     fn cluster(self) -> Option<ClusterId> {
         match self {
-            Self::Member(_, cluster) => Some(cluster),
+            Self::Member(identity) => Some(identity.cluster()),
             Self::Volume { facts, .. } => {
                 let formed = facts.controller_view().and_then(|view| view.formed);
                 formed.or_else(|| facts.record()?.membership.cluster())
@@ -109,10 +108,10 @@ impl OwnCluster<'_> {
         }
     }
 
-    fn member(self) -> Option<MemberId> {
+    fn id_in(self, live: &Live) -> Option<MemberId> {
         match self {
-            Self::Member(member, _) => Some(member),
-            Self::Volume { facts, .. } => facts.recorded_id(),
+            Self::Member(identity) => identity.id_in(live.cluster),
+            Self::Volume { facts, .. } => facts.recorded_id(live),
             #[cfg(test)]
             Self::Id(_) => None,
         }
@@ -121,10 +120,10 @@ impl OwnCluster<'_> {
     /// Returns why a member list must be ignored, or `None` if the list counts.
     fn explain_stranger(self, live: &Live) -> Option<String> {
         match self {
-            Self::Member(member, cluster) if cluster == live.cluster && live.lists(member) => None,
-            Self::Member(member, _) => Some(format!(
+            Self::Member(_) if self.id_in(live).is_some_and(|own| live.lists(own)) => None,
+            Self::Member(identity) => Some(format!(
                 "waits for a member list that has this member: cluster {} answers, and doesn't \
-                 list {member}. If the member was removed, delete its pod",
+                 list {identity}. If the member was removed, delete its pod",
                 live.cluster
             )),
             Self::Volume { facts, starts, is_removed } => {
@@ -151,15 +150,15 @@ fn explain_stranger_by_volume(
 ) -> Option<String> {
     let has_sibling =
         live.members.iter().any(|member| facts.config.ordinal_of(&member.name).is_some());
-    let is_stranger = match ids_in_log(facts) {
+    let is_stranger = match facts.identity() {
         // A cluster never lists a member again that it has removed.
-        Some((member, cluster)) if cluster == live.cluster => {
-            !live.lists(member) && live.members.iter().any(|listed| is_removed(listed.id))
+        Some(held) if held.cluster() == live.cluster => {
+            live.has_removed(held) && live.members.iter().any(|listed| is_removed(listed.id))
         }
         // A cluster with members of this Etcd may have succeeded the volume's in a recovery.
         _ if has_sibling => false,
-        Some((_, cluster)) => {
-            facts.controller_view().is_none_or(|view| view.formed == Some(cluster))
+        Some(held) => {
+            facts.controller_view().is_none_or(|view| view.formed == Some(held.cluster()))
         }
         None => return explain_doubt(facts, live, starts),
     };
@@ -182,7 +181,9 @@ fn explain_doubt(facts: &Facts, live: &Live, starts: &Starts) -> Option<String> 
         return None;
     }
 
-    let mut own_ids = facts.sibling_data().map(|(_, member, _)| member).chain(facts.recorded_id());
+    let siblings = facts.sibling_data().map(|(_, member, cluster)| Identity::new(member, cluster));
+    let of_siblings = siblings.filter_map(|sibling| sibling.id_in(live.cluster));
+    let mut own_ids = of_siblings.chain(facts.recorded_id(live));
     if own_ids.any(|member| live.lists(member)) {
         return None;
     }
@@ -264,7 +265,7 @@ mod tests {
 
     fn unlisted_member() -> Facts {
         let live = live(vec![others(1)]);
-        let data = Data::Log { member: MemberId(7), cluster: live.cluster };
+        let data = Data::Log(Identity::new(MemberId(7), live.cluster));
         Facts { data, cluster: Ok(live), ..facts() }
     }
 
@@ -292,7 +293,7 @@ mod tests {
 
     #[test]
     fn running_member_believes_only_a_list_that_has_it() {
-        let evidence = OwnCluster::Member(MemberId(7), CLUSTER);
+        let evidence = OwnCluster::Member(Identity::new(MemberId(7), CLUSTER));
         let own = live(vec![voter(7, "main-0", &[]), voter(8, "main-1", &[])]);
         let same_id = live(vec![others(1)]);
         let other_id = Live { cluster: ClusterId(2), ..own.clone() };

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::base::member::format::known;
-use crate::base::member::{ClusterId, Config, MemberId};
+use crate::base::member::{ClusterId, Config, Identity, MemberId, Source};
 
 /// The history of a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,10 +29,22 @@ pub struct Record {
     /// The etcd release that ran last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
+    /// The peer URLs of the source that the member has joined. They outlive the Etcd's status.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub source_urls: Vec<String>,
     /// The member's configuration as last read, so that etcd can start without the API server.
     /// `None` if another release wrote the configuration in another format.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub config: Option<Config>,
+}
+
+impl Record {
+    /// Returns the peer URLs of the source that the member has joined. Up to 0.7.0, only the
+    /// configuration had them, until etcd's first start after the join.
+    pub(crate) fn joined_urls(&self) -> Vec<String> {
+        let configured = self.config.as_ref().and_then(|config| config.source.as_ref());
+        configured.map_or_else(|| self.source_urls.clone(), Source::peer_urls)
+    }
 }
 
 /// The state of a volume's member.
@@ -88,14 +100,19 @@ impl MembershipState {
         matches!(self, Self::Bootstrapping { .. } | Self::Asked { .. } | Self::Prepared { .. })
     }
 
-    /// Returns the member's id, or `None` before the member is listed.
-    pub(crate) const fn id(&self) -> Option<MemberId> {
+    /// Returns the state of a member whose etcd was started.
+    pub(crate) fn running(identity: Identity) -> Self {
+        identity.store(|id, cluster| Self::Running { id, cluster })
+    }
+
+    /// Returns the member, or `None` before the member is listed.
+    pub(crate) const fn identity(&self) -> Option<Identity> {
         match self {
             Self::Bootstrapping { .. } | Self::Asked { .. } => None,
-            Self::Prepared { id, .. }
-            | Self::Running { id, .. }
-            | Self::Rejoining { id, .. }
-            | Self::Left { id, .. } => Some(*id),
+            Self::Prepared { id, cluster }
+            | Self::Running { id, cluster }
+            | Self::Rejoining { id, cluster }
+            | Self::Left { id, cluster } => Some(Identity::new(*id, *cluster)),
         }
     }
 
@@ -124,6 +141,25 @@ pub enum RecordState {
 }
 
 impl RecordState {
+    /// Takes back a departure that the WAL disproves. Up to 0.7.0, an agent could record that the
+    /// WAL's member had left a cluster which that member was never in. The Etcd and the source in
+    /// such a record have nothing to do with the data either.
+    pub(crate) fn without_false_departure(mut self, in_log: Option<Identity>) -> Self {
+        if let Self::Record(record) = &mut self
+            && let Some(held) = in_log
+            && let MembershipState::Left { id, cluster } = record.membership
+            && cluster != held.cluster()
+            && Identity::new(id, held.cluster()) == held
+        {
+            record.membership = MembershipState::running(held);
+            record.etcd.clear();
+            if let Some(config) = &mut record.config {
+                config.source = None;
+            }
+        }
+        self
+    }
+
     /// Returns the namespace in which the record was written, if that differs from `namespace`.
     pub(crate) fn copied_from(&self, namespace: &str) -> Option<&str> {
         let config = self.readable()?.config.as_ref()?;

@@ -1,21 +1,22 @@
 //! Rows for a member that leaves its cluster, or was removed.
 
-use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
-use super::facts::Facts;
+use super::common::{describe_pvc, own_cluster, wait};
+use super::facts::{Data, Facts, Live};
 use super::record::{MembershipState, Record};
 use super::{Step, entry};
-use crate::base::member::{MemberId, WaitReason};
+use crate::base::member::{ClusterId, Identity, MemberId, WaitReason};
 
 pub(super) fn leave(facts: &Facts) -> Option<Step> {
-    if let Some(MembershipState::Left { id, .. }) =
+    if let Some(&MembershipState::Left { id, cluster }) =
         facts.own_record().map(|record| &record.membership)
+        && !facts.holds_another_cluster()
     {
-        return Some(after_leaving(facts, *id));
+        return Some(after_leaving(facts, id, cluster));
     }
 
     let request = facts.controller_view()?.removal_request.as_ref()?;
-    match ids_in_log(facts) {
-        Some((member, _)) if member == request.member => follow_request_with_log(facts, member),
+    match facts.id_in_log() {
+        Some(member) if member == request.member => follow_request_with_log(facts, member),
         Some(_) => None,
         None => follow_request_without_log(facts, request.member),
     }
@@ -27,22 +28,24 @@ pub(crate) fn note_of_removal(
     facts: &Facts,
     is_removed: impl FnOnce(MemberId) -> bool,
 ) -> Option<Record> {
-    let (id, cluster) = ids_in_log(facts)?;
+    let identity = facts.identity()?;
+    let id = facts.id_in_log()?;
     let view = facts.controller_view()?;
     if facts.live().is_some() || view.removal_request.as_ref()?.member != id {
         return None;
     }
 
     // After an older volume was put back, the cluster may have this member by another id.
-    let is_latest_id = facts.own_record()?.membership == MembershipState::Running { id, cluster }
+    let is_latest_id = facts.own_record()?.membership == MembershipState::running(identity)
         && view.starts_seen.iter().all(|seen| seen.member == id);
-    (is_latest_id && is_removed(id))
-        .then(|| facts.next_record(MembershipState::Left { id, cluster }))
+    if is_latest_id && is_removed(id) { facts.record_of_departure(identity) } else { None }
 }
 
 fn follow_request_without_log(facts: &Facts, requested: MemberId) -> Option<Step> {
-    let in_list = facts.live().and_then(|live| entry::own(facts, live)).map(|member| member.id);
-    let is_own = [facts.recorded_id(), in_list].contains(&Some(requested));
+    let requested = Identity::new(requested, facts.cluster_of_etcd()?);
+    let listed = |live| Some(Identity::new(entry::own(facts, live)?.id, live.cluster));
+    let in_list = facts.live().and_then(listed);
+    let is_own = [facts.recorded_identity(), in_list].contains(&Some(requested));
     is_own.then_some(Step::Leave(requested))
 }
 
@@ -53,8 +56,8 @@ fn follow_request_with_log(facts: &Facts, member: MemberId) -> Option<Step> {
 
     // A cluster that doesn't answer may have no quorum without this very member. So the member runs
     // until the others can spare its vote.
-    let cluster_answers = facts.live().is_some();
-    cluster_answers.then(|| leave_with_data(facts, member))
+    let (_, live) = own_cluster(facts)?;
+    Some(leave_with_data(facts, live, member))
 }
 
 /// Whether the volume is that of another Etcd, whose member the cluster still has. The controller
@@ -71,51 +74,57 @@ fn is_member_of_another_etcd(facts: &Facts, member: MemberId) -> bool {
 /// Leaves the cluster by the id on the volume. If the volume was exchanged, the cluster may list
 /// this member by another id, too. The agent then only forgets the removed id, and leaves by the
 /// listed id next.
-fn leave_with_data(facts: &Facts, member: MemberId) -> Step {
-    let has_another_id = own_cluster(facts).is_some_and(|(_, live)| {
-        let is_out = !live.lists(member);
-        is_out && live.members.iter().any(|other| entry::is_of(&facts.config, facts.ordinal, other))
-    });
-    if has_another_id { Step::Forget } else { Step::Leave(member) }
+fn leave_with_data(facts: &Facts, live: &Live, member: MemberId) -> Step {
+    let has_another_id = !live.lists(member)
+        && live.members.iter().any(|other| entry::is_of(&facts.config, facts.ordinal, other));
+    if has_another_id { Step::Forget } else { Step::Leave(Identity::new(member, live.cluster)) }
 }
 
 /// Decides for a member that has left its cluster: the member stays down. If the member is wanted
 /// again, or if a new Etcd of the same name got the PVC, the pod starts over once the member list
 /// shows that the member is gone.
-fn after_leaving(facts: &Facts, id: MemberId) -> Step {
+fn after_leaving(facts: &Facts, id: MemberId, cluster: ClusterId) -> Step {
+    let left = Identity::new(id, cluster);
     let is_of_this_etcd =
         facts.own_record().is_some_and(|record| record.etcd == facts.config.owner.uid);
     if !is_of_this_etcd {
-        return after_leaving_earlier_etcd(facts, id);
+        return after_leaving_earlier_etcd(facts, left);
     }
     if !facts.config.wants(facts.ordinal) {
         return wait(WaitReason::Removed, format!("member {id} left the cluster, and stays down"));
     }
     forget_once_unlisted(
         facts,
-        id,
+        left,
         format!("member {id} left the cluster, whose list still has it"),
     )
 }
 
-fn after_leaving_earlier_etcd(facts: &Facts, id: MemberId) -> Step {
+fn after_leaving_earlier_etcd(facts: &Facts, left: Identity) -> Step {
     let message = format!(
-        "{} is that of member {id}, which left its cluster with an earlier Etcd of this name",
+        "{} is that of {left}, which left its cluster with an earlier Etcd of this name",
         describe_pvc(facts)
     );
     let may_join = facts.config.source.is_some();
     if may_join {
-        forget_once_unlisted(facts, id, message)
+        forget_once_unlisted(facts, left, message)
     } else {
         wait(WaitReason::Removed, message)
     }
 }
 
-fn forget_once_unlisted(facts: &Facts, id: MemberId, message_while_listed: String) -> Step {
+fn forget_once_unlisted(facts: &Facts, left: Identity, message_while_listed: String) -> Step {
     match &facts.cluster {
         Err(unseen) => wait(unseen.why, unseen.message.clone()),
-        Ok(live) if live.lists(id) => wait(WaitReason::Removed, message_while_listed),
-        Ok(_) => Step::Forget,
+        Ok(live) if live.has_removed(left) => Step::Forget,
+        Ok(live) if live.cluster == left.cluster() => {
+            wait(WaitReason::Removed, message_while_listed)
+        }
+        Ok(_) if facts.data == Data::None => Step::Forget,
+        Ok(live) => wait(
+            WaitReason::ForeignData,
+            format!("{left} has left, and cluster {} answers in its place", live.cluster),
+        ),
     }
 }
 
@@ -124,7 +133,7 @@ fn forget_once_unlisted(facts: &Facts, id: MemberId, message_while_listed: Strin
 /// member owns that WAL, and the new entry has never been used.
 pub(super) fn took_a_removed_id(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
-    let added = facts.recorded_id().filter(|id| *id != member)?;
+    let added = facts.recorded_id(live).filter(|id| *id != member)?;
     let is_learner = live.member(added).is_some_and(|entry| entry.learner);
     (is_learner && !live.lists(member)).then_some(Step::SetAside)
 }
@@ -138,7 +147,7 @@ pub(super) fn removed_as_planned(facts: &Facts) -> Option<Step> {
     if !is_planned || live.lists(member) {
         return None;
     }
-    Some(leave_with_data(facts, member))
+    Some(leave_with_data(facts, live, member))
 }
 
 /// Repeats a removal that etcd has not answered. This member's join had failed and the member was
@@ -146,16 +155,21 @@ pub(super) fn removed_as_planned(facts: &Facts) -> Option<Step> {
 /// could still take effect afterwards.
 pub(super) fn removal_without_answer(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
-    let is_removing_itself = matches!(facts.own_record()?.membership, MembershipState::Rejoining { id, .. } if id == member);
-    (is_removing_itself && live.member(member)?.learner).then_some(Step::RemoveOwn(member))
+    (is_removing_itself(facts) && live.member(member)?.learner).then_some(Step::RemoveOwn(member))
+}
+
+/// Whether the record shows that the WAL's member gives its id up, to join again.
+fn is_removing_itself(facts: &Facts) -> bool {
+    facts.own_record().is_some_and(|record| {
+        matches!(record.membership, MembershipState::Rejoining { .. })
+            && record.membership.identity() == facts.identity()
+    })
 }
 
 pub(super) fn removed_itself(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let record = facts.own_record()?;
-    let is_removing_itself =
-        matches!(record.membership, MembershipState::Rejoining { id, .. } if id == member);
-    let is_own_removal = is_removing_itself || record.given_up == Some(member);
+    let is_own_removal = is_removing_itself(facts) || record.given_up == Some(member);
     (is_own_removal && !live.lists(member)).then_some(Step::SetAside)
 }
 

@@ -2,7 +2,7 @@
 
 use super::Step;
 use super::acceptance::blocker_of_replacement;
-use super::common::{describe_pvc, ids_in_log, own_cluster, wait};
+use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Facts, Live, Sibling};
 use super::record::Record;
 use crate::base::member::{MemberId, Owner, Volume, WaitReason};
@@ -11,7 +11,7 @@ use crate::base::member::{MemberId, Owner, Volume, WaitReason};
 /// acknowledged, and could help to lose an acknowledged write. A missing or unreadable record
 /// proves nothing, but the WAL itself does.
 pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
-    let (member, _) = ids_in_log(facts)?;
+    let member = facts.id_in_log()?;
     let proof = match proof_of_rollback(facts, member) {
         Some(proof) => proof,
         None if is_rollback_recorded(facts, member) => "that was found before".to_owned(),
@@ -33,7 +33,7 @@ fn is_rollback_recorded(facts: &Facts, member: MemberId) -> bool {
 /// Whether the volume was found to be rolled back, under this or an earlier Etcd, and etcd hasn't
 /// run since.
 pub(crate) fn was_rolled_back(facts: &Facts) -> bool {
-    let Some((member, _)) = ids_in_log(facts) else { return false };
+    let Some(member) = facts.id_in_log() else { return false };
     facts.own_record().is_some_and(|record| record.rolled_back == Some(member))
 }
 
@@ -75,7 +75,7 @@ fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
 /// rollback if the API server doesn't answer later. Returns `None` if the volume wasn't rolled
 /// back, has no record, or has this note already.
 pub(crate) fn note_of_rollback(facts: &Facts) -> Option<Record> {
-    let (member, _) = ids_in_log(facts)?;
+    let member = facts.id_in_log()?;
     let record = facts.own_record().filter(|record| record.rolled_back != Some(member))?;
     proof_of_rollback(facts, member)?;
     Some(Record { rolled_back: Some(member), ..record.clone() })

@@ -6,7 +6,7 @@ use crate::agent::decide::record::{MembershipState, Record, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
 use crate::agent::testing::{CLUSTER, config, facts, learner, live, others, record, voter};
-use crate::base::member::{ClusterId, RemovalRequest, SeenStarts, Volume};
+use crate::base::member::{ClusterId, Identity, RemovalRequest, SeenStarts, Volume};
 
 const OWN_URL: &str = "http://main-0.main-peer.shop.svc:2380";
 const OWN: MemberId = MemberId(0xa0);
@@ -52,7 +52,7 @@ fn copy_from_another_namespace_never_starts() {
 }
 
 fn log_of_own() -> Data {
-    Data::Log { member: OWN, cluster: CLUSTER }
+    Data::Log(Identity::new(OWN, CLUSTER))
 }
 
 fn saved(membership: MembershipState) -> RecordState {
@@ -121,7 +121,7 @@ fn seen(starts: u64) -> Vec<SeenStarts> {
 fn removal_request_is_followed_and_member_stays_down() {
     let mut facts = restarted();
     controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
-    decides(&facts, "leave", &Step::Leave(OWN));
+    decides(&facts, "leave", &Step::Leave(Identity::new(OWN, CLUSTER)));
     facts.record = saved(MembershipState::Left { id: OWN, cluster: CLUSTER });
     facts.config.ending = true;
     waits(&facts, "leave", WaitReason::Removed, &["a0", "stays down"]);
@@ -148,12 +148,12 @@ fn member_that_was_removed_as_planned_has_left() {
     facts.cluster = Ok(live(vec![others(1), others(2)]));
     waits(&facts, "removed_by_somebody", WaitReason::Removed, &["was removed"]);
     facts.config.remaining = Some(0);
-    decides(&facts, "removed_as_planned", &Step::Leave(OWN));
+    decides(&facts, "removed_as_planned", &Step::Leave(Identity::new(OWN, CLUSTER)));
 
     // It was wanted again before the pod came back.
     facts.config.remaining = None;
     facts.config.departed = [("main-0".to_owned(), OWN)].into();
-    decides(&facts, "removed_as_planned", &Step::Leave(OWN));
+    decides(&facts, "removed_as_planned", &Step::Leave(Identity::new(OWN, CLUSTER)));
     facts.cluster.as_mut().unwrap().members.push(own_voter());
     decides(&facts, "own_data", &Step::Start);
 }
@@ -165,7 +165,7 @@ fn member_that_is_to_leave_runs_while_the_cluster_does_not_answer() {
     controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
     decides(&facts, "own_data", &Step::Start);
     facts.cluster = Ok(live(vec![others(1), own_voter()]));
-    decides(&facts, "leave", &Step::Leave(OWN));
+    decides(&facts, "leave", &Step::Leave(Identity::new(OWN, CLUSTER)));
 }
 
 /// Its volume was exchanged after it had joined again.
@@ -252,7 +252,7 @@ fn removal_request_for_unstarted_joiner_is_followed() {
     facts.cluster = Ok(live(vec![others(1), own]));
     controller_view(&mut facts).starts_seen = seen(0);
     controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
-    decides(&facts, "leave", &Step::Leave(OWN));
+    decides(&facts, "leave", &Step::Leave(Identity::new(OWN, CLUSTER)));
 }
 
 #[test]
@@ -496,8 +496,57 @@ fn member_removed_by_hand_stays_down() {
 
 #[test]
 fn join_with_data_of_other_cluster_waits() {
-    let facts = Facts { data: Data::Log { member: OWN, cluster: OTHER_CLUSTER }, ..joiner() };
+    let facts = Facts { data: Data::Log(Identity::new(OWN, OTHER_CLUSTER)), ..joiner() };
     waits(&facts, "another_clusters_data", WaitReason::ForeignData, &["c2", "c1", "main-0"]);
+}
+
+/// Returns a join on the volume of an earlier Etcd that had a cluster of its own.
+fn mistaken_join(membership: MembershipState) -> Facts {
+    let record =
+        RecordState::Record(Box::new(Record { etcd: "uid-0".into(), ..record(membership) }));
+    Facts { data: Data::Log(Identity::new(OWN, OTHER_CLUSTER)), record, ..joiner() }
+}
+
+#[test]
+fn data_of_other_cluster_neither_leaves_nor_is_forgotten() {
+    let (id, cluster) = (OWN, OTHER_CLUSTER);
+    for state in [MembershipState::Running { id, cluster }, MembershipState::Left { id, cluster }] {
+        let mut facts = mistaken_join(state);
+        let words = ["of cluster c2", "nothing was changed"];
+        waits(&facts, "another_clusters_data", WaitReason::ForeignData, &words);
+
+        facts.config.ending = true;
+        controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
+        waits(&facts, "another_clusters_data", WaitReason::ForeignData, &words);
+
+        facts.data = Data::Half;
+        waits(&facts, "unreadable", WaitReason::DataLost, &["nothing was changed"]);
+    }
+}
+
+/// The member's volume was replaced after the join.
+#[test]
+fn listed_member_leaves_without_a_trace_on_foreign_data() {
+    let mut facts = mistaken_join(MembershipState::Running { id: OWN, cluster: OTHER_CLUSTER });
+    let listed = Member { id: MemberId(0xa2), ..own_voter() };
+    controller_view(&mut facts).formed = Some(CLUSTER);
+    controller_view(&mut facts).removal_request = Some(RemovalRequest { member: listed.id });
+    let own = Identity::new(listed.id, CLUSTER);
+    facts.cluster = Ok(live(vec![others(1), others(2), listed]));
+
+    decides(&facts, "leave", &Step::Leave(own));
+    assert_eq!(facts.record_of_departure(own), None);
+}
+
+#[test]
+fn departure_from_a_cluster_that_was_never_joined_is_void() {
+    let created_again = |left_cluster| {
+        let mut facts = mistaken_join(MembershipState::Left { id: OWN, cluster: left_cluster });
+        facts.record = facts.record.without_false_departure(facts.data.identity());
+        Facts { config: config(1, &[]), cluster: unseen(), ..facts }
+    };
+    decides(&created_again(CLUSTER), "former_cluster", &Step::Start);
+    waits(&created_again(OTHER_CLUSTER), "leave", WaitReason::Removed, &["an earlier Etcd"]);
 }
 
 #[test]

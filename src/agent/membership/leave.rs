@@ -5,11 +5,20 @@ use crate::agent::decide::facts::{Live, Member};
 pub(crate) use crate::agent::decide::running::removal::blocker_of_leave;
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
-use crate::base::member::{Config, MemberId, WaitReason};
+use crate::base::member::{Config, Identity, MemberId, WaitReason};
 use crate::etcd_client::{Fault, Kind};
 
+/// Returns the id by which a member leaves. Fails if the list is another cluster's.
+pub(crate) fn id_to_remove(live: &Live, own: Identity) -> Result<MemberId, Blocked> {
+    own.id_in(live.cluster).ok_or_else(|| {
+        let message = format!("is to leave as {own}, and only cluster {} answers", live.cluster);
+        Blocked::new(WaitReason::Unreachable, message)
+    })
+}
+
 /// Removes a member whose removal was requested. Returns `Ok` once the member is no longer listed.
-pub(crate) async fn out(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
+pub(crate) async fn out(seen: &Seen, own: Identity) -> Result<(), Blocked> {
+    let id = id_to_remove(&seen.live, own)?;
     if let Some(blocked) = blocker_of_leave(&seen.live, id) {
         return Err(blocked);
     }

@@ -36,7 +36,7 @@ fn last_known_scheme(facts: &Facts) -> Option<Scheme> {
     {
         return Some(scheme);
     }
-    if !matches!(facts.data, Data::Log { .. }) {
+    if !matches!(facts.data, Data::Log(_)) {
         return None;
     }
 
@@ -165,6 +165,7 @@ mod tests {
     use super::*;
     use crate::agent::testing::{CLUSTER, facts, live, record, voter};
     use crate::agent::volume::record::{MembershipState, Record, RecordState};
+    use crate::base::member::Identity;
 
     #[test]
     fn member_list_counts_before_the_last_start() {
@@ -178,7 +179,7 @@ mod tests {
         facts.config.set_peer_scheme(Scheme::Https);
 
         assert_eq!(last_known_scheme(&facts), None);
-        facts.data = Data::Log { member: id, cluster: CLUSTER };
+        facts.data = Data::Log(Identity::new(id, CLUSTER));
         assert_eq!(last_known_scheme(&facts), Some(Scheme::Http));
 
         facts.cluster = Ok(live(vec![voter(

@@ -5,7 +5,8 @@ use crate::base::member::{Config, Source, WaitReason};
 use crate::etcd::MemberUrl;
 
 use crate::agent::decide::entry::{is_sibling, urls};
-use crate::agent::decide::facts::{Data, Facts, Live, Member};
+use crate::agent::decide::facts::{Facts, Live, Member};
+use crate::agent::decide::findings::StoredCluster;
 use crate::agent::decide::{Blocked, obstacles_to_add};
 use crate::agent::etcd::source::{RECREATE_ETCD, another_cluster};
 use crate::etcd::source_names::needs_alias;
@@ -61,8 +62,8 @@ pub(crate) fn obstacles(live: &Live, candidate: &Joiner) -> Vec<Blocked> {
 
 /// Returns why a voter must keep its data for now: without the data, the voter couldn't join again.
 pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Option<Blocked> {
-    let Data::Log { member, .. } = facts.data else { return None };
     let live = facts.live()?;
+    let member = facts.identity()?.id_in(live.cluster)?;
     live.voters().find(|voter| voter.id == member)?;
 
     let misfit = misfits(live, &Joiner::new(&facts.config, live, own, room)).into_iter().next()?;
@@ -125,9 +126,7 @@ pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Opt
         .or_else(|| check_source_members(config, live))
 }
 
-/// Checks that the image isn't too new for the source cluster. The message asks the user to create
-/// the Etcd again, since the admission rules reject an image of an earlier minor, even if no member
-/// runs yet.
+/// Checks that the image isn't too new for the source cluster.
 fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if config.source.is_none() || own.fits(oldest) || own <= oldest {
@@ -135,11 +134,7 @@ fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option
     }
 
     let Blocked { why, message } = mismatch_with_oldest(own, oldest);
-    let message = format!(
-        "{message} in an Etcd that is created again, since no image goes back to an earlier minor; \
-         or update the source to {} first",
-        own.minor.previous()
-    );
+    let message = format!("{message}, or update the source to {} first", own.minor.previous());
     Some(Blocked { why, message })
 }
 
@@ -178,27 +173,46 @@ pub(crate) fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
 }
 
 /// Returns why etcd of this release must not be started, or `None`. What counts is the release that
-/// ran on the volume before, and the cluster's version, if known. The other members' releases don't
-/// count, since this member may be the last to be updated.
+/// ran on the volume before, and the cluster's version: as members answer, or else as the database
+/// has it. The other members' releases don't count, since this member may be the last to be
+/// updated.
 pub(crate) fn blocker_of_start(
     own: Release,
     before: Option<Release>,
-    cluster: Option<Release>,
+    answered: Option<Release>,
+    stored: &StoredCluster,
 ) -> Option<Blocked> {
     if let Some(blocked) = own_release(own) {
         return Some(blocked);
     }
+
+    // A member that is alone, as after a restore, sets the cluster's version itself.
+    let has_peers = stored.members.len() > 1;
+    let cluster = answered.or(if has_peers { stored.version } else { None });
     if let Some(cluster) = cluster
-        && let Some(blocked) = fits_cluster(cluster, own)
+        && !own.fits(cluster)
     {
-        return Some(blocked);
+        return Some(mismatch_with_cluster(own, before, cluster));
     }
 
+    // The data has the format of the cluster's version, whichever release has written it.
     let before = before?;
-    if own.fits(before) {
+    let is_readable = stored.version.or(answered).is_some_and(|version| own.fits(version));
+    if own.fits(before) || (before.minor.can_go_back_to(own.minor) && is_readable) {
         return None;
     }
     Some(version_mismatch(own, &format!("{before} ran on this volume"), before))
+}
+
+/// Names only an image that can start on the volume: etcd goes back by one minor at most.
+fn mismatch_with_cluster(own: Release, before: Option<Release>, cluster: Release) -> Blocked {
+    let version = format!("the cluster has version {}", cluster.minor);
+    let next = cluster.minor.next();
+    if before.is_none_or(|before| before.minor <= next) {
+        return version_mismatch(own, &version, cluster);
+    }
+    let message = format!("this image has etcd {own}, and {version}: use an image of {next}");
+    Blocked::new(WaitReason::Version, message)
 }
 
 /// Returns why this release must not be used at all, or `None`.
@@ -382,11 +396,8 @@ mod tests {
         let mut old = others(1);
         old.release = "3.4.45".parse().ok();
         let live = live(vec![others(2), old]);
-        let words = [
-            "oldest member 3.4.45",
-            "an image of 3.4 or 3.5 in an Etcd",
-            "the source to 3.5 first",
-        ];
+        let words =
+            ["oldest member 3.4.45", "an image of 3.4 or 3.5, or", "the source to 3.5 first"];
         assert_eq!(
             rejected(&config(3, SOURCE), &live, "3.6.16", ROOM, &words),
             WaitReason::Version
@@ -409,6 +420,24 @@ mod tests {
     }
 
     #[test]
+    fn start_without_an_answer_checks_the_stored_version() {
+        let start = |own: &str, before: &str, members: usize, version: &str| {
+            let members = vec![crate::agent::decide::peer::PeerMember::default(); members];
+            let stored = StoredCluster { members, version: version.parse().ok() };
+            let blocked =
+                blocker_of_start(own.parse().unwrap(), before.parse().ok(), None, &stored);
+            blocked.map(|blocked| blocked.message).unwrap_or_default()
+        };
+
+        assert!(start("3.7.3", "3.6.16", 2, "3.5.0").ends_with("use an image of 3.5 or 3.6"));
+        assert!(start("3.7.3", "3.7.3", 2, "3.5.0").ends_with("3.5: use an image of 3.6"));
+        assert_eq!(start("3.6.16", "3.7.3", 2, "3.5.0"), "");
+        assert_eq!(start("3.7.3", "3.7.3", 1, "3.5.0"), "");
+        assert!(start("3.5.33", "3.7.3", 2, "3.5.0").contains("3.7.3 ran on this volume"));
+        assert!(start("3.6.16", "3.7.3", 1, "3.7.0").contains("3.7.3 ran on this volume"));
+    }
+
+    #[test]
     fn start_checks_previous_release_and_cluster_version() {
         let release = |text: &str| text.parse::<Release>().ok();
         for (own, before, cluster, words) in [
@@ -425,6 +454,8 @@ mod tests {
                 Some("the cluster has version 3.6: use an image of 3.6 or 3.7"),
             ),
             ("3.7.1", None, Some("3.5.0"), Some("version 3.5: use an image of 3.5 or 3.6")),
+            // A learner has crashed before its database had a version.
+            ("3.6.16", Some("3.7.3"), Some("3.6.0"), None),
             ("3.5.33", Some("3.6.16"), None, Some("3.6.16 ran on this volume")),
             ("3.5.19", Some("3.5.19"), None, Some("3.5.26 or newer")),
         ] {
@@ -432,6 +463,7 @@ mod tests {
                 own.parse().unwrap(),
                 before.and_then(release),
                 cluster.and_then(release),
+                &StoredCluster::default(),
             );
             let fits = match (&blocked, words) {
                 (None, None) => true,

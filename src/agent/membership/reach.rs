@@ -5,7 +5,7 @@
 
 use futures_util::future::join_all;
 
-use crate::base::member::{ClusterId, Config, MemberId, Scheme, TlsFiles, WaitReason};
+use crate::base::member::{ClusterId, Config, MemberId, Scheme, Source, TlsFiles, WaitReason};
 use crate::etcd::MemberUrl;
 
 use crate::agent::decide::Blocked;
@@ -84,7 +84,7 @@ pub(crate) async fn peers(mounted: &Mounted, urls: &[String]) -> Vec<Peer> {
 /// source cluster.
 pub(crate) fn configured(config: &Config, ordinal: u32) -> Vec<String> {
     let siblings = (0..config.replicas).filter(|other| *other != ordinal);
-    let source = config.source.iter().flat_map(|source| source.members.values().flatten().cloned());
+    let source = config.source.iter().flat_map(Source::peer_urls);
     siblings.flat_map(|other| config.peer_urls(other)).chain(source).collect()
 }
 

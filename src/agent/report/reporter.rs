@@ -319,22 +319,25 @@ pub(crate) fn describe_volume(
     let own = noted.readable().filter(|record| record.pod == pod).map(|record| &record.membership);
     report.left = matches!(own, Some(MembershipState::Left { .. }));
 
-    if let Data::Log { member, cluster } = *data {
-        // The WAL of another pod's member isn't this member's.
-        let is_of_another_pod = noted.readable().is_some() && own.is_none();
-        report.id = if is_of_another_pod { None } else { Some(member) };
-        report.cluster = Some(cluster);
-    } else {
-        report.id = own.and_then(MembershipState::id);
-        report.cluster = own.and_then(MembershipState::cluster);
+    // `add_findings` sets these while etcd doesn't run.
+    report.stamp.volume.is_foreign = false;
+    report.stamp.volume.source_left = false;
+
+    let identity = data.identity().or_else(|| own?.identity());
+    (report.id, report.cluster) =
+        identity.map(|own| own.store(|id, cluster| (id, cluster))).unzip();
+
+    // The WAL of another pod's member isn't this member's.
+    if noted.readable().is_some() && own.is_none() {
+        report.id = None;
     }
 }
 
 fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {
     let starts = noted.readable().map_or(0, |record| record.starts);
     match (data, noted) {
-        (Data::Log { member, cluster }, _) => {
-            member::Volume::Data { member: *member, cluster: *cluster, starts }
+        (Data::Log(identity), _) => {
+            identity.store(|member, cluster| member::Volume::Data { member, cluster, starts })
         }
         (Data::None, RecordState::None) => member::Volume::Empty,
         // A first start can't have lost data: etcd acknowledges nothing before writing a WAL.
@@ -362,7 +365,7 @@ pub(crate) fn now() -> String {
 mod tests {
     use super::*;
     use crate::agent::testing::record;
-    use crate::base::member::{ClusterId, WaitReason};
+    use crate::base::member::{ClusterId, Identity, WaitReason};
 
     fn report(why: WaitReason, message: &str) -> Report {
         let waiting = Waiting { why, message: message.to_owned(), since: String::new() };
@@ -444,7 +447,7 @@ mod tests {
         ));
 
         let data = member::Volume::Data { member, cluster, starts: 3 };
-        assert_eq!(volume_of(&Data::Log { member, cluster }, &noted, false), data);
+        assert_eq!(volume_of(&Data::Log(Identity::new(member, cluster)), &noted, false), data);
     }
 
     #[test]
@@ -460,7 +463,13 @@ mod tests {
 
         // The log of another pod's member shows the cluster, but not who this member is.
         for (pod, expected) in [("main-0", Some(id)), ("main-1", None)] {
-            describe_volume(&mut described, pod, &Data::Log { member: id, cluster }, &noted, false);
+            describe_volume(
+                &mut described,
+                pod,
+                &Data::Log(Identity::new(id, cluster)),
+                &noted,
+                false,
+            );
             assert_eq!((described.id, described.held_id()), (expected, Some(id)), "{pod}");
         }
     }

@@ -23,8 +23,8 @@ use crate::agent::state::{AfterStep, Decision, FirstStart, Observation, SHORTEST
 pub(crate) use crate::agent::state::{Agent, Context};
 use crate::agent::supervise::member_list;
 use crate::agent::volume::record::MembershipState;
-use crate::agent::volume::succession::{cluster_in_volume, next_move};
-use crate::base::member::{MemberId, WaitReason};
+use crate::agent::volume::succession::next_move;
+use crate::base::member::{Identity, WaitReason};
 
 /// Longest time between two observations while a member waits. Each observation sends requests to
 /// the API server and the cluster.
@@ -170,7 +170,7 @@ impl Agent {
     ) -> io::Result<Option<AfterStep>> {
         let recorded = facts.controller_view().and_then(|view| view.formed);
         if let Some(recorded) = recorded {
-            let holds_another = cluster_in_volume(facts).is_some_and(|held| held != recorded);
+            let holds_another = facts.cluster_in_volume().is_some_and(|held| held != recorded);
             let former = if holds_another {
                 self.context.api.former_clusters().await
             } else {
@@ -211,12 +211,13 @@ impl Agent {
     ) -> io::Result<AfterStep> {
         let Observation { facts, seen } = observation;
         let seen = seen.ok();
-        let is_listed = |id| facts.live().is_some_and(|live| live.lists(id));
-        let has_log = matches!(facts.data, Data::Log { .. });
+        let is_listed = |own| facts.live().is_some_and(|live| !live.has_removed(own));
 
         match step {
             // The member votes until the removal is done, since the cluster may reject the removal.
-            Step::Leave(id) if self.is_closed() && is_listed(id) && has_log => {
+            Step::Leave(own)
+                if self.is_closed() && is_listed(own) && facts.identity() == Some(own) =>
+            {
                 self.start(&facts, seen, shutdown).await
             }
             Step::Wait(blocked) => Ok(blocked.into()),
@@ -231,7 +232,7 @@ impl Agent {
             // checks for the list itself.
             Step::RemoveOwn(id) => self.remove_own(&facts, seen, id).await,
             Step::RemoveStray(id) => Ok(join::remove(seen, id).await),
-            Step::Leave(id) => self.leave_while_stopped(&facts, seen, id).await,
+            Step::Leave(own) => self.leave_while_stopped(&facts, seen, own).await,
             Step::Add => self.add(&facts, seen).await,
         }
     }
@@ -250,11 +251,13 @@ impl Agent {
         seen: Option<CheckedLists<Seen>>,
         shutdown: &CancellationToken,
     ) -> io::Result<AfterStep> {
-        let Data::Log { member, cluster } = facts.data else { return Ok(AfterStep::Now) };
-        if self.is_useless_copy(facts, member) {
+        let Some(identity) = facts.identity() else { return Ok(AfterStep::Now) };
+        if let Some(member) = facts.id_in_log()
+            && self.is_useless_copy(facts, member)
+        {
             return self.remove_own(facts, seen, member).await;
         }
-        let record = facts.next_record(MembershipState::Running { id: member, cluster });
+        let record = facts.next_record(MembershipState::running(identity));
         self.run_etcd(facts, record, &StartMode::Again, shutdown).await
     }
 
@@ -263,7 +266,7 @@ impl Agent {
         &mut self,
         facts: &Facts,
         seen: Option<CheckedLists<Seen>>,
-        id: MemberId,
+        own: Identity,
     ) -> io::Result<AfterStep> {
         let Some(seen) = seen else {
             let blocked = match &facts.cluster {
@@ -273,13 +276,13 @@ impl Agent {
             return Ok(blocked.into());
         };
 
-        let cluster = seen.live.cluster;
-        if let Err(blocked) = leave::out(&seen, id).await {
+        if let Err(blocked) = leave::out(&seen, own).await {
             return Ok(blocked.into());
         }
 
-        let record = facts.next_record(MembershipState::Left { id, cluster });
-        self.context.volume.record().write(&record)?;
+        if let Some(record) = facts.record_of_departure(own) {
+            self.context.volume.record().write(&record)?;
+        }
         Ok(AfterStep::Now)
     }
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Unseen};
+use crate::agent::decide::findings::{StoredCluster, add_findings};
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::etcd::observe::{Replies, Seen};
 use crate::agent::etcd::source::with_port_hint;
@@ -66,7 +67,7 @@ impl Agent {
             None => self.context.volume.observe(),
         };
 
-        let has_log = matches!(data, Data::Log { .. });
+        let has_log = matches!(data, Data::Log(_));
         if !has_log {
             self.log_end = None;
         } else if self.log_end.is_none() {
@@ -76,9 +77,9 @@ impl Agent {
         let mut facts = Facts {
             config,
             ordinal,
+            record: stored.without_false_departure(data.identity()),
             data,
             last_entry: self.log_end.map(|end| end.last),
-            record: stored,
             cluster: Err(Unseen { why: WaitReason::Unreachable, message: String::new() }),
             peers: Vec::new(),
             controller_view,
@@ -108,8 +109,9 @@ impl Agent {
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }
 
-        self.prepare_report(&facts);
-        self.report_stored_replicas(&facts);
+        let stored_cluster = self.context.volume.stored_cluster();
+        self.prepare_report(&facts, &stored_cluster);
+        self.report_stored_replicas(&facts, &stored_cluster.members);
         self.report_volume_health(disk_fails, seen.as_ref().ok());
         self.check_certificates(&facts.config, ordinal, None);
 
@@ -201,7 +203,7 @@ impl Agent {
         }
     }
 
-    fn prepare_report(&mut self, facts: &Facts) {
+    fn prepare_report(&mut self, facts: &Facts, stored: &StoredCluster) {
         if let Some(sender) = self.context.tell_port.take() {
             // If the probes' server is gone, the process exits anyway.
             let _ = sender.send(facts.config.endpoints.readiness_port);
@@ -215,15 +217,8 @@ impl Agent {
         reporter.role(None);
         reporter.members(facts.live().map_or(&[], |live| &live.members));
 
-        let origin = facts.record.copied_from(&facts.config.owner.namespace);
-        reporter.stamp().volume.copied_from = origin.map(str::to_owned);
         let report = reporter.report();
-
-        // A copy has the id of the original's member.
-        if origin.is_some() {
-            report.id = None;
-        }
-
+        add_findings(report, facts, stored);
         report.etcd.clone_from(&facts.config.owner.uid);
         report.committed = self.log_end.map(|end| end.committed);
         report.alarms.clear();

@@ -164,15 +164,15 @@ impl Agent {
     fn record_ids(&mut self, record: &mut Record) -> io::Result<()> {
         let data = self.context.volume.observe();
         if matches!(record.membership, MembershipState::Bootstrapping { .. })
-            && let Data::Log { member, cluster } = data
+            && let Data::Log(identity) = data
         {
-            record.membership = MembershipState::Running { id: member, cluster };
+            record.membership = MembershipState::running(identity);
             self.note_member(record);
             self.context.volume.record().write(record)?;
         }
 
         // Once there was a WAL, a missing WAL means lost data.
-        if matches!(data, Data::Log { .. }) {
+        if matches!(data, Data::Log(_)) {
             self.first_start = None;
         }
 

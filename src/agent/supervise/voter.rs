@@ -186,6 +186,9 @@ impl Agent {
     ) -> CheckOutcome {
         let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };
         reporter.role(Some(role));
+        if let Some(version) = self.context.volume.cluster_version() {
+            reporter.stamp().cluster.cluster_version = Some(version.minor.to_string());
+        }
 
         let blocked = match list {
             Ok(list) => {

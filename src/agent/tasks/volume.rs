@@ -18,7 +18,7 @@ use crate::backup::data_dir::wal;
 use crate::backup::replay::Recovered;
 use crate::backup::salvage::salvage;
 use crate::backup::tools::Tools;
-use crate::base::member::{ClusterId, Preparation, Scheme, Task};
+use crate::base::member::{ClusterId, Identity, Preparation, Scheme, Task};
 
 /// How long the agent waits for a task, so that a quick result is part of the next report.
 const QUICK_RESULT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -129,7 +129,7 @@ fn find_cluster_data(volume: &Volume, cluster: ClusterId) -> Result<Volume, NoCl
 }
 
 fn has_wal_of(volume: &Volume, wanted: ClusterId) -> bool {
-    matches!(volume.observe(), Data::Log { cluster, .. } if cluster == wanted)
+    matches!(volume.observe(), Data::Log(held) if held.cluster() == wanted)
 }
 
 fn inspect(volume: &Volume, cluster: ClusterId) -> TaskOutcome<TaskSuccess> {
@@ -174,7 +174,7 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> TaskOutco
 
     let draft = Volume::new(&scratch.join("member"));
     outcome.restore(&tools, &draft.data(), &restored_member(facts, permit)).await?;
-    if draft.observe() != (Data::Log { member: id, cluster }) {
+    if draft.observe() != Data::Log(Identity::new(id, cluster)) {
         return Err(
             format!("etcdutl has created another member than {id} of cluster {cluster}").into()
         );

@@ -12,10 +12,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::backup::data_dir::{database, wal};
-use crate::base::member::{BootstrapPermit, MemberId, format};
+use crate::base::member::{BootstrapPermit, Identity, MemberId, format};
 use crate::base::text::sha256;
 
 use crate::agent::decide::facts::Data;
+use crate::agent::decide::findings::StoredCluster;
+use crate::etcd::Release;
 use access::Denied;
 use record::{RecordFile, sync_parent};
 
@@ -51,6 +53,19 @@ impl Volume {
         database::has_removed(&self.database(), member.0).unwrap_or(false)
     }
 
+    /// Reads what the database says about its cluster.
+    pub(crate) fn stored_cluster(&self) -> StoredCluster {
+        let members = database::members(&self.database()).unwrap_or_default();
+        let members = members.iter().filter_map(|json| serde_json::from_slice(json).ok()).collect();
+        StoredCluster { members, version: self.cluster_version() }
+    }
+
+    /// Returns the version that the cluster had agreed on when the database was last written.
+    pub(crate) fn cluster_version(&self) -> Option<Release> {
+        let version: Release = database::cluster_version(&self.database()).ok()??.parse().ok()?;
+        (version > Release::UNDECIDED).then_some(version)
+    }
+
     /// Returns the file of etcd's database.
     pub(crate) fn database(&self) -> PathBuf {
         self.data().join("member/snap/db")
@@ -80,7 +95,7 @@ impl Volume {
     /// Returns what is in etcd's data directory.
     pub(crate) fn observe(&self) -> Data {
         match wal::read(&self.data()) {
-            Ok(Some((member, cluster))) => Data::Log { member, cluster },
+            Ok(Some((member, cluster))) => Data::Log(Identity::new(member, cluster)),
             Ok(None) => self.without_log(),
             Err(error) => Data::Unreadable(error.to_string()),
         }

@@ -32,21 +32,13 @@ pub(crate) enum Move {
 /// The name for data that doesn't show its cluster.
 const UNKNOWN_CLUSTER: ClusterId = ClusterId(0);
 
-/// Returns the cluster that the volume's member belongs to, by the WAL or else by the record.
-pub(crate) fn cluster_in_volume(facts: &Facts) -> Option<ClusterId> {
-    match facts.data {
-        Data::Log { cluster, .. } => Some(cluster),
-        Data::None | Data::Half | Data::Unreadable(_) => facts.record()?.membership.cluster(),
-    }
-}
-
 /// Decides the next move. `former` are the clusters that the recorded cluster has succeeded, and
 /// `is_prepared` says whether the volume has prepared data of the recorded cluster. Data of any
 /// other cluster stays, unless the prepared data needs the place.
 pub(crate) fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Option<Move> {
     let recorded = facts.controller_view()?.formed?;
     let has_no_data = facts.data == Data::None;
-    match cluster_in_volume(facts) {
+    match facts.cluster_in_volume() {
         // The record is moved before the data.
         Some(held) if held == recorded => {
             (is_prepared && has_no_data).then_some(Move::Adopt(recorded))

@@ -143,6 +143,13 @@ pub struct Source {
     pub client_endpoints: Vec<String>,
 }
 
+impl Source {
+    /// Returns the peer URLs of all members.
+    pub(crate) fn peer_urls(&self) -> Vec<String> {
+        self.members.values().flatten().cloned().collect()
+    }
+}
+
 /// Mounted files of one TLS endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TlsFiles {

@@ -58,6 +58,42 @@ id! {
     ClusterId
 }
 
+/// A member's id together with its cluster's id, as a volume has them.
+///
+/// A member id means something only in its own cluster: that another cluster doesn't list the id is
+/// no proof that the member has left. So the bare id is given out only for a named cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Identity {
+    member: MemberId,
+    cluster: ClusterId,
+}
+
+impl Identity {
+    pub(crate) const fn new(member: MemberId, cluster: ClusterId) -> Self {
+        Self { member, cluster }
+    }
+
+    pub(crate) const fn cluster(self) -> ClusterId {
+        self.cluster
+    }
+
+    /// Returns the member's id in `cluster`, or `None` if the member belongs to another cluster.
+    pub(crate) fn id_in(self, cluster: ClusterId) -> Option<MemberId> {
+        (self.cluster == cluster).then_some(self.member)
+    }
+
+    /// Puts both ids into a stored format.
+    pub(crate) fn store<T>(self, format: impl FnOnce(MemberId, ClusterId) -> T) -> T {
+        format(self.member, self.cluster)
+    }
+}
+
+impl fmt::Display for Identity {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "member {} of cluster {}", self.member, self.cluster)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -44,6 +44,7 @@ pub use backup_report::BackupReport;
 pub use cluster_record::ClusterRecord;
 pub use config::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, TlsFiles};
 pub(crate) use first_annotations::{find_annotation, former_annotation};
+pub(crate) use id::Identity;
 pub use id::{ClusterId, MemberId};
 pub use report::{
     Alarm, Eviction, Listed, Progress, Report, Role, TaskResult, Volume, WaitReason, Waiting,

@@ -434,9 +434,12 @@ impl Report {
     }
 
     /// Returns the id that the volume holds, which is another member's if the volumes of two pods
-    /// were exchanged.
+    /// were exchanged. Next to another cluster's data, only the member list can show an id.
     pub(crate) fn held_id(&self) -> Option<MemberId> {
         match self.volume {
+            _ if self.stamp.volume.is_foreign => {
+                self.members.iter().find(|listed| listed.name == self.name).map(|own| own.id)
+            }
             Volume::Data { member, .. } => Some(member),
             Volume::Empty | Volume::Unreadable(_) => self.id,
         }

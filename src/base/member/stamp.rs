@@ -42,6 +42,12 @@ pub(crate) struct VolumeFindings {
     /// The namespace from which the member's volume was copied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) copied_from: Option<String>,
+    /// Whether the volume holds data that isn't known to be of this Etcd's cluster.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_foreign: bool,
+    /// Whether the volume shows that the source in the configuration was joined, and has left.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) source_left: bool,
     /// The member's volume, if the volume was restored and etcd hasn't started since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) restored: Option<RestoredVolume>,
@@ -70,6 +76,9 @@ pub(crate) struct KeyFindings {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ClusterFindings {
+    /// The cluster's version, such as `3.5`: the oldest minor that a member runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cluster_version: Option<String>,
     /// The raft term in which the member leads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) term: Option<u64>,

@@ -1,8 +1,9 @@
 //! Keeps the present image although the spec names another. etcd 3.7 exits at once on a WAL with
 //! entries of 3.5, and the image can't be changed back, so a cluster of one would be lost. Any
 //! other minor version waits for a full snapshot, and an earlier version also waits for etcd's
-//! downgrade.
+//! downgrade. A minor must fit the voters of other owners too, and stays while a source votes.
 
+use super::minor::{MinorStays, downgrade_target, why_minor_stays, write_image_of};
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Progress;
@@ -12,18 +13,6 @@ use crate::etcd::operation::{OpStage, OpState};
 
 /// The kind of operation.
 pub(crate) const DOWNGRADE: &str = "downgrade";
-
-/// Returns the earlier minor version that the spec wants, while the pod template has the later
-/// version.
-pub(crate) fn downgrade_target(observed: &Derived) -> Option<Minor> {
-    let before = Minor::of_image(observed.present_image()?)?;
-    let after = Minor::of_image(observed.wanted_image()?)?;
-    // While a voter has the earlier version, so has the cluster: the spec only reverts an update.
-    let is_there =
-        observed.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
-    (observed.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there)
-        .then_some(after)
-}
 
 pub(super) fn shape(observed: &mut Derived) {
     let kept = if why_image_stays(observed).is_some() { observed.present_image() } else { None };
@@ -43,6 +32,13 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
     let explain = |why: String| format!("{why}; until then {current} stays");
     let stays = |why: String| Some(Progress::Waits(explain(why)));
 
+    match why_minor_stays(observed, before, after) {
+        Some(MinorStays::Waits(why)) => return stays(why),
+        Some(MinorStays::Misfit { why, fitting }) => {
+            return Some(Stall::new(explain(why), write_image_of(observed, fitting)).into());
+        }
+        None => {}
+    }
     if observed.has_members
         && let Some(why) = unreadable_log(observed, before, after)
     {

@@ -12,6 +12,7 @@ mod departure;
 pub(super) mod growth;
 mod hibernation;
 mod image;
+mod minor;
 mod needed_claims;
 mod objects;
 pub(crate) mod operation;

@@ -1,14 +1,16 @@
 //! Decides which pod restarts next, and what the restart costs the cluster. Rollouts, requested
 //! restarts and deletions use this.
 
+use super::minor::write_image_of;
 use super::snapshot_first::awaited_snapshot;
 use super::tls::failed_handshake;
 use crate::base::member::{Listed, Role};
 use crate::controller::observe::membership::has_lost_quorum;
+use crate::controller::observe::version::cluster_version;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::safeguard::Safeguard;
-use crate::controller::way_out::{Edit, Stall, WayOut};
+use crate::controller::way_out::Stall;
 use crate::etcd::Minor;
 
 /// Checks that a pod which is deleted now would be created again, and that no other pod is being
@@ -51,10 +53,8 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     if let Some(why) = awaited_snapshot(observed) {
         return Err(Progress::Waits(why));
     }
-    if let Some(why) = explain_skipped_minor(observed) {
-        let correct = WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.image"))
-            .saying("Name an image of the next minor first");
-        return Err(Stall::new(why, correct).into());
+    if let Some(stall) = explain_skipped_minor(observed) {
+        return Err(stall.into());
     }
     if let Some(hazard) = &observed.security.hazard {
         let stall = Stall::from_hazard(observed, hazard);
@@ -179,19 +179,35 @@ fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
     pod.report().is_some_and(|report| report.id.is_none()) && !observed.lists(pod)
 }
 
-/// Names a member whose etcd is more than one minor version away from the wanted image. etcd
-/// doesn't support such a step.
-fn explain_skipped_minor(observed: &Derived) -> Option<String> {
-    let image = observed.wanted_image()?;
+/// Names a voter whose etcd is more than one minor version away from the image of the next pods.
+/// etcd doesn't support such a step.
+fn explain_skipped_minor(observed: &Derived) -> Option<Stall> {
+    let image = observed.target.image.as_deref().or(observed.wanted_image())?;
     let wanted = Minor::of_image(image)?;
+    let cluster = cluster_version(observed);
+    if let Some(cluster) = cluster
+        && wanted > cluster.next()
+    {
+        let why = format!("a voter runs etcd {cluster}, and {image} is more than one minor away");
+        return Some(Stall::new(why, write_image_of(observed, cluster.next())));
+    }
+
+    let is_readable =
+        observed.etcd.spec.etcd.allow_downgrade || cluster.is_some_and(|cluster| cluster <= wanted);
     observed.pods.iter().find_map(|pod| {
         let version = pod.report()?.etcd_version.as_deref()?;
         let runs = Minor::of_version(version)?;
-        let goes_back = observed.etcd.spec.etcd.allow_downgrade && runs.can_go_back_to(wanted);
+        let goes_back = is_readable && runs.can_go_back_to(wanted);
         if runs.may_become(wanted) || goes_back {
             return None;
         }
 
-        Some(format!("{} runs etcd {version}, and {image} is more than one minor away", pod.name))
+        let (step, fitting) = if wanted < runs {
+            ("can't read its data", runs)
+        } else {
+            ("is more than one minor away", runs.next())
+        };
+        let why = format!("{} runs etcd {version}, and {image} {step}", pod.name);
+        Some(Stall::new(why, write_image_of(observed, fitting)))
     })
 }

@@ -56,7 +56,7 @@ fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
 
     observed.cluster_record().is_none()
         && observed.etcd.status.bootstrap_attempt.is_none()
-        && observed.etcd.spec.source().is_none()
+        && !observed.is_joining()
         && volumes >= quorum(usize::try_from(wanted).unwrap_or(usize::MAX))
         && (0..existing.max(observed.etcd.pods_of_known_members())).all(is_unused)
 }

@@ -1,6 +1,7 @@
 //! The full snapshot that precedes a hibernation, and a change of etcd's minor version. The change
 //! waits for the snapshot for a limited time, and not at all if no member can take a snapshot.
 
+use super::minor::why_minor_stays;
 use crate::base::member::Volume;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -102,7 +103,9 @@ fn next_minor(observed: &Derived) -> Option<Minor> {
     let before = Minor::of_image(observed.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // The image stays until every log can be read, which may take days.
-    (before != after && unreadable_log(observed, before, after).is_none()).then_some(after)
+    let is_due = unreadable_log(observed, before, after).is_none()
+        && why_minor_stays(observed, before, after).is_none();
+    (before != after && is_due).then_some(after)
 }
 
 /// Names a member whose WAL etcd of the version `after` can't read, or may not be able to read.

@@ -8,6 +8,9 @@
 //! | [`Join::Proved`] | the same | `True` | is written, with `joinedAt` |
 //! | [`Join::Done`] | the endpoints that they have, whatever the spec says | `True` | never changes |
 //! | the source has left | a flag to ignore those endpoints | `True` | never changes |
+//!
+//! An Etcd that is created again goes to the last stage at once, if its volumes show that an
+//! earlier Etcd has reached that stage.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +36,7 @@ pub(crate) enum Join {
     /// Every member votes in this cluster, which lists a member of the source. The cluster has
     /// yet to be recorded as the Etcd's.
     Unrecorded(ClusterId),
-    /// The same holds, and the cluster is recorded.
+    /// The same holds, and the cluster is recorded. Or the volumes show a completed move.
     Proved,
     /// The status has the snapshot. No later failure of a member undoes the join.
     Done,
@@ -65,6 +68,20 @@ impl Derived {
     pub(crate) fn has_source_left(&self) -> bool {
         self.etcd.status.holds(ConditionType::SourcesLeft)
             || (self.is_joined() && has_only_own_members(self))
+            || self.has_moved_before()
+    }
+
+    /// Whether a volume shows that an earlier Etcd has completed this move, and no pod may have a
+    /// member elsewhere. One volume is proof, since a removal is never undone.
+    fn has_moved_before(&self) -> bool {
+        let held: BTreeSet<ClusterId> =
+            self.reports().flat_map(clusters).chain(self.cluster()).collect();
+        let has_report = |name: &str| self.pod_of(name).and_then(Pod::report).is_some();
+
+        self.is_joining()
+            && self.reports().any(|report| report.stamp.volume.source_left)
+            && held.len() == 1
+            && self.etcd.status.members.iter().all(|member| has_report(&member.name))
     }
 
     /// Decides which source the pods are configured with. Until the join is done, that is the one
@@ -100,6 +117,9 @@ impl Derived {
     pub(crate) fn join(&self) -> Option<Join> {
         if self.is_joined() {
             return Some(Join::Done);
+        }
+        if self.has_moved_before() {
+            return Some(Join::Proved);
         }
 
         let source = self.etcd.spec.source()?;

@@ -337,6 +337,10 @@ impl Pod {
     /// name in another Kubernetes cluster may have joined.
     pub(crate) fn has_never_joined(&self, id: Option<MemberId>) -> bool {
         let Some(report) = self.report() else { return false };
+        if report.stamp.volume.is_foreign && Safeguard::MatchCluster.is_on() {
+            return has_no_member_next_to_foreign_data(report, id);
+        }
+
         let is_listed = report.members.iter().any(|listed| match id {
             Some(id) => listed.id == id,
             None => listed.name == report.name,
@@ -411,4 +415,15 @@ impl Pod {
     pub(crate) fn explain_unready(&self) -> String {
         self.waits_for().unwrap_or_else(|| format!("{} is not ready", self.name))
     }
+}
+
+/// Whether the cluster has no member of a pod whose volume holds another cluster's data. The agent
+/// adds no member then, but the pod may have had another volume, with the member `id`.
+fn has_no_member_next_to_foreign_data(report: &Report, id: Option<MemberId>) -> bool {
+    if report.members.is_empty() {
+        let is_id_of_volume =
+            |id| matches!(report.volume, Volume::Data { member, .. } if member == id);
+        return id.is_none_or(is_id_of_volume);
+    }
+    report.members.iter().all(|listed| Some(listed.id) != id && listed.name != report.name)
 }

@@ -116,6 +116,7 @@ fn lasting_status(status: &OwnedStatus) -> OwnedStatus {
         passwords_changed_at: status.passwords_changed_at.clone(),
         autoscaling: status.autoscaling.clone(),
 
+        cluster_version: None,
         observed_generation: None,
         ready: None,
         replicas: None,

@@ -19,6 +19,7 @@ use jiff::Timestamp;
 use super::change::operation::authentication_revision;
 use super::change::record::former_clusters;
 use super::observe::membership::other_voters;
+use super::observe::version::cluster_version;
 use super::observe::{Join, Observed};
 use super::plan::{Mechanism, Plan};
 use super::render::protection::TlsLevel;
@@ -49,6 +50,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.members = if observed.is_new { Vec::new() } else { members::members(observed) };
     status.former_clusters = former_clusters(observed, &plan.status);
     status.other_voters = other_voters(observed);
+    status.cluster_version = cluster_version(observed).map(|version| version.to_string());
     record_authentication(observed, &mut status);
     let way_out = stall::recommend_way_out(observed, plan, &status);
     status.recommendations = recommend(observed, &status);

@@ -68,9 +68,8 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "etcd is starting, or copies the data. Gigabytes over a slow line can take an hour. A \
              join that fails starts again by itself."),
         WaitReason::Version => ("operate.md#upgrade-etcd",
-            "The image's etcd doesn't fit the cluster. Use the cluster's minor, or the next one. \
-             During a join you can only raise the image: if it is too new, cancel the move, or \
-             upgrade the source first."),
+            "The image's etcd doesn't fit the cluster. Use the minor in `status.clusterVersion`, \
+             or the next one."),
         WaitReason::Space => ("tune.md#larger-volumes-other-cpu-and-memory",
             "The quota or the volume is smaller than the database, or the volume is full. Raise \
              `spec.etcd.quota` or `spec.storageCapacity`."),

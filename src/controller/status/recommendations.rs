@@ -44,7 +44,7 @@ struct Advice {
 type RecommendationCheck = (&'static str, fn(AdviceInputs<'_>) -> Option<Advice>);
 
 /// All types, the most urgent first.
-const CHECKS: [RecommendationCheck; 16] = [
+const CHECKS: [RecommendationCheck; 17] = [
     ("QuorumLost", quorum_lost),
     ("NodeLost", node_lost),
     ("KnownDataFault", known_data_fault),
@@ -52,6 +52,7 @@ const CHECKS: [RecommendationCheck; 16] = [
     ("CertificateExpires", certificate_expires),
     ("QuotaNearlyFull", quota_nearly_full),
     (UNNAMED_VOTER, unnamed_voter),
+    ("SourceInManifest", source_in_manifest),
     ("VotersOnOneNode", voters_on_one_node),
     ("EvenVoters", even_voters),
     ("CompactionOff", compaction_off),
@@ -386,6 +387,18 @@ fn unnamed_voter(facts: AdviceInputs<'_>) -> Option<Advice> {
     let UnnamedVoters { evidence, removal, .. } = UnnamedVoters::find(facts.observed)?;
     let action = format!("to complete the migration, {}", UnnamedVoters::ACTION);
     Some(Advice { action, evidence, command: removal.command(facts.etcd) })
+}
+
+fn source_in_manifest(facts: AdviceInputs<'_>) -> Option<Advice> {
+    if facts.etcd.spec.source().is_none() || !facts.status.holds(ConditionType::SourcesLeft) {
+        return None;
+    }
+    Some(Advice {
+        action: "remove spec.etcd.bootstrapWithExistingCluster from the manifest, also in Git"
+            .to_owned(),
+        evidence: "the source has left this cluster, and the spec still names it".to_owned(),
+        command: facts.patch(&json!({"etcd": {"bootstrapWithExistingCluster": null}})),
+    })
 }
 
 fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {

@@ -47,6 +47,9 @@ pub(crate) fn takeover_status(
     }
 
     if matches!(state, TakeoverState::InProgress | TakeoverState::HandingBack) {
+        // Admission must not go by a version that etcd-druid doesn't update.
+        status.cluster_version = None;
+
         // Nothing updates the other conditions meanwhile.
         let message = "the cluster is being taken over or handed back: see the condition TakenOver";
         status.conditions =

@@ -313,3 +313,27 @@ fn withdrawn_learner_has_lost_no_disk() {
     assert_eq!(reason(shortage, WaitReason::DataLost), "VolumeUnreadable");
     assert_eq!(reason(None, WaitReason::Unhealthy), "VolumeUnreadable");
 }
+
+#[test]
+fn join_on_foreign_data_names_the_way_back_and_is_deleted() {
+    let mut world = World::new(&joining());
+    world.make();
+    world.pods = (0..3)
+        .map(|ordinal| {
+            let volume = Volume::Data { member: MemberId(7), cluster: ClusterId(5), starts: 1 };
+            let waiting = waits(WaitReason::ForeignData);
+            let mut report =
+                Report { volume, waiting, members: list(&["src-0"]), ..report(ordinal) };
+            report.stamp.volume.is_foreign = true;
+            pod(ordinal, report)
+        })
+        .collect();
+    world.settle();
+    world.pass(3600);
+    world.settle();
+    world.assert_condition("Stalled", "True", "without spec.etcd.bootstrapWithExistingCluster");
+
+    world.etcd.is_terminating = true;
+    world.make();
+    assert_writes!(world.decide().writes, [Write::Delete { kind: Kind::StatefulSet, .. }]);
+}

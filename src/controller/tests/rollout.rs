@@ -276,3 +276,46 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     world.make();
     assert_eq!(image(&world), "etcd:v3.7.3");
 }
+
+fn template_image(world: &World) -> &str {
+    let pod = &world.first(Kind::StatefulSet)["spec"]["template"]["spec"];
+    pod["containers"][0]["image"].as_str().unwrap()
+}
+
+/// Returns members of `release` in a cluster of `version`, with one voter of another owner.
+fn shared_cluster(release: &str, version: &str) -> World {
+    let spec = json!({"replicas": 3, "etcd": {"image": format!("etcd:v{release}")}});
+    let mut world = World::recorded(&spec);
+    for pod in &mut world.pods {
+        findings_mut(pod).cluster_version = Some(version.to_owned());
+        report_mut(pod).etcd_version = Some(release.to_owned());
+        report_mut(pod).holds_v2 = Some(false);
+    }
+    world.etcd.status = world.decide().status;
+    world
+}
+
+#[test]
+fn image_changes_only_to_a_minor_that_fits_all_voters() {
+    for (release, version, wanted, why_not) in [
+        ("3.6.16", "3.6", "3.7.3", None),
+        ("3.6.16", "3.5", "3.7.3", Some("a voter runs etcd 3.5")),
+        ("3.7.3", "3.6", "3.6.16", None),
+        ("3.7.3", "3.5", "3.6.16", None),
+        ("3.7.3", "3.7", "3.6.16", Some("the cluster has version 3.7")),
+    ] {
+        let mut world = shared_cluster(release, version);
+        assert_eq!(world.etcd.status.cluster_version.as_deref(), Some(version));
+        world.etcd.spec.etcd.image = Some(format!("etcd:v{wanted}"));
+        world.make();
+
+        if let Some(why) = why_not {
+            assert_eq!(template_image(&world), format!("etcd:v{release}"));
+            world.assert_message_has("AllMembersUpdated", why);
+        } else {
+            assert_eq!(template_image(&world), format!("etcd:v{wanted}"));
+            world.pods.iter_mut().for_each(|pod| "main-old".clone_into(&mut pod.revision));
+            assert_eq!(replaced(&mut world).as_deref(), Some("main-2"), "{release} to {wanted}");
+        }
+    }
+}

@@ -24,6 +24,8 @@ pub(crate) enum Edit {
     Correct(&'static str),
     /// The Etcd is deleted, and created again on its PVCs.
     Recreate,
+    /// The same, and the new Etcd names no source.
+    RecreateWithoutSource,
     /// The Etcd is deleted, and created under another name.
     Rename,
     /// The Etcd is deleted, and created again without these volumes.

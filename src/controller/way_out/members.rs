@@ -165,7 +165,19 @@ fn for_pod_without_agent(observed: &Derived, pod: &Pod) -> WayOut {
 /// Has the ways out for each reason why an agent waits. `change::returning` adds the operations,
 /// which the controller must be known to accept.
 fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) -> Option<Stall> {
+    // An earlier Etcd has left this data, and no member of this Etcd is in the source.
+    let is_instead_of_join = report.stamp.volume.is_foreign
+        && observed.is_joining()
+        && observed.etcd.status.members.is_empty();
+    let without_source = || WayOut::edit(&observed.etcd, Edit::RecreateWithoutSource);
+
     let way_out = match report.waiting.as_ref()?.why {
+        WaitReason::Unreachable if is_instead_of_join => {
+            return Some(Stall::new(cause, WayOut::repair(Cause::Network)).or(without_source()));
+        }
+        WaitReason::ForeignData if is_instead_of_join => {
+            return Some(Stall::new(cause, without_source()).or(WayOut::new_volume(observed, pod)));
+        }
         WaitReason::Unhealthy if pod.is_withdrawn() => {
             WayOut::repair(Cause::Manual("prepare-join.md#room-in-the-quota"))
         }

@@ -23,6 +23,7 @@ impl OtherCopy {
                 *cluster == served || was_succeeded(observed, *cluster)
             }
             Some(Volume::Empty) => true,
+            Some(Volume::Unreadable(_)) if pod.stamp().volume.is_foreign => false,
             // Only its member's past shows whose data such a volume has.
             Some(Volume::Unreadable(_)) | None => {
                 observed.lists(pod) || !observed.etcd.status.former_clusters.is_empty()

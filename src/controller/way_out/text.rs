@@ -47,6 +47,11 @@ impl Edit {
             Self::Recreate => {
                 with_command("Delete the Etcd, which keeps its PVCs, and create it again", delete)
             }
+            Self::RecreateWithoutSource => with_command(
+                "To run the cluster on these PVCs instead of the join, delete the Etcd, which \
+                 keeps them, and create it again without spec.etcd.bootstrapWithExistingCluster",
+                delete,
+            ),
             Self::Rename => {
                 with_command("Delete this Etcd, and create it under another name", delete)
             }

@@ -270,6 +270,7 @@ pub const BOUNDS: &[Bound] = &[
     always("status.bootstrapWithExistingCluster.members", AtomicList),
     always("status.bootstrapWithExistingCluster.members[]", Required(&["name", "peerUrls"])),
     always("status.bootstrapWithExistingCluster.members[].peerUrls", AtomicList),
+    always("status.clusterVersion", Characters(16)),
     always("status.etcd", Required(&["kind", "name"])),
     always("status.lastErrors[]", Required(&["code", "description", "observedAt"])),
     always(

@@ -76,7 +76,7 @@ pub(super) fn find_downgrade(edit: &Edit<'_>, effects: &mut Effects) {
 
     let sentence = match edit.change(|desired| Minor::of_image(desired.spec.etcd.image.as_deref()?))
     {
-        Some([Some(old), Some(new)]) if new < old => {
+        Some([Some(old), Some(new)]) if new < old && edit.new_spec().etcd.allow_downgrade => {
             phrase!("etcd is downgraded from {} to {}: {}", plain(old), plain(new), BACKUPS_WARNING)
         }
         Some([None, _] | [_, None]) if edit.new_spec().etcd.allow_downgrade => {

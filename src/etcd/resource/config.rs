@@ -56,7 +56,8 @@ resource! {
         #[validate(custom(function = checks::ports))]
         "wrapperPort" => wrapper_port: Int32? as PortNumber,
         /// Image with etcd. The default is set at the controller. The minor version of etcd can
-        /// rise by one at a time, and go back only with allowDowngrade.
+        /// rise by one at a time, and go back while a voter runs the earlier one, or with
+        /// allowDowngrade.
         #[effect(Restart, Downgrade)]
         #[audit(ANY)]
         "image" => image: Text<'a>?,

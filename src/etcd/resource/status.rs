@@ -27,6 +27,10 @@ resource! {
         /// source, and of other Etcds that have joined.
         #[audit(KEY)]
         "otherVoters" => other_voters: [Text<'a>],
+        /// The oldest minor version of etcd that a voter runs, such as 3.6. Each member must run
+        /// this minor or the next.
+        #[audit(KEY)]
+        "clusterVersion" => cluster_version: Text<'a>?,
     }
     unread {
         /// Generation of the spec that the controller has applied.

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::agent::TaskSuccess;
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Sibling, Unseen};
+use crate::agent::decide::findings::add_findings;
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::restored::{Restored, StoredVoters};
 use crate::agent::decide::running::Withdrawal;
@@ -14,14 +15,15 @@ use crate::agent::decide::{
     Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
 };
 use crate::agent::membership::first_start::FirstStart;
-use crate::agent::membership::leave::{awaits_list, blocker_of_leave};
+use crate::agent::membership::leave::{awaits_list, blocker_of_leave, id_to_remove};
 use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
 use crate::agent::report::reporter::describe_volume;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::base::member::stamp::RestoredVolume;
 use crate::base::member::{
-    BootstrapPermit, ClusterId, Config, EvictionRequest, Listed, MemberId, RemovalRequest, Report,
-    SOURCES_LEFT_KEY, SeenStarts, Starts, Task, TaskRequest, TaskResult, WaitReason, Waiting,
+    BootstrapPermit, ClusterId, Config, EvictionRequest, Identity, Listed, MemberId,
+    RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, Task, TaskRequest, TaskResult,
+    WaitReason, Waiting,
 };
 
 use super::endpoints::{Endpoints, Reply};
@@ -163,8 +165,7 @@ impl Agent {
                 self.volume(|volume| volume.record = RecordState::None);
             }
             Step::Start => {
-                let Data::Log { member: id, cluster } = facts.data else { return None };
-                let record = facts.next_record(MembershipState::Running { id, cluster });
+                let record = facts.next_record(MembershipState::running(facts.identity()?));
                 return self.etcd(&facts, record, StartMode::Again).await;
             }
             Step::Bootstrap(permit) => return self.form(&facts, permit).await,
@@ -185,12 +186,14 @@ impl Agent {
                     let _ = self.world.borrow_mut().remove(facts.live()?.cluster, id, false);
                 }
             }
-            Step::Leave(id) => {
+            Step::Leave(own) => {
                 let Ok(live) = &facts.cluster else { return Some(unanswered()) };
-                if let Some(blocked) = self.leave(live, id) {
+                if let Some(blocked) =
+                    id_to_remove(live, own).map_or_else(Some, |id| self.leave(live, id))
+                {
                     return Some(blocked);
                 }
-                self.write(&facts.next_record(MembershipState::Left { id, cluster: live.cluster }));
+                self.write(&facts.record_of_departure(own)?);
             }
             Step::Add => return self.add(&facts).await,
         }
@@ -330,6 +333,12 @@ impl Agent {
     }
 
     fn write(&self, record: &Record) {
+        if let (Some(log), Some(cluster)) = (self.log(), record.membership.cluster())
+            && log.cluster != cluster
+        {
+            let wrong = format!("{} has the data of another cluster, and is written", self.volume);
+            self.world.borrow_mut().violation(wrong);
+        }
         self.volume(|volume| volume.record = RecordState::Record(Box::new(record.clone())));
         self.world.borrow_mut().remember(&self.volume);
     }
@@ -395,7 +404,7 @@ impl Agent {
         };
 
         let data = self.volume(|volume| match volume.log {
-            Some(log) => Data::Log { member: log.member, cluster: log.cluster },
+            Some(log) => Data::Log(Identity::new(log.member, log.cluster)),
             None => Data::None,
         });
         let last_entry = self.log().map(|log| log.length as u64);
@@ -406,9 +415,9 @@ impl Agent {
         let mut facts = Facts {
             config,
             ordinal: self.ordinal,
+            record: record.without_false_departure(data.identity()),
             data,
             last_entry,
-            record,
             cluster: Err(Unseen { why: WaitReason::Unreachable, message: String::new() }),
             peers: Vec::new(),
             controller_view: view,
@@ -426,6 +435,12 @@ impl Agent {
         let cluster = self.endpoints.select(&self.world.borrow(), replies, evidence);
         facts.cluster = cluster.map(|live| Live::clone(&live));
         facts.peers = self.peers(&facts.cluster);
+
+        // Without the guard, an id is taken for one of the cluster that answers.
+        let is_unguarded = self.world.borrow().lacks("MatchCluster");
+        if is_unguarded && let (Some(log), Some(live)) = (self.log(), facts.live()) {
+            facts.data = Data::Log(Identity::new(log.member, live.cluster));
+        }
         Ok(facts)
     }
 
@@ -530,7 +545,11 @@ impl Agent {
         let log = self.log().unwrap();
         let world = &mut *self.world.borrow_mut();
         let replies = self.endpoints.ask(world, self.site);
-        self.endpoints.select(world, replies, OwnCluster::Member(log.member, log.cluster))
+        self.endpoints.select(
+            world,
+            replies,
+            OwnCluster::Member(Identity::new(log.member, log.cluster)),
+        )
     }
 
     /// Returns the member list of a running voter. Unlike here, the product always asks its own etcd.
@@ -540,7 +559,11 @@ impl Agent {
         }
         let world = &mut *self.world.borrow_mut();
         let replies = Reply::of(world, &self.volume).into_iter().collect();
-        self.endpoints.select(world, replies, OwnCluster::Member(log.member, log.cluster))
+        self.endpoints.select(
+            world,
+            replies,
+            OwnCluster::Member(Identity::new(log.member, log.cluster)),
+        )
     }
 
     fn prepare_report(&mut self, facts: &Facts) {
@@ -558,10 +581,11 @@ impl Agent {
             self.first_start.is_some(),
         );
 
-        let origin = facts.record.copied_from(&facts.config.owner.namespace);
-        report.id = report.id.filter(|_| origin.is_none());
+        let log = self.log();
+        let stored = self.world.borrow().stored_cluster(log);
+        add_findings(&mut report, facts, &stored);
         if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
-            pod.stamp.volume.copied_from = origin.map(str::to_owned);
+            pod.stamp.volume.copied_from.clone_from(&report.stamp.volume.copied_from);
         }
 
         report.role = None;
@@ -768,6 +792,14 @@ impl Agent {
         if let Err(fault) = started {
             self.event(&format!("etcd ends at once: {fault}"));
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, fault));
+        }
+
+        if let Some(log) = self.log() {
+            let world = &mut *self.world.borrow_mut();
+            let pod = world.sites[self.site].pods.get(&self.ordinal);
+            if let Some(release) = pod.and_then(|pod| pod.release().parse().ok()) {
+                world.note_release(log, release);
+            }
         }
 
         self.supervise(facts, record).await

@@ -19,7 +19,8 @@ use crate::agent::membership::promotion::{PromotionCheck, View};
 use crate::agent::report::reporter::describe_volume;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::base::member::{
-    ClusterId, Config, Eviction, Listed, MemberId, Role, Task, TaskRequest, TaskResult, WaitReason,
+    ClusterId, Config, Eviction, Identity, Listed, MemberId, Role, Task, TaskRequest, TaskResult,
+    WaitReason,
 };
 use crate::base::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 use crate::model::run::pause;
@@ -66,7 +67,7 @@ impl Agent {
 
             self.first_start = None;
             let mut report = self.report.clone()?;
-            let data = Data::Log { member: log.member, cluster: log.cluster };
+            let data = Data::Log(Identity::new(log.member, log.cluster));
             let pod = self.world.borrow().sites[self.site].pod(self.ordinal);
             describe_volume(
                 &mut report,
@@ -386,6 +387,9 @@ impl Agent {
         pod: Option<OwnPod>,
         departure: Option<Blocked>,
     ) {
+        let version = self.world.borrow().cluster_version(log.cluster);
+        self.report.as_mut().unwrap().stamp.cluster.cluster_version =
+            version.map(|version| version.minor.to_string());
         self.world.borrow_mut().check_security(self.site, log.cluster);
         self.world.borrow_mut().check_minor(self.site, self.ordinal, log.cluster);
         if let Some(pod) = pod {

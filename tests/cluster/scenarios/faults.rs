@@ -182,7 +182,7 @@ fn a_wrong_ca_and_a_certificate_that_the_source_rejects_are_named_and_new_secret
 /// earlier minor.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
-fn a_source_two_minors_behind_is_left_alone_and_joined_by_an_etcd_that_is_created_again() {
+fn a_source_two_minors_behind_is_left_alone_and_joined_with_a_lower_image() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 1, IMAGE_3_5);
@@ -190,22 +190,14 @@ fn a_source_two_minors_behind_is_left_alone_and_joined_by_an_etcd_that_is_create
     let c2 = Etcd::create(&shop, "c2", &joining(1, IMAGE_3_7, &source.bootstrap()));
     let is_too_new =
         ["this image has etcd 3.7.", "oldest member 3.5.", "use an image of 3.5 or 3.6"];
-    let remedies = ["created again", "update the source to 3.6 first", "[Version]"];
-    c2.until_held_up(&[is_too_new, remedies].concat());
-    // This is why the message doesn't simply recommend another image.
-    let lower = json!({"spec": {"etcd": {"image": IMAGE_3_6}}}).to_string();
-    let rejected =
-        shop.kubectl(&["patch", "etcd", "c2", "--type=merge", "--patch", &lower]).rejected();
-    assert!(rejected.contains("[image-minor-jump]"), "{rejected}");
+    let remedies = ["update the source to 3.6 first", "[Version]"];
+    c2.until_held_up(&[&is_too_new[..], &remedies].concat());
     assert_eq!(source.members(), before);
 
     source.run(0, IMAGE_3_6);
     c2.until_held_up(&["the log still contains entries of etcd 3.5", "run 3.6 until", "[Version]"]);
     assert_eq!(source.voters(), ["src-0"]);
-    c2.delete();
-    c2.until_gone();
-    assert_eq!(source.members(), before);
-    let c2 = Etcd::create(&shop, "c2", &joining(1, IMAGE_3_6, &source.bootstrap()));
+    c2.change(&json!({"etcd": {"image": IMAGE_3_6}}));
     c2.until_joined();
     assert_eq!(c2.voters(0), ["c2-0", "src-0"]);
     assert_eq!((c2.members(0).0, source.members()), (before.0, c2.members(0)));

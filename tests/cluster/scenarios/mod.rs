@@ -52,6 +52,7 @@ mod local_server;
 mod lost_node;
 mod lost_status;
 mod manifests;
+mod mistaken_moves;
 mod monitoring;
 mod moving;
 mod namespaces;

@@ -2,7 +2,7 @@ use super::*;
 use crate::agent::decide::facts::Member;
 use crate::agent::decide::origin::{ListAnswer, OwnCluster};
 use crate::agent::testing::{CLUSTER, config, live, others, voter};
-use crate::base::member::WaitReason;
+use crate::base::member::{Identity, WaitReason};
 
 const OWN: MemberId = MemberId(1);
 const DRAIN_TIME: Duration = Duration::from_secs(5);
@@ -57,7 +57,7 @@ impl Case {
         let answer =
             ListAnswer { url: String::new(), live: live(self.members.clone()), endpoint: () };
         let cluster = if self.is_listed { CLUSTER } else { ClusterId(0xf0) };
-        let checked = OwnCluster::Member(OWN, cluster).select(vec![answer]).unwrap();
+        let checked = OwnCluster::Member(Identity::new(OWN, cluster)).select(vec![answer]).unwrap();
         let config = config(self.replicas, &[]);
         let mut facts = RunningFacts {
             config: &config,

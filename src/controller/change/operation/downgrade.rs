@@ -14,7 +14,8 @@ use super::kind::{
     follow_task,
 };
 use crate::base::member::Task;
-use crate::controller::change::image::{DOWNGRADE, downgrade_target};
+use crate::controller::change::image::DOWNGRADE;
+use crate::controller::change::minor::downgrade_target;
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;

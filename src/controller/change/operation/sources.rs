@@ -10,7 +10,7 @@ use super::{OpRequest, authenticate, defragment, downgrade, lead, replace_volume
 use crate::base::member::MemberId;
 use crate::base::text::sha256;
 use crate::controller::change::autoscaling::wants_defragmentation;
-use crate::controller::change::image::downgrade_target;
+use crate::controller::change::minor::downgrade_target;
 use crate::controller::change::source_stop::{LeadershipTransfer, transfer};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_departed, listed};

@@ -9,6 +9,8 @@ use super::{Validation, literal};
 use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, CLIENT_PORT, PEER_PORT};
 
+const IMAGE: &str = "spec.etcd.image";
+const CLUSTER_VERSION: &str = "status.clusterVersion";
 const REPLICAS: &str = "spec.replicas";
 const RECREATE_FIX: &str = "If the join needs the new value, delete the Etcd and create it again";
 
@@ -249,7 +251,7 @@ fn replicas_wake() -> Validation {
 /// Returns the minor version in the tag of an object's image, as a number.
 fn image_minor(object: &str) -> String {
     format!(
-        "int({object}.image.find({}).find({}).substring(2))",
+        "int({object}.{IMAGE}.find({}).find({}).substring(2))",
         literal(r":v?3\.[0-9]{1,4}[^/:@]*(@[^@]*)?$"),
         literal(r"3\.[0-9]{1,4}")
     )
@@ -259,19 +261,30 @@ fn image_minor_jump() -> Validation {
     // A tag that is an etcd version: `3.<minor>`, further numbers, a suffix.
     let version_tag = r":v?3\.(0|[1-9][0-9]{0,3})(\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$";
     let old = image_minor("oldSelf");
-    let may_downgrade = format!("has(self.allowDowngrade) && self.allowDowngrade && {old} >= 6");
+    let new = image_minor("self");
+    let may_downgrade = format!(
+        "has(self.spec.etcd.allowDowngrade) && self.spec.etcd.allowDowngrade && {old} >= 6"
+    );
+    let version = format!("oldSelf.{CLUSTER_VERSION}");
+    let has_no_members =
+        format!("!{} || size(oldSelf.status.members) == 0", has("oldSelf", "status.members"));
+    let returns = all_of(&[
+        &has("oldSelf", CLUSTER_VERSION),
+        &matches(&version, r"^3\.[0-9]{1,4}$"),
+        &format!("({new} - int({version}.substring(2))) in [0, 1] && {new} < {old}"),
+        &format!("({has_no_members} || {old} >= 6 && {new} == {old} - 1)"),
+    ]);
 
     Validation::change(
         "image-minor-jump",
-        "spec.etcd",
+        "",
         any_of(&[
-            "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image",
-            &format!("!{}", matches("self.image", version_tag)),
-            &format!("!{}", matches("oldSelf.image", version_tag)),
-            &format!(
-                "({} - {old}) in ({may_downgrade} ? [-1, 0, 1] : [0, 1])",
-                image_minor("self")
-            ),
+            &format!("!{} || !{}", has("self", IMAGE), has("oldSelf", IMAGE)),
+            &format!("self.{IMAGE} == oldSelf.{IMAGE}"),
+            &format!("!{}", matches(&format!("self.{IMAGE}"), version_tag)),
+            &format!("!{}", matches(&format!("oldSelf.{IMAGE}"), version_tag)),
+            &format!("({new} - {old}) in ({may_downgrade} ? [-1, 0, 1] : [0, 1])"),
+            &returns,
         ]),
         literal(
             "etcd's minor version can stay or rise by one: an older one can't read the data, and \
@@ -279,7 +292,7 @@ fn image_minor_jump() -> Validation {
              the next. To go back by one from 3.6 or newer, set allowDowngrade",
         ),
     )
-    .with_field_path(".image")
+    .with_field_path(".spec.etcd.image")
 }
 
 fn immutable() -> Vec<Validation> {

@@ -8,17 +8,26 @@ use crate::rules::input::{Change, IMAGE, Settings, View};
 
 const ALLOW_DOWNGRADE: &str = "spec.etcd.allowDowngrade";
 
-/// Checks that the minor version stays or rises by one.
+/// Checks that the minor version stays, rises by one, or returns to one that fits the cluster.
 pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     let Some(image) = change.new.image() else { return };
     let Some(new) = Minor::of_image(image) else { return };
-    let Some(old) = change.old.image().and_then(Minor::of_image) else { return };
+    let old = change.old.image().and_then(Minor::of_image);
+    if old.is_none_or(|old| old < new)
+        && change.old.image() != Some(image)
+        && let Some(Mistake { problem, fix }) = check_voters(new, change)
+    {
+        let problem = phrase!("{} doesn't fit this cluster: {}", quote(image), problem);
+        report.add(forbidden(IMAGE).because(problem).fix(fix));
+        return;
+    }
+    let Some(old) = old else { return };
 
     let allows_downgrade =
         change.new.config().is_some_and(|config| config.allow_downgrade.is_true());
     let is_allowed_downgrade =
         allows_downgrade && old.can_go_back_to(new) && !change.is_run_by_druid();
-    if old.may_become(new) || is_allowed_downgrade {
+    if old.may_become(new) || is_allowed_downgrade || is_return(old, new, change) {
         return;
     }
 
@@ -27,8 +36,56 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     report.add(forbidden(IMAGE).because(problem).fix(fix).reads(&[ALLOW_DOWNGRADE]));
 }
 
+/// Returns the oldest minor that a voter runs, as etcd-warden's controller has seen it.
+fn cluster_version(change: &Change<'_>) -> Option<Minor> {
+    let status = change.old.status()?;
+    if change.is_run_by_druid() || status.is_not_taken_over() {
+        return None;
+    }
+    Minor::of_version(status.cluster_version.text()?)
+}
+
+/// Checks a later minor against all voters. The stored image doesn't tell what they run.
+fn check_voters(new: Minor, change: &Change<'_>) -> Option<Mistake> {
+    let version = cluster_version(change)?;
+    if new > version.next() {
+        let problem = phrase!("a voter still runs etcd {}", plain(version));
+        let fitting = change.old.image().and_then(Minor::of_image).filter(|_| has_source(change));
+        let fix = phrase!(
+            "write an image of etcd {} until no voter does",
+            plain(fitting.unwrap_or(version.next()).min(version.next()))
+        );
+        return Some(Mistake::new(problem, fix));
+    }
+
+    // Without a version in the stored tag, only the controller knows whether the minor changes.
+    let old = change.old.image().and_then(Minor::of_image)?;
+    if new <= version || !has_source(change) {
+        return None;
+    }
+    let fix = phrase!("write an image of etcd {}, and upgrade after the move", plain(old));
+    Some(Mistake::new("the minor stays until the source has left", fix))
+}
+
+/// Whether the members share their cluster with a source that the new spec keeps.
+fn has_source(change: &Change<'_>) -> bool {
+    let Some(status) = change.old.status() else { return false };
+    change.new.bootstrap().is_some() && status.member_count() > 0 && !status.sources_left()
+}
+
+/// Whether the image goes back to a minor that fits the cluster's version. No data has the later
+/// format yet, so etcd needs no downgrade.
+fn is_return(old: Minor, new: Minor, change: &Change<'_>) -> bool {
+    let fits = cluster_version(change).is_some_and(|version| version.may_become(new));
+    let has_members = change.old.status().is_some_and(|status| status.member_count() > 0);
+    fits && new < old && (old.can_go_back_to(new) || !has_members)
+}
+
 fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> Mistake {
-    if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
+    if new < old && !old.can_go_back_to(new) && is_return(old, old.previous(), change) {
+        let fix = phrase!("write an image of etcd {}", plain(old.previous()));
+        Mistake::new("members go back by one minor at a time", fix)
+    } else if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
         let has_store = change.new.store_type().is_some_and(StoreType::is_supported);
         let and_store = if has_store { "" } else { " and spec.backup.store" };
         let fix = phrase!(

@@ -33,9 +33,10 @@ pub(super) const RULES: &[Rule] = &[
     rule!(
         "image-minor-jump",
         &[Changed(image::image_minor_jump)],
-        "etcd's version can only stay in its minor or move to the next one, or go back by one with \
-         `allowDowngrade`.",
-    ),
+        "etcd's minor version can rise by one, once a source has left. It can go back while a \
+         voter runs the earlier one, or with `allowDowngrade`.",
+    )
+    .beyond_crd("it doesn't compare a later minor with the cluster's other voters"),
     rule!(
         "image-unusable",
         &[Object(image::image_unusable)],

@@ -1,0 +1,166 @@
+//! Derives what the data on a volume tells the controller while etcd doesn't run: whose data it is,
+//! whether the source has left, and which version the cluster has.
+
+use super::entry::places;
+use super::facts::Facts;
+use super::peer::PeerMember;
+use crate::base::member::Report;
+use crate::etcd::{Minor, Release};
+
+/// What etcd's database says about its cluster. Empty if the database can't be read.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StoredCluster {
+    pub(crate) members: Vec<PeerMember>,
+    pub(crate) version: Option<Release>,
+}
+
+/// Adds the findings to a report that describes the volume already.
+pub(crate) fn add_findings(report: &mut Report, facts: &Facts, stored: &StoredCluster) {
+    let origin = facts.record.copied_from(&facts.config.owner.namespace);
+    let is_foreign = is_foreign(facts);
+
+    let volume = &mut report.stamp.volume;
+    volume.copied_from = origin.map(str::to_owned);
+    volume.is_foreign = is_foreign;
+    volume.source_left = origin.is_none() && has_source_left(facts, stored);
+    report.stamp.cluster.cluster_version =
+        cluster_version(facts, stored).map(|version| version.to_string());
+
+    // A copy has the id of the original's member.
+    if origin.is_some() || is_foreign {
+        report.id = None;
+    }
+    if is_foreign {
+        report.left = false;
+    }
+}
+
+/// Whether the volume's member isn't known to be in this Etcd's cluster. While the source doesn't
+/// answer, that holds for all data that this Etcd has never run.
+fn is_foreign(facts: &Facts) -> bool {
+    let is_unproved = facts.config.source.is_some()
+        && facts.identity().is_some()
+        && facts.cluster_of_etcd().is_none();
+    facts.holds_another_cluster() || is_unproved
+}
+
+/// Whether an earlier Etcd has completed the move that the configuration asks for. The member list
+/// alone can't prove that: a cluster that has never had a source lists only its own members too.
+fn has_source_left(facts: &Facts, stored: &StoredCluster) -> bool {
+    let Some(source) = &facts.config.source else { return false };
+    let Some(record) = facts.own_record() else { return false };
+    let has_joined = !places(&record.joined_urls()).is_disjoint(&places(&source.peer_urls()));
+
+    let mut voters = stored.members.iter().filter(|member| !member.learner);
+    let is_voter = voters.clone().any(|voter| voter.name == facts.name());
+    let is_alone = voters.all(|voter| facts.config.ordinal_of(&voter.name).is_some());
+    has_joined && facts.identity().is_some() && is_voter && is_alone
+}
+
+/// Returns the version of this Etcd's cluster: from the member's own data, or else from the members
+/// that it is about to join.
+fn cluster_version(facts: &Facts, stored: &StoredCluster) -> Option<Minor> {
+    if !is_foreign(facts)
+        && let Some(version) = stored.version
+    {
+        return Some(version.minor);
+    }
+    facts
+        .live()?
+        .members
+        .iter()
+        .filter_map(|member| member.release)
+        .min()
+        .map(|oldest| oldest.minor)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agent::decide::facts::Data;
+    use crate::agent::decide::record::{MembershipState, Record, RecordState};
+    use crate::agent::report::reporter::describe_volume;
+    use crate::agent::testing::{config, facts, live, others, record};
+    use crate::base::member::{ClusterId, Identity, MemberId};
+
+    const SOURCE: &[(&str, &str)] = &[("source-1", "http://source-1:2380")];
+    const HELD: Identity = Identity::new(MemberId(7), ClusterId(0xc2));
+
+    /// Returns an Etcd with a source, on the volume of an earlier Etcd that has joined `joined`.
+    fn created_again(joined: &[&str]) -> Facts {
+        let record = Record {
+            etcd: "uid-0".to_owned(),
+            source_urls: joined.iter().map(|url| (*url).to_owned()).collect(),
+            ..record(MembershipState::running(HELD))
+        };
+        let record = RecordState::Record(Box::new(record));
+        Facts { config: config(3, SOURCE), data: Data::Log(HELD), record, ..facts() }
+    }
+
+    fn report(facts: &Facts, voters: &[&str]) -> Report {
+        let voter = |name: &&str| PeerMember { name: (*name).to_owned(), ..PeerMember::default() };
+        let members = voters.iter().map(voter).collect();
+        let stored = StoredCluster { members, version: "3.5.0".parse().ok() };
+
+        let mut report = Report::new("uid-1".to_owned(), String::new(), facts.name());
+        describe_volume(&mut report, &facts.pod(), &facts.data, &facts.record, false);
+        add_findings(&mut report, facts, &stored);
+        report
+    }
+
+    #[test]
+    fn data_of_another_cluster_gives_no_id_and_no_version() {
+        let mut facts = created_again(&[]);
+        let unanswered = report(&facts, &["main-0"]);
+        assert_eq!((unanswered.id, unanswered.held_id()), (None, None));
+        assert_eq!(unanswered.stamp.cluster.cluster_version, None);
+
+        facts.cluster = Ok(live(vec![others(1)]));
+        let answered = report(&facts, &["main-0"]);
+        assert_eq!((answered.id, answered.held_id()), (None, None));
+        assert_eq!(answered.stamp.cluster.cluster_version.as_deref(), Some("3.6"));
+    }
+
+    #[test]
+    fn joined_member_keeps_its_id_if_a_stranger_answers() {
+        let mut facts = created_again(&[]);
+        facts.config.owner.uid = "uid-0".to_owned();
+        facts.cluster = Ok(live(vec![others(1)]));
+
+        let report = report(&facts, &["main-0", "source-1"]);
+        assert_eq!(report.id, Some(MemberId(7)));
+        assert_eq!(report.stamp.cluster.cluster_version.as_deref(), Some("3.5"));
+    }
+
+    #[test]
+    fn source_has_left_only_if_it_was_joined_and_is_unlisted() {
+        let source = "https://source-1:2380";
+        for (joined, voters, has_left) in [
+            (&[source][..], &["main-0", "main-4"][..], true),
+            (&[source], &["main-0", "source-1"], false),
+            (&[source], &["main-0", ""], false),
+            (&[source], &[], false),
+            (&["http://elsewhere:2380"], &["main-0"], false),
+            (&[], &["main-0"], false),
+        ] {
+            let found = report(&created_again(joined), voters).stamp.volume.source_left;
+            assert_eq!(found, has_left, "{joined:?} {voters:?}");
+        }
+    }
+
+    #[test]
+    fn record_keeps_the_source_after_the_join() {
+        let mut facts = created_again(&[]);
+        let of_0_7_0 =
+            Record { config: Some(config(3, SOURCE)), ..record(MembershipState::running(HELD)) };
+        facts.record = RecordState::Record(Box::new(of_0_7_0));
+        facts.config.source = None;
+        for _restart in 0..2 {
+            let next = facts.next_record(MembershipState::running(HELD));
+            facts.record = RecordState::Record(Box::new(next));
+        }
+
+        facts.config = config(3, SOURCE);
+        assert!(report(&facts, &["main-0"]).stamp.volume.source_left);
+    }
+}
