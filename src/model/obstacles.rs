@@ -10,7 +10,7 @@ use super::pod::{ETCD, TYPO};
 use super::security::{MISFIT, REJECTED};
 use super::world::World;
 use crate::controller::observe::node::Placement;
-use crate::controller::way_out::{Action, Cause, Command, Edit};
+use crate::controller::way_out::{Action, Cause, Command, Edit, Stall};
 
 pub(super) const DENIED: &str = "denied by a policy";
 
@@ -229,7 +229,7 @@ impl Obstacle {
         if self.cause().is_none_or(|(condition, _)| condition != "Stalled") {
             return true;
         }
-        let mut ways_out = world.sites[0].stall().into_iter().flat_map(|stall| stall.ways_out());
+        let mut ways_out = world.sites[0].stall().into_iter().flat_map(Stall::ways_out);
         ways_out.any(|way_out| self.is_ended_by(way_out.action()))
     }
 

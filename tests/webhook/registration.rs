@@ -1,4 +1,5 @@
 //! Prints the registration, for a Service and for a server that runs on this machine.
+#![allow(clippy::unwrap_in_result, reason = "an `Err` is a rejection, which the tests expect")]
 
 use std::fs;
 use std::path::Path;

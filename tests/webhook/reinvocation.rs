@@ -1,5 +1,6 @@
 //! Tests all calls for one request together, in the order in which an API server makes them for the
 //! shipped registration.
+#![allow(clippy::unwrap_in_result, reason = "an `Err` is a rejection, which the tests expect")]
 
 use std::fs;
 use std::path::Path;

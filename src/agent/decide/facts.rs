@@ -303,7 +303,7 @@ impl Facts {
     /// controller sends are those of the Etcd's cluster.
     pub(crate) fn id_in_log(&self) -> Option<MemberId> {
         let identity = self.identity()?;
-        identity.id_in(self.cluster_of_etcd().unwrap_or(identity.cluster()))
+        identity.id_in(self.cluster_of_etcd().unwrap_or_else(|| identity.cluster()))
     }
 
     /// Returns what the controller or this pod itself has observed of a member with this id in this

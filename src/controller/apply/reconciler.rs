@@ -102,7 +102,7 @@ impl Reconciler {
 
         let mut memory = self.with_memory(&name, |_, memory| memory.clone());
         let mut session = EtcdReconciler::new(self, &name);
-        let again = reconcile(&mut session, &mut memory).await;
+        let again = Box::pin(reconcile(&mut session, &mut memory)).await;
         let lookups = &self.watches.lookups;
 
         if !self.watches.etcds.contains(&name) {

@@ -182,7 +182,7 @@ fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
 /// Names a voter whose etcd is more than one minor version away from the image of the next pods.
 /// etcd doesn't support such a step.
 fn explain_skipped_minor(observed: &Derived) -> Option<Stall> {
-    let image = observed.target.image.as_deref().or(observed.wanted_image())?;
+    let image = observed.target.image.as_deref().or_else(|| observed.wanted_image())?;
     let wanted = Minor::of_image(image)?;
     let cluster = cluster_version(observed);
     if let Some(cluster) = cluster

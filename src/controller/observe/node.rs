@@ -90,7 +90,7 @@ impl Blame {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the pods on the lost node {} must end first",
-    Vec::from_iter(.nodes.iter().cloned()).join(" ")
+    .nodes.iter().cloned().collect::<Vec<_>>().join(" ")
 )]
 pub(crate) struct LostNodes {
     pub(crate) nodes: BTreeSet<String>,

@@ -217,8 +217,7 @@ fn wait_of_a_learner_that_differs_is_no_further_stall() {
 
 #[test]
 fn member_with_an_alias_is_known_by_its_url_alone() {
-    for (url, joined) in
-        [("http://src-0.src.shop.svc:2380", "True"), ("http://other:2380", "False")]
+    for (url, is_known) in [("http://src-0.src.shop.svc:2380", true), ("http://other:2380", false)]
     {
         let mut world = with_two_sources();
         world.record("9");
@@ -227,7 +226,9 @@ fn member_with_an_alias_is_known_by_its_url_alone() {
             findings_mut(pod).peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
             pod.use_aliases(&world.etcd);
         }
-        assert_eq!(world.condition("BootstrappedWithExistingCluster").status, joined);
+
+        let recorded = world.decide().status.bootstrap_with_existing_cluster.unwrap().members;
+        assert_eq!(recorded.iter().any(|member| member.name == "src-0"), is_known);
     }
 }
 

@@ -222,7 +222,7 @@ pub struct User {
     /// The groups.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
-    /// The pod that a ServiceAccount's token names, in that ServiceAccount's namespace.
+    /// The pod that a service account's token names, in that account's namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod: Option<Pod>,
 }

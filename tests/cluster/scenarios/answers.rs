@@ -185,8 +185,8 @@ fn check_answers(minor: &str, definition: &str) {
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn mistake_gets_our_answer_and_one_record() {
-    check_answers("1.36", &own_definition("structural"));
-    check_answers("1.30", &own_definition("full"));
+    check_answers("1.30", &own_definition("structural"));
+    check_answers("1.36", &own_definition("full"));
 }
 
 #[test]

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use super::forming::version;
 use super::releases::install_release;
 use crate::harness::{
-    Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Source, Writer, eventually, joining, spec,
+    Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, Installed, Namespace, Source, Writer, eventually,
+    joining, spec,
 };
 
 const SOON: Duration = Duration::from_mins(3);
@@ -34,18 +35,25 @@ fn read_record(main: &Etcd<'_>) -> Value {
     serde_json::from_str(&main.shop.exec("main-0", &["cat", RECORD]).ok()).unwrap()
 }
 
+/// Lets a member of 3.6 join a source of 3.5, and writes until a snapshot has taken the place of
+/// the entries of 3.5.
+fn join_older_source<'a>(shop: &'a Namespace<'a>) -> (Source<'a>, Etcd<'a>, Writer<'a>) {
+    let source = Source::serving(shop, "old", 1, IMAGE_3_5);
+    let mut wanted = joining(1, IMAGE_3_6, &source.bootstrap());
+    wanted["etcd"]["snapshotCount"] = 50.into();
+    let main = Etcd::create(shop, "main", &wanted);
+    main.until_joined();
+
+    let writer = Writer::for_etcd(&main, 1);
+    writer.until_more_than(120);
+    (source, main, writer)
+}
+
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn upgrade_during_a_move_waits_for_its_end() {
     let shop = Installed::with_controller().namespace();
-    let source = Source::serving(&shop, "old", 1, IMAGE_3_5);
-    let mut wanted = joining(1, IMAGE_3_6, &source.bootstrap());
-    wanted["etcd"]["snapshotCount"] = 50.into();
-    let main = Etcd::create(&shop, "main", &wanted);
-    main.until_joined();
-    let writer = Writer::for_etcd(&main, 1);
-    // A snapshot takes the place of the entries of 3.5.
-    writer.until_more_than(120);
+    let (source, main, writer) = join_older_source(&shop);
 
     let answer = try_image(&main, IMAGE_3_7);
     main.until_ready();
@@ -70,13 +78,7 @@ fn upgrade_during_a_move_waits_for_its_end() {
 fn upgrade_that_178b864b_let_through_is_taken_back() {
     let installed = install_release("178b864b");
     let shop = installed.namespace();
-    let source = Source::serving(&shop, "old", 1, IMAGE_3_5);
-    let mut wanted = joining(1, IMAGE_3_6, &source.bootstrap());
-    wanted["etcd"]["snapshotCount"] = 50.into();
-    let main = Etcd::create(&shop, "main", &wanted);
-    main.until_joined();
-    let writer = Writer::for_etcd(&main, 1);
-    writer.until_more_than(120);
+    let (source, main, writer) = join_older_source(&shop);
     try_image(&main, IMAGE_3_7).unwrap();
     main.until_ready();
     source.stop(0);
@@ -97,13 +99,7 @@ fn upgrade_that_178b864b_let_through_is_taken_back() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn member_goes_back_to_the_minor_of_its_source() {
     let shop = Installed::with_controller().namespace();
-    let source = Source::serving(&shop, "old", 1, IMAGE_3_5);
-    let mut wanted = joining(1, IMAGE_3_6, &source.bootstrap());
-    wanted["etcd"]["snapshotCount"] = 20.into();
-    let main = Etcd::create(&shop, "main", &wanted);
-    main.until_joined();
-    let writer = Writer::for_etcd(&main, 1);
-    writer.until_more_than(50);
+    let (_source, main, writer) = join_older_source(&shop);
     let before = main.members(0);
 
     try_image(&main, IMAGE_3_5).unwrap();

@@ -41,7 +41,7 @@ fn check_tls(observed: &Observed, plan: &Plan) -> Assessment {
         return finding(Reason::InvalidSecret, why);
     }
     let hazard = security.hazard.as_ref().map(|hazard| Stall::from_hazard(observed, hazard));
-    if let Some(why) = security.faults.first().cloned().or(hazard.map(String::from)) {
+    if let Some(why) = security.faults.first().cloned().or_else(|| hazard.map(String::from)) {
         if plan.is_open(Mechanism::Secrets) {
             return finding(Reason::Changing, "the certificates are being issued");
         }

@@ -53,7 +53,7 @@ fn check_voters(new: Minor, change: &Change<'_>) -> Option<Mistake> {
         let fitting = change.old.image().and_then(Minor::of_image).filter(|_| has_source(change));
         let fix = phrase!(
             "write an image of etcd {} until no voter does",
-            plain(fitting.unwrap_or(version.next()).min(version.next()))
+            plain(fitting.unwrap_or_else(|| version.next()).min(version.next()))
         );
         return Some(Mistake::new(problem, fix));
     }

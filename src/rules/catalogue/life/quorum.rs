@@ -130,9 +130,10 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => "source",
         OtherVoters::Joiners => "joined",
     };
-    let remaining = match shared.sources {
-        1 => phrase!("the {} member alone is less", others),
-        _ => phrase!("the {} members alone are fewer", others),
+    let remaining = if shared.sources == 1 {
+        phrase!("the {} member alone is less", others)
+    } else {
+        phrase!("the {} members alone are fewer", others)
     };
     phrase!(
         "the cluster of this Etcd has {} {} and {}, and {} than its quorum of {}",

@@ -83,14 +83,10 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
 }
 
 fn advise_length(max: usize, appended: usize) -> Phrase {
-    match appended {
-        0 => "shorten it".into(),
-        _ => phrase!(
-            "shorten it to {} characters, since Kubernetes adds {}",
-            max - appended,
-            appended
-        ),
+    if appended == 0 {
+        return "shorten it".into();
     }
+    phrase!("shorten it to {} characters, since Kubernetes adds {}", max - appended, appended)
 }
 
 /// Returns the most similar DNS-1035 label, if the text has one.
