@@ -76,10 +76,18 @@ impl Endpoint {
     /// Returns the member's quota in bytes. `None` if the port serves no metrics, as behind a gRPC
     /// proxy.
     pub(crate) async fn quota(&self) -> Option<i64> {
+        self.gauge("etcd_server_quota_backend_bytes").await
+    }
+
+    /// Returns how many watches are open at the member. `None` if the port serves no metrics.
+    pub(crate) async fn watches(&self) -> Option<u64> {
+        self.gauge("etcd_debugging_mvcc_watcher_total").await?.try_into().ok()
+    }
+
+    /// Reads a metric without labels. Large numbers have an exponent there.
+    async fn gauge(&self, name: &str) -> Option<i64> {
         let metrics = self.fetch("/metrics").await?;
-        let value = metrics
-            .lines()
-            .find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
+        let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
         format!("{:.0}", value.parse::<f64>().ok()?).parse().ok()
     }
 

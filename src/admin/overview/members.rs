@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use crate::base::member::stamp::OtherMember;
 use crate::base::member::{Listed, MemberId, Progress, Role, WaitReason, Waiting, quorum};
 use crate::controller::observe::{Membership, Pod};
 use crate::controller::{self, Etcd, ReportState};
@@ -20,9 +21,8 @@ pub(crate) struct Member {
     pub id: Option<String>,
     /// The member's role in the cluster, if known.
     pub role: Option<Role>,
-    /// Whether the member votes and answers linearizable reads. For a member outside of this Etcd,
-    /// only `Some(false)` is known: a member of this Etcd finds that member unreachable or
-    /// unhealthy. Also `None` if the member's report may be out of date.
+    /// Whether the member votes and answers linearizable reads. For a member outside of this Etcd:
+    /// whether a member of this Etcd finds it healthy. `None` if the report may be out of date.
     pub ready: Option<bool>,
     /// The member's version of etcd.
     pub etcd_version: Option<String>,
@@ -32,6 +32,9 @@ pub(crate) struct Member {
     pub waiting: Option<Waiting>,
     /// How far the member has caught up.
     pub progress: Option<Progress>,
+    /// How many watches are open at a member outside of this Etcd, if its metrics can be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub watches: Option<u64>,
 }
 
 /// Where a member belongs.
@@ -60,7 +63,7 @@ pub(crate) struct Votes {
     /// Number of voters outside of this Etcd that this Etcd's members find unreachable or
     /// unhealthy.
     pub down: usize,
-    /// Number of the other voters outside of this Etcd. Their health isn't known.
+    /// Number of the other voters outside of this Etcd.
     pub unseen: usize,
 }
 
@@ -78,8 +81,12 @@ pub(super) fn members(etcd: &Etcd, pods: &[Pod]) -> Vec<Member> {
     let ids: BTreeSet<String> = members.iter().filter_map(|member| member.id.clone()).collect();
 
     let list = newest_member_list(pods);
+    // The report of a member without a quorum may be old.
+    let observer = find_observer(pods).filter(|pod| pod.proves_quorum());
+    let found = |id| observer?.stamp().cluster.others.get(&id);
     let others = list.iter().filter(|listed| !ids.contains(&listed.id.to_string()));
-    let mut others: Vec<Member> = others.map(|listed| listed_member(etcd, listed)).collect();
+    let mut others: Vec<Member> =
+        others.map(|listed| listed_member(etcd, listed, found(listed.id))).collect();
     others.sort_by(|one, other| one.name.cmp(&other.name));
     members.extend(others);
 
@@ -113,7 +120,7 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
         needed: quorum(voters.len()),
         ready: own().filter(|voter| voter.ready == Some(true)).count(),
         down: others().filter(|voter| voter.ready == Some(false)).count(),
-        unseen: others().filter(|voter| voter.ready.is_none()).count(),
+        unseen: others().filter(|voter| voter.ready != Some(false)).count(),
     })
 }
 
@@ -126,16 +133,20 @@ fn is_voter(member: &Member, listed_voters: &BTreeSet<String>) -> bool {
 
 /// Returns the member list that is most likely to be recent.
 fn newest_member_list(pods: &[Pod]) -> Vec<Listed> {
+    let report = find_observer(pods).and_then(Pod::report);
+    report.map(|report| report.members.clone()).unwrap_or_default()
+}
+
+fn find_observer(pods: &[Pod]) -> Option<&Pod> {
     let listing =
         pods.iter().filter(|pod| pod.report().is_some_and(|report| !report.members.is_empty()));
     // A list that lacks a ready member predates that member's join, and may still have the member's
     // former id.
     let ready: Vec<_> =
         pods.iter().filter(|pod| pod.is_ready).filter_map(|pod| pod.report()?.id).collect();
-    let best = listing.max_by_key(|pod| {
+    listing.max_by_key(|pod| {
         (pod.is_ready, count_listed(pod, &ready), pod.role() == Some(Role::Leader))
-    });
-    best.and_then(Pod::report).map(|report| report.members.clone()).unwrap_or_default()
+    })
 }
 
 /// Counts how many of these members a pod's member list has.
@@ -169,6 +180,7 @@ fn own_member(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
         trouble: trouble(etcd, ordinal, pod).or(doubt),
         waiting: report.and_then(|report| report.waiting.clone()),
         progress: report.and_then(|report| report.progress),
+        watches: None,
         name,
     }
 }
@@ -206,13 +218,24 @@ fn trouble(etcd: &Etcd, ordinal: u32, pod: Option<&Pod>) -> Option<String> {
     }
 }
 
-fn listed_member(etcd: &Etcd, listed: &Listed) -> Member {
+fn listed_member(etcd: &Etcd, listed: &Listed, found: Option<&OtherMember>) -> Member {
     let is_source = sources(etcd).any(|name| name == listed.name);
+    let role = if listed.learner {
+        Role::Learner
+    } else if found.is_some_and(|found| found.leads) {
+        Role::Leader
+    } else {
+        Role::Voter
+    };
+    let is_known = listed.unhealthy || (found.is_some() && !listed.learner);
+
     Member {
         of: if is_source { Of::Source } else { Of::Other },
         id: Some(listed.id.to_string()),
-        role: Some(if listed.learner { Role::Learner } else { Role::Voter }),
-        ready: listed.unhealthy.then_some(false),
+        role: Some(role),
+        ready: is_known.then_some(!listed.unhealthy),
+        etcd_version: found.and_then(|found| found.version.clone()),
+        watches: found.and_then(|found| found.watches),
         ..unseen_source_member(&listed.name)
     }
 }
@@ -228,6 +251,7 @@ fn unseen_source_member(source: &str) -> Member {
         trouble: None,
         waiting: None,
         progress: None,
+        watches: None,
     }
 }
 

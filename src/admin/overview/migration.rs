@@ -1,6 +1,8 @@
 //! Where a migration stands, and what a person does next. The steps are those of
 //! `docs/migrate.md`.
 
+use jiff::{SignedDuration, Timestamp};
+
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of};
 use crate::base::text::escaped;
@@ -11,7 +13,10 @@ use crate::etcd::{BOOTSTRAPPED, ConditionType, OwnedCondition, Reason, SOURCES_L
 
 const DROP_SOURCE: &str = r#"{"spec":{"etcd":{"bootstrapWithExistingCluster":null}}}"#;
 
-/// A migration whose source hasn't left.
+/// How long the end of a migration is shown.
+const SHOWN_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
+
+/// A migration that is under way, or over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Migration {
     step: Step,
@@ -22,6 +27,8 @@ pub(crate) struct Migration {
     has_difference: bool,
     /// Whether a running source member can't be compared, which needs a person's decision.
     lacks_comparison: bool,
+    /// The open watches at each source member whose metrics can be read.
+    watches: Vec<(String, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +37,8 @@ enum Step {
     MoveClients,
     Leave,
     Cancel,
+    /// The source has left at this time.
+    Over(Timestamp),
 }
 
 impl Migration {
@@ -43,7 +52,12 @@ impl Migration {
 
         let step = match (is_joined, names_source) {
             (false, false) => return None,
-            (true, _) if has_left => return None,
+            (true, _) if has_left && etcd.is_terminating => return None,
+            (true, _) if has_left => {
+                let left =
+                    etcd.status.find(ConditionType::SourcesLeft).filter(|it| !it.is_bad())?;
+                Step::Over(left.last_transition_time.parse().ok()?)
+            }
             _ if etcd.is_terminating && sources.is_empty() => return None,
             _ if etcd.is_terminating => Step::Cancel,
             (false, true) => Step::Join,
@@ -60,7 +74,41 @@ impl Migration {
             has_difference: agreement.is_some_and(OwnedCondition::is_bad),
             lacks_comparison: are_running
                 && agreement.is_some_and(|condition| condition.reason == Reason::NotCompared),
+            watches: sources.iter().filter_map(|it| Some((clean(&it.name), it.watches?))).collect(),
         })
+    }
+
+    pub(super) fn is_long_over(&self, now: Option<Timestamp>) -> bool {
+        let Step::Over(since) = self.step else { return false };
+        now.is_some_and(|now| now.duration_since(since) > SHOWN_FOR)
+    }
+
+    /// Whether every migration has this condition at the present step.
+    pub(super) fn causes(&self, condition: &OwnedCondition) -> bool {
+        let reasons: &[Reason] = match self.step {
+            Step::Join => &[
+                Reason::InProgress,
+                Reason::BootstrapInProgress,
+                Reason::ScalingOut,
+                Reason::NotAllMembersReady,
+                Reason::NotAllMembersUpdated,
+            ],
+            Step::Leave => &[Reason::InProgress, Reason::BootstrapMembersRemoval],
+            Step::MoveClients | Step::Cancel | Step::Over(_) => &[],
+        };
+        reasons.iter().any(|reason| condition.reason == *reason)
+    }
+
+    /// Says whether clients still watch the source. Other requests leave no such trace.
+    fn describe_watches(&self) -> Option<Line> {
+        if self.watches.is_empty() || !matches!(self.step, Step::MoveClients | Step::Leave) {
+            return None;
+        }
+
+        let is_used = self.watches.iter().any(|(_, watches)| *watches > 0);
+        let counts = self.watches.iter().map(|(name, watches)| format!("{watches} at {name}"));
+        let text = format!("  open watches of clients: {}", counts.collect::<Vec<_>>().join(", "));
+        Some(line(if is_used { Mark::Waiting } else { Mark::Plain }, text))
     }
 
     pub(super) fn lines(&self, name: &str, namespace: &str) -> Vec<Line> {
@@ -93,6 +141,7 @@ impl Migration {
                 "point the clients back at those members, and wait".to_owned(),
                 wait("delete"),
             ),
+            Step::Over(since) => return describe_end(since),
         };
 
         let until = if self.step == Step::Cancel { "" } else { " until they have left" };
@@ -106,6 +155,7 @@ impl Migration {
         }
 
         let mut lines = vec![line(Mark::Plain, format!("  {now}")), keep_running];
+        lines.extend(self.describe_watches());
         if self.lacks_comparison && self.step == Step::MoveClients {
             // The decision comes first, while the migration can still be cancelled.
             lines.extend(ways_without_comparison(&etcd, self.step));
@@ -119,6 +169,14 @@ impl Migration {
         }
         lines
     }
+}
+
+fn describe_end(since: Timestamp) -> Vec<Line> {
+    vec![
+        line(Mark::Good, format!("  over since {since:.0}: the source's members have left")),
+        line(Mark::Plain, "  next: stop the old members for good, and remove their Services"),
+        line(Mark::Plain, "  keep their data until you have a backup of this Etcd"),
+    ]
 }
 
 fn instruction(text: &str, command: &str) -> [Line; 2] {

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::members::Votes;
 use super::*;
+use crate::base::member::stamp::OtherMember;
 use crate::base::member::{
     ClusterId, Listed, MEMBER_REPORT, MemberId, Progress, Report, Role, WaitReason, Waiting,
 };
@@ -297,7 +298,47 @@ fn each_step_of_a_move_names_the_next_command() {
     assert_shows(&etcd, "step 4", "healthy:\n    member remove 9");
 
     set_condition(&mut etcd, "SourcesLeft", "True", "SourceMembersRemoved");
-    assert!(!status_of(&etcd, &pods).contains("migration"));
+    let after = |hours: i64| {
+        let now =
+            STARTED.parse::<jiff::Timestamp>().unwrap() + jiff::SignedDuration::from_hours(hours);
+        shown(&Summary::new(etcd.clone(), &pods, Some(&[])), Ages::At(now))
+    };
+    assert!(after(1).contains("stop the old members"), "{}", after(1));
+    assert!(!after(30 * 24).contains("migration"));
+}
+
+#[test]
+fn normal_join_has_no_wrong_condition() {
+    let mut etcd = joining();
+    "BootstrapInProgress".clone_into(&mut etcd.status.conditions[2].reason);
+    set_condition(&mut etcd, "AllMembersReady", "False", "NotAllMembersReady");
+    set_condition(&mut etcd, "AllMembersUpdated", "False", "NotAllMembersUpdated");
+    set_condition(&mut etcd, "Reconciling", "True", "InProgress");
+    set_condition(&mut etcd, "ScaleOperationComplete", "False", "ScalingOut");
+    let has_complaints = |etcd: &Etcd| {
+        let text = status_of(etcd, &half_joined());
+        ["aren't as they should be", "steps in the manual"].map(|title| text.contains(title))
+    };
+    assert_eq!(has_complaints(&etcd), [false; 2]);
+
+    set_condition(&mut etcd, "Stalled", "True", "R");
+    assert_eq!(has_complaints(&etcd), [true; 2]);
+}
+
+#[test]
+fn source_member_is_shown_only_as_a_quorum_sees_it() {
+    let mut etcd = joining();
+    complete_join(&mut etcd);
+    let mut report = report(0, Role::Voter);
+    let found = OtherMember { version: Some("3.5.35".to_owned()), leads: true, watches: Some(4) };
+    report.stamp.cluster.others.insert(MemberId(7), found);
+
+    let text = status_of(&etcd, &[pod(0, &report, true)]);
+    assert!(text.contains("the source  leader   yes    3.5.35"), "{text}");
+    assert!(text.contains("open watches of clients: 4 at src-0"), "{text}");
+
+    let text = status_of(&etcd, &[pod(0, &report, false)]);
+    assert!(!text.contains("3.5.35") && !text.contains("watches"), "{text}");
 }
 
 #[test]

@@ -38,7 +38,12 @@ pub(crate) enum Ages {
 impl Summary {
     /// Formats the whole summary.
     pub(crate) fn all_lines(&self, ages: Ages) -> Vec<Line> {
-        let migration = self.migration.as_ref().map(|it| it.lines(&self.name, &self.namespace));
+        let now = match ages {
+            Ages::At(now) => Some(now),
+            Ages::Without => None,
+        };
+        let migration = self.migration.as_ref().filter(|it| !it.is_long_over(now));
+        let migration = migration.map(|it| it.lines(&self.name, &self.namespace));
         let parts = [
             head(self),
             titled("next step", next_step(self)),
@@ -142,7 +147,7 @@ pub(super) fn votes(votes: Votes) -> Line {
     };
 
     let down = if down > 0 { format!(", not answering: {down}") } else { String::new() };
-    let unseen = if unseen > 0 { format!(", not seen from here: {unseen}") } else { String::new() };
+    let unseen = if unseen > 0 { format!(", of other owners: {unseen}") } else { String::new() };
     let all = counted(voters, "voter");
     line(
         mark,
@@ -274,7 +279,8 @@ pub(super) fn operation(operation: &Operation, ages: Ages) -> Line {
 
 fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
     let mut shown: Vec<OwnedCondition> = Vec::new();
-    let bad = problems(&summary.conditions).map(|mut condition| {
+    let bad = problems(&summary.conditions).filter(|condition| !is_expected(summary, condition));
+    let bad = bad.map(|mut condition| {
         for earlier in shown.iter().filter(|earlier| earlier.message.len() > REPEATED_MAX) {
             condition.message =
                 condition.message.replace(&earlier.message, &format!("see {}", earlier.kind));
@@ -290,12 +296,25 @@ fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
     titled("conditions that aren't as they should be", bad)
 }
 
+/// Whether a condition only says that a move is under way, which has its own section.
+fn is_expected(summary: &Summary, condition: &OwnedCondition) -> bool {
+    let Some(migration) = &summary.migration else { return false };
+    !is_stalled(summary) && migration.causes(condition)
+}
+
+fn is_stalled(summary: &Summary) -> bool {
+    summary.conditions.iter().any(|condition| {
+        condition.kind == ConditionType::Stalled && condition.status == ConditionStatus::True
+    })
+}
+
 /// Names the section of the manual for each condition with a problem, the conditions of an outage
 /// first.
 fn steps(summary: &Summary) -> Vec<Line> {
     let mut lines = Vec::new();
     for Explanation { id, conditions, steps, .. } in explanations() {
-        let mut bad = summary.conditions.iter().filter(|condition| condition.is_bad());
+        let mut bad =
+            summary.conditions.iter().filter(|it| it.is_bad() && !is_expected(summary, it));
         let applies = bad.any(|condition| {
             condition.reason == id && conditions.contains(&condition.kind.as_str())
         });
@@ -320,11 +339,8 @@ pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
 /// Returns the advice about a disaster, or else the way out of a lasting stall.
 fn next_step(summary: &Summary) -> Vec<Line> {
     let disasters = advice(summary, /* about_disaster */ true);
-    let is_stalled = summary.conditions.iter().any(|condition| {
-        condition.kind == ConditionType::Stalled && condition.status == ConditionStatus::True
-    });
     match summary.way_out() {
-        Some(way_out) if is_stalled && disasters.is_empty() => vec![
+        Some(way_out) if is_stalled(summary) && disasters.is_empty() => vec![
             line(Mark::Waiting, format!("  {}", clean(&way_out.action))),
             line(Mark::Plain, format!("    {}", escaped(&way_out.command))),
         ],

@@ -7,3 +7,4 @@ pub(crate) mod observe;
 pub(crate) mod peer;
 pub(crate) mod source;
 pub(crate) mod tls;
+mod watches;

@@ -15,6 +15,8 @@ use crate::agent::etcd::contact::{AtClientPort, AtPeerPort};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::peer::Peer;
 use crate::agent::etcd::tls::Mounted;
+use crate::agent::etcd::watches::WatchCounts;
+use crate::base::member::stamp::OtherMember;
 use crate::base::pb::etcdserverpb;
 use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd::Release;
@@ -34,6 +36,14 @@ pub(crate) struct Observer {
     has_past: bool,
     /// The namespace that this pod's volume was copied from.
     copied_from: Option<String>,
+    watches: WatchCounts,
+}
+
+/// What the members of a list answer.
+pub(crate) struct MemberCheck {
+    pub(crate) unhealthy_voters: BTreeSet<MemberId>,
+    /// The healthy members of other owners.
+    pub(crate) others: BTreeMap<MemberId, OtherMember>,
 }
 
 /// An observed cluster.
@@ -175,6 +185,13 @@ impl Probe {
         }
     }
 
+    fn status(&self) -> Option<&StatusResponse> {
+        match self {
+            Self::Answers(status) => Some(status),
+            Self::PeerOnly(_) | Self::Silent(_) => None,
+        }
+    }
+
     fn release(&self) -> Option<Release> {
         match self {
             Self::Answers(status) => status.version.parse().ok(),
@@ -195,6 +212,7 @@ impl Observer {
             listed_since: BTreeMap::new(),
             has_past: false,
             copied_from: None,
+            watches: WatchCounts::new(),
         }
     }
 
@@ -395,8 +413,13 @@ impl Observer {
         }
     }
 
-    /// Returns the unhealthy voters of a member list that this pod's own member returned.
-    pub(crate) async fn unhealthy(&self, own: &Local, list: &List) -> BTreeSet<MemberId> {
+    /// Asks the members of a list that this pod's own member returned.
+    pub(crate) async fn check_members(
+        &mut self,
+        config: &Config,
+        own: &Local,
+        list: &List,
+    ) -> MemberCheck {
         let mut probes = self.probe_all(list).await;
         if probes.values().any(|probe| matches!(probe, Probe::Silent(_)))
             && let Some(Ok(status)) = own.status().await
@@ -409,7 +432,40 @@ impl Observer {
             .iter()
             .filter(|member| !member.is_learner)
             .map(|member| MemberId(member.id));
-        voters.filter(|id| probes.get(id).is_none_or(|probe| probe.fault().is_some())).collect()
+        let unhealthy_voters = voters
+            .filter(|id| probes.get(id).is_none_or(|probe| probe.fault().is_some()))
+            .collect();
+        MemberCheck { unhealthy_voters, others: self.describe_others(config, list, &probes).await }
+    }
+
+    async fn describe_others(
+        &mut self,
+        config: &Config,
+        list: &List,
+        probes: &BTreeMap<MemberId, Probe>,
+    ) -> BTreeMap<MemberId, OtherMember> {
+        let mut healthy = Vec::new();
+        let mut with_client_port = Vec::new();
+        for member in list.members.iter().filter(|it| config.ordinal_of(&it.name).is_none()) {
+            let id = MemberId(member.id);
+            let Some(probe) = probes.get(&id).filter(|probe| probe.fault().is_none()) else {
+                continue;
+            };
+            healthy.push((id, probe));
+            if matches!(probe, Probe::Answers(_)) {
+                with_client_port.push(member);
+            }
+        }
+        self.watches.renew(&self.mounted, list.cluster, &with_client_port).await;
+
+        let leader =
+            probes.values().filter_map(Probe::status).max_by_key(|status| status.raft_term);
+        let describe = |(id, probe): (MemberId, &Probe)| {
+            let version = probe.release().map(|release| release.to_string());
+            let leads = leader.is_some_and(|status| status.leader == id.0);
+            (id, OtherMember { version, leads, watches: self.watches.get(id) })
+        };
+        healthy.into_iter().map(describe).collect()
     }
 
     async fn probe_all(&self, list: &List) -> BTreeMap<MemberId, Probe> {

@@ -125,6 +125,7 @@ impl Reporter {
         self.report.members.sort_by_key(|member| member.id);
         let Stamp { cluster, keys, .. } = &mut self.report.stamp;
         cluster.peer_checksums.clear();
+        cluster.others.clear();
 
         let mut before = std::mem::take(&mut cluster.unhealthy_since);
         for member in self.report.members.iter().filter(|member| member.unhealthy) {

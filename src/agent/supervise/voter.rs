@@ -193,11 +193,13 @@ impl Agent {
         let blocked = match list {
             Ok(list) => {
                 self.observer.note_own_list(config, &list);
-                let (unhealthy, unreached) = tokio::join!(
-                    self.observer.unhealthy(&self.context.local, &list),
+                let (members, unreached) = tokio::join!(
+                    self.observer.check_members(config, &self.context.local, &list),
                     find_unreached(&self.context.mounted, &list, reporter.report().id),
                 );
+                let unhealthy = members.unhealthy_voters;
                 reporter.listed(&list.members, &unhealthy);
+                reporter.stamp().cluster.others = members.others;
                 reporter.set_unreached(unreached.difference(&unhealthy).copied());
                 departure.cloned()
             }

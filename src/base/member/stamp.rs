@@ -97,9 +97,25 @@ pub(crate) struct ClusterFindings {
     /// The quota in bytes of each member of another owner that has raised an alarm.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) quotas: BTreeMap<MemberId, u64>,
+    /// The members of other owners that answer.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) others: BTreeMap<MemberId, OtherMember>,
     /// Whether the member that the agent is to remove isn't the one that the request describes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rejects_eviction: bool,
+}
+
+/// What a member of another owner shows of itself. It is for a person: no decision reads it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct OtherMember {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) version: Option<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) leads: bool,
+    /// The number of open watches, if the member's metrics can be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) watches: Option<u64>,
 }
 
 /// How much of the leader's quota a copy of the database would have needed.
