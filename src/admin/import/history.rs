@@ -9,6 +9,9 @@ use crate::etcd_client::Endpoint;
 /// keep that of a busy time.
 const REVISIONS_MIN: i64 = 1000;
 
+/// The longest plausible retention in hours.
+const HOURS_MAX: u64 = 31 * 24;
+
 /// What a source shows of its compaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum History {
@@ -51,7 +54,12 @@ impl History {
 
         let retention = flag_value(arguments, "auto-compaction-retention")?;
         let is_on = retention.contains(|digit| ('1'..='9').contains(&digit));
-        let mode = flag_value(arguments, "auto-compaction-mode").unwrap_or("periodic");
+        let mode = match flag_value(arguments, "auto-compaction-mode") {
+            Some(mode) => mode,
+            // A variable may set the mode, and such a number would be more than a month.
+            None if retention.parse::<u64>().is_ok_and(|hours| hours > HOURS_MAX) => return None,
+            None => "periodic",
+        };
         is_on.then(|| Self::Configured { mode: mode.to_owned(), retention: retention.to_owned() })
     }
 
@@ -131,6 +139,7 @@ mod tests {
                 Some(("revision", "5000")),
             ),
             ("etcd --auto-compaction-retention=0s", None),
+            ("etcd --auto-compaction-retention=5000", None),
             ("etcd --auto-compaction-mode=revision", None),
             ("etcd --config-file /etc/etcd.yaml --auto-compaction-retention=1h", None),
         ] {

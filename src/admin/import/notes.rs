@@ -267,6 +267,12 @@ fn network(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn compaction(join: &PlannedJoin<'_>) -> Option<String> {
+    if at(join.manifest, "spec.sharedConfig.autoCompactionRetention").is_null() {
+        let note = "--patch leaves no spec.sharedConfig.autoCompactionRetention, so a new member \
+                    that leads compacts the history of the whole cluster to 30 minutes";
+        return Some(note.to_owned());
+    }
+
     let history = &join.survey.settings.history;
     let is_patched = *at(join.manifest, "spec.sharedConfig") != history.shared_config();
     if is_patched { None } else { history.note() }

@@ -30,6 +30,7 @@ pub(crate) fn add_findings(report: &mut Report, facts: &Facts, stored: &StoredCl
     if origin.is_some() || is_foreign {
         report.id = None;
     }
+    report.stamp.volume.has_left_elsewhere = is_foreign && report.left;
     if is_foreign {
         report.left = false;
     }
@@ -53,8 +54,14 @@ fn has_source_left(facts: &Facts, stored: &StoredCluster) -> bool {
 
     let mut voters = stored.members.iter().filter(|member| !member.learner);
     let is_voter = voters.clone().any(|voter| voter.name == facts.name());
-    let is_alone = voters.all(|voter| facts.config.ordinal_of(&voter.name).is_some());
-    has_joined && facts.identity().is_some() && is_voter && is_alone
+    let is_own = |name: &str| facts.config.ordinal_of(name).is_some();
+    let is_alone = voters.all(|voter| is_own(&voter.name));
+
+    // The volume may be from a rehearsal. A source that was created again can have the same id.
+    let mut answering = facts.live().into_iter().flat_map(|live| &live.members);
+    let is_source_back = facts.holds_another_cluster()
+        || answering.any(|member| !member.learner && !is_own(&member.name));
+    has_joined && facts.identity().is_some() && is_voter && is_alone && !is_source_back
 }
 
 /// Returns the version of this Etcd's cluster: from the member's own data, or else from the members
@@ -145,6 +152,19 @@ mod tests {
         ] {
             let found = report(&created_again(joined), voters).stamp.volume.source_left;
             assert_eq!(found, has_left, "{joined:?} {voters:?}");
+        }
+    }
+
+    #[test]
+    fn source_that_answers_has_not_left() {
+        for cluster in [HELD.cluster(), ClusterId(0xc3)] {
+            let mut facts = created_again(&["http://source-1:2380"]);
+            let mut source = live(vec![others(1)]);
+            source.cluster = cluster;
+            "source-1".clone_into(&mut source.members[0].name);
+            facts.cluster = Ok(source);
+
+            assert!(!report(&facts, &["main-0"]).stamp.volume.source_left, "{cluster}");
         }
     }
 

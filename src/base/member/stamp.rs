@@ -45,6 +45,9 @@ pub(crate) struct VolumeFindings {
     /// Whether the volume holds data that isn't known to be of this Etcd's cluster.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_foreign: bool,
+    /// Whether the member of that foreign data has left its cluster, so that the data can't run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_left_elsewhere: bool,
     /// Whether the volume shows that the source in the configuration was joined, and has left.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) source_left: bool,

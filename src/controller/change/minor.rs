@@ -1,8 +1,8 @@
 //! Judges a change of etcd's minor version against all voters, whoever owns them.
 
-use crate::controller::observe::Derived;
 use crate::controller::observe::membership::other_voters;
 use crate::controller::observe::version::cluster_version;
+use crate::controller::observe::{Derived, Pod};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::way_out::{Edit, WayOut};
 use crate::etcd::Minor;
@@ -58,6 +58,14 @@ pub(super) fn why_minor_stays(
         return Some(MinorStays::Misfit { why, fitting: version });
     }
 
+    if after < before
+        && downgrade_target(observed).is_none()
+        && let Some(pod) = find_starting_pod(observed)
+    {
+        let why = format!("{pod} is starting, and may raise the cluster's version to {before}");
+        return Some(MinorStays::Waits(why));
+    }
+
     let next = version.next();
     if !rises || after <= next {
         return None;
@@ -70,6 +78,19 @@ pub(super) fn why_minor_stays(
     } else {
         MinorStays::Misfit { why, fitting: next }
     })
+}
+
+/// Names a pod that may be starting etcd while no member serves. The last known version then proves
+/// nothing. A pod that can't start, or whose agent waits, changes no version.
+fn find_starting_pod(observed: &Derived) -> Option<String> {
+    if observed.pods.iter().any(|pod| pod.proves_quorum() && !pod.is_terminating) {
+        return None;
+    }
+
+    let is_held_up = |pod: &Pod| pod.trouble.is_some() || pod.wait_reason().is_some();
+    let mut ordinals = 0..observed.target.pods;
+    let starting = ordinals.find(|ordinal| !observed.pod(*ordinal).is_some_and(is_held_up))?;
+    Some(observed.etcd.pod_name(starting))
 }
 
 /// Returns the way out for an image whose minor doesn't fit.

@@ -4,6 +4,7 @@
 use super::minor::why_minor_stays;
 use crate::base::member::Volume;
 use crate::controller::etcd::Etcd;
+use crate::controller::observe::version::cluster_version;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::ops_task::{OpsTask, snapshot_time};
 use crate::controller::plan::{Plan, Progress, Write};
@@ -110,7 +111,9 @@ fn next_minor(observed: &Derived) -> Option<Minor> {
 
 /// Names a member whose WAL etcd of the version `after` can't read, or may not be able to read.
 pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) -> Option<String> {
-    if !before.reads_v2() || after.reads_v2() {
+    // A cluster of that version has read its WAL. Members of an earlier one can't start to report.
+    let has_run = cluster_version(observed).is_some_and(|version| version >= after);
+    if !before.reads_v2() || after.reads_v2() || has_run {
         return None;
     }
     if observed.target.pods == 0 {

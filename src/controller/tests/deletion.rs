@@ -533,6 +533,7 @@ fn source_in_the_deleted_namespace_is_not_protected() {
         ("src-0.src.shop.svc", false, false),
         ("src-0.src.workshop.svc", true, false),
         ("src-0.east.src.shop.svc.clusterset.local", true, false),
+        ("src-0.shop.svc", true, false),
         ("10.0.0.1", true, false),
     ] {
         let mut world = joined();

@@ -296,6 +296,39 @@ fn shared_cluster(release: &str, version: &str) -> World {
 }
 
 #[test]
+fn image_goes_back_only_if_no_pod_may_be_starting() {
+    for (trouble, expected) in [(None, "etcd:v3.7.3"), (Some("has no image"), "etcd:v3.6.16")] {
+        let mut world = shared_cluster("3.7.3", "3.6");
+        for pod in &mut world.pods {
+            stop(pod, ReportState::Missing);
+            pod.trouble = trouble.map(str::to_owned);
+        }
+
+        world.etcd.spec.etcd.image = Some("etcd:v3.6.16".to_owned());
+        world.make();
+
+        assert_eq!(template_image(&world), expected);
+    }
+}
+
+#[test]
+fn image_rises_to_the_version_of_data_that_no_member_can_start_on() {
+    let mut world = shared_cluster("3.6.16", "3.7");
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        let report = report_mut(pod);
+        report.role = None;
+        report.holds_v2 = None;
+        report.waiting = waits(WaitReason::Version);
+    }
+
+    world.etcd.spec.etcd.image = Some("etcd:v3.7.3".to_owned());
+    world.make();
+
+    assert_eq!(template_image(&world), "etcd:v3.7.3");
+}
+
+#[test]
 fn image_changes_only_to_a_minor_that_fits_all_voters() {
     for (release, version, wanted, why_not) in [
         ("3.6.16", "3.6", "3.7.3", None),

@@ -167,6 +167,7 @@ fn for_pod_without_agent(observed: &Derived, pod: &Pod) -> WayOut {
 fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) -> Option<Stall> {
     // An earlier Etcd has left this data, and no member of this Etcd is in the source.
     let is_instead_of_join = report.stamp.volume.is_foreign
+        && !report.stamp.volume.has_left_elsewhere
         && observed.is_joining()
         && observed.etcd.status.members.is_empty();
     let without_source = || WayOut::edit(&observed.etcd, Edit::RecreateWithoutSource);

@@ -19,15 +19,12 @@ impl OtherCopy {
 
         let served = find_served_cluster(observed, pod)?;
         let is_served = match pod.report().map(|report| &report.volume) {
-            Some(Volume::Data { cluster, .. }) => {
-                *cluster == served || was_succeeded(observed, *cluster)
-            }
+            // A former cluster's data is what `revert` returns to.
+            Some(Volume::Data { cluster, .. }) => *cluster == served,
             Some(Volume::Empty) => true,
             Some(Volume::Unreadable(_)) if pod.stamp().volume.is_foreign => false,
             // Only its member's past shows whose data such a volume has.
-            Some(Volume::Unreadable(_)) | None => {
-                observed.lists(pod) || !observed.etcd.status.former_clusters.is_empty()
-            }
+            Some(Volume::Unreadable(_)) | None => observed.lists(pod),
         };
         is_served.then_some(Self(()))
     }
@@ -54,10 +51,4 @@ fn find_served_cluster(observed: &Derived, pod: &Pod) -> Option<ClusterId> {
         _ if OtherCopy::have_others_a_lasting_quorum(observed) => observed.cluster(),
         _ => None,
     }
-}
-
-/// Whether a person has had this cluster replaced, by `restore`, `recover` or `revert`.
-fn was_succeeded(observed: &Derived, cluster: ClusterId) -> bool {
-    let mut former = observed.etcd.status.former_clusters.iter();
-    former.any(|former| former.id.parse().ok() == Some(cluster))
 }

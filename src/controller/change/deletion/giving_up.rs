@@ -43,13 +43,13 @@ fn is_source_deleted_too(observed: &Observed) -> bool {
     !others.is_empty() && others.iter().all(is_here)
 }
 
-/// Whether a URL names a Service of this namespace, or a pod behind it. Any other domain may belong
-/// to another Kubernetes cluster.
+/// Whether a URL names a pod of this namespace. A Service's own name may lead to machines outside,
+/// and any other domain to another Kubernetes cluster.
 fn is_in_namespace(url: &str, namespace: &str) -> bool {
     let host = MemberUrl::read(url).host();
     let host = host.trim_end_matches('.');
     let host = host.strip_suffix(".cluster.local").unwrap_or(host);
-    host.ends_with(&format!(".{namespace}.svc"))
+    host.strip_suffix(&format!(".{namespace}.svc")).is_some_and(|name| name.contains('.'))
 }
 
 pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPlan {
