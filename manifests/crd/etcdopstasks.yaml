@@ -152,6 +152,14 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 253
+                      lost:
+                        description: All names in the Etcd's status.otherVoters, if those voters are lost for good. The task fails if one of them answers.
+                        type: array
+                        maxItems: 64
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
                   revert:
                     description: Replaces the cluster by one that begins with the data of a former cluster.
                     type: object

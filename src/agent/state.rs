@@ -14,6 +14,7 @@ use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::{Blocked, Step};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::observe::{Observer, Seen};
+use crate::agent::etcd::prober::Prober;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::process::child::Binary;
 use crate::agent::report::api::ApiServer;
@@ -79,6 +80,7 @@ pub(crate) struct Agent {
     /// The UID of the PVC that the pod has mounted, if the API server can tell.
     pub(super) claim: OnceLock<Option<String>>,
     pub(super) volume_task: VolumeTask,
+    pub(super) prober: Prober,
     /// The scheme that the member is to be registered with.
     pub(super) wanted_peer_scheme: Scheme,
     /// The further settings of etcd. The settings come with the pod, so that a wrong setting
@@ -164,6 +166,7 @@ impl Agent {
             log_end: None,
             claim: OnceLock::new(),
             volume_task: VolumeTask::default(),
+            prober: Prober::default(),
             wanted_peer_scheme: Scheme::Http,
             settings: Settings::new(),
             withdrawal: None,

@@ -135,6 +135,11 @@ impl Etcd {
         }
     }
 
+    /// Whether the members have yet to join the source cluster that the spec names.
+    pub(super) fn is_joining(&self) -> bool {
+        self.spec.source().is_some() && self.status.bootstrap_with_existing_cluster.is_none()
+    }
+
     /// Whether the Etcd has the controller's finalizer.
     pub(crate) fn has_finalizer(&self) -> bool {
         self.finalizers.iter().any(|finalizer| finalizer == LEAVE_FINALIZER)

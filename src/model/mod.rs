@@ -32,6 +32,7 @@ mod harm;
 mod incidents;
 mod kubernetes;
 mod last_to_leave;
+mod lost_source;
 mod mistaken_moves;
 mod namespace;
 mod obstacles;

@@ -151,6 +151,7 @@ pub(super) fn patch_of(edit: &Edit) -> Option<Value> {
 pub(super) fn task_of(command: &Command) -> Option<Value> {
     match command {
         Command::Recover => Some(json!({"recover": {}})),
+        Command::RecoverWithout(lost) => Some(json!({"recover": {"lost": lost}})),
         Command::Restore => Some(json!({"restore": {"moment": "latest"}})),
         Command::RescueVolumes => Some(json!({"rescueVolumes": {}})),
         Command::ReplaceMember(member, _) => {
@@ -185,9 +186,12 @@ impl World {
                 RESCUE.happen(self, at);
                 return true;
             }
-            // Both are advised in case the data won't return.
-            Command::Recover | Command::Restore if self.must_complete() => return false,
-            Command::Recover | Command::Restore => {}
+            // These are advised in case the data won't return.
+            Command::Recover | Command::RecoverWithout(_) | Command::Restore => {
+                if self.must_complete() {
+                    return false;
+                }
+            }
             Command::ReplaceMember(member, _) => drop(self.upkeep.replaced.insert(member.clone())),
         }
 

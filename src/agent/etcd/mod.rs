@@ -5,6 +5,7 @@ pub(crate) mod contact;
 pub(crate) mod local;
 pub(crate) mod observe;
 pub(crate) mod peer;
+pub(crate) mod prober;
 pub(crate) mod source;
 pub(crate) mod tls;
 mod watches;

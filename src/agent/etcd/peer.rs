@@ -25,7 +25,7 @@ use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Minor;
 use crate::etcd_client::endpoint::{HASH_TIMEOUT, Hashed, KeyHash};
 use crate::etcd_client::tls::Trusted;
-use crate::etcd_client::{Fault, Versions};
+use crate::etcd_client::{Fault, Kind, Versions};
 
 /// Timeout for the connection, its handshake and an answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -64,6 +64,17 @@ pub(crate) async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
 /// Asks the member at a peer URL for the cluster id, the versions and the member list.
 pub(crate) async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
     PeerPort::from_pod(mounted, url)?.ask().await
+}
+
+/// Whether a member of this cluster may run at a peer URL. A failed TLS handshake hides who runs
+/// there, and so counts as an answer.
+pub(super) async fn may_run_at(mounted: &Mounted, url: &str, cluster: ClusterId) -> bool {
+    let Ok(port) = PeerPort::from_pod(mounted, url) else { return true };
+    match timeout(ANSWER_TIMEOUT, port.send("/members", String::new(), ANSWER_BYTES_MAX)).await {
+        Ok(Ok(answer)) => cluster_id_from_headers(answer.headers()) == Some(cluster),
+        Ok(Err(fault)) => !fault.is(Kind::Unreachable),
+        Err(_) => false,
+    }
 }
 
 /// Asks the member at a peer URL which minor the member's data is for.
@@ -224,7 +235,6 @@ mod tests {
     use super::*;
     use crate::base::member::MemberId;
     use crate::base::member::WaitReason;
-    use crate::etcd_client::Kind;
 
     fn nothing_mounted() -> Mounted {
         Mounted::below(std::path::Path::new("/nonexistent"))
@@ -302,6 +312,21 @@ mod tests {
             (Kind::Unreachable, WaitReason::Unreachable),
             "{fault}"
         );
+    }
+
+    #[tokio::test]
+    async fn only_own_cluster_or_failed_tls_counts_as_running() {
+        let may_run = async |url: &str| may_run_at(&nothing_mounted(), url, ClusterId(0xc1)).await;
+        assert!(may_run(&serve(members("c1")).await).await);
+        assert!(!may_run(&serve(members("c2")).await).await);
+        assert!(!may_run(&serve(Router::new()).await).await);
+
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        assert!(may_run(&format!("https://{address}")).await);
+        assert!(!may_run(&format!("http://{address}")).await);
+        drop(listener);
+        assert!(!may_run(&format!("http://{address}")).await);
     }
 
     #[tokio::test]

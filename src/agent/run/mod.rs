@@ -190,6 +190,7 @@ impl Agent {
             }
         }
 
+        self.probe_other_voters(facts);
         let etcd_runs = false;
         let stays_down = self.work_on_volume(facts, pod, etcd_runs).await;
         if !stays_down {

@@ -33,6 +33,7 @@ impl Agent {
         let (pod, status) = tokio::join!(self.context.api.own_pod(), self.context.local.status());
         let pod = pod.ok();
 
+        self.probe_other_voters(facts);
         let etcd_runs = true;
         let must_stop = self.work_on_volume(facts, pod.as_ref(), etcd_runs).await;
         if must_stop {

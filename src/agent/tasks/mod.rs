@@ -101,6 +101,11 @@ impl Agent {
         tracing::info!(occasion = request.occasion, failed, "{message}");
 
         if let Some(reporter) = &mut self.reporter {
+            // The members stop after a preparation, and only a later probe may allow that.
+            if matches!(request.task, Task::Prepare(_)) {
+                self.prober.reset(reporter.report());
+            }
+
             let kind = request.task.kind().to_owned();
             let message = shortened(&message, RESULT_CHARS_MAX);
             let tasks = &mut reporter.report().tasks;
@@ -118,6 +123,13 @@ impl Agent {
                 last_entry,
             });
         }
+    }
+
+    /// Keeps the report about the voters of other owners up to date.
+    pub(super) fn probe_other_voters(&mut self, facts: &Facts) {
+        let Some(reporter) = &mut self.reporter else { return };
+        let context = &self.context;
+        self.prober.update(reporter.report(), &facts.config, &context.volume, &context.mounted);
     }
 
     async fn observe_for_task(&mut self) -> Result<CheckedLists<Seen>, NoMemberList> {

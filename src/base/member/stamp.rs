@@ -106,6 +106,49 @@ pub(crate) struct ClusterFindings {
     /// Whether the member that the agent is to remove isn't the one that the request describes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rejects_eviction: bool,
+    /// Which voters of other owners answer, while this member doesn't serve.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) probe: Option<VoterProbe>,
+}
+
+/// The result of asking each voter of another owner that the member's data lists. It needs no
+/// quorum. Agents of 0.7.0 and earlier don't probe.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct VoterProbe {
+    /// When the probe began, in UTC (RFC 3339). Only renewed while all these voters are silent.
+    pub(crate) at: String,
+    /// Whether the data lists this member as a voter.
+    pub(crate) is_voter: bool,
+    /// The names of the voters that answer, or may do so behind a failed TLS handshake.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) answering: Vec<String>,
+    /// The names of the other voters.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) silent: Vec<String>,
+}
+
+impl VoterProbe {
+    /// An agent reports an unchanged silence again after this time.
+    const RENEWED: SignedDuration = SignedDuration::from_secs(20);
+    /// An older silence proves nothing. The rest is for a slow report, and for the node's clock.
+    const VALID: SignedDuration = SignedDuration::from_mins(1);
+
+    /// Whether this result has to be reported in place of an earlier one.
+    pub(crate) fn supersedes(&self, earlier: &Self, now: Timestamp) -> bool {
+        let has_changed = Self { at: self.at.clone(), ..earlier.clone() } != *self;
+        let is_silence = self.answering.is_empty() && !self.silent.is_empty();
+        has_changed || (is_silence && !earlier.is_younger(Self::RENEWED, now))
+    }
+
+    /// Whether no voter of another owner has answered a moment ago.
+    pub(crate) fn proves_silence(&self, now: Timestamp) -> bool {
+        self.answering.is_empty() && (self.silent.is_empty() || self.is_younger(Self::VALID, now))
+    }
+
+    fn is_younger(&self, age: SignedDuration, now: Timestamp) -> bool {
+        self.at.parse().is_ok_and(|at| now.duration_since(at) < age)
+    }
 }
 
 /// What a member of another owner shows of itself. It is for a person: no decision reads it.

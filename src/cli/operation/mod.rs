@@ -45,6 +45,7 @@ Examples:
 Examples:
   etcd-warden recover main -n shop --dry-run
   etcd-warden recover main -n shop
+  etcd-warden recover main -n shop --lost old-0,old-1
 
 It shows what each member and the backup have, and asks.
 `etcd-warden explain docs/recover.md` helps to decide.")]
@@ -54,6 +55,9 @@ It shows what each member and the backup have, and asks.
         /// Member whose data is used [default: the one with the newest log]
         #[arg(long, visible_alias = "member", value_name = "MEMBER", help_heading = REQUEST)]
         from: Option<String>,
+        /// All voters of other owners, such as a source's, if they are lost for good
+        #[arg(long, value_name = "VOTERS", value_delimiter = ',', help_heading = REQUEST)]
+        lost: Vec<String>,
     },
     /// Return to the data from before a restore or a recovery
     #[command(after_help = "\
@@ -276,8 +280,8 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
             (common, "rotateCA", json!({"overlapSeconds": overlap.as_secs()}))
         }
         Command::Restore(args) => return run_until_done(restore::restore(args)),
-        Command::Recover { confirmed, from } => {
-            return run_until_done(succession::recover(&confirmed, from.as_deref()));
+        Command::Recover { confirmed, from, lost } => {
+            return run_until_done(succession::recover(&confirmed, from.as_deref(), &lost));
         }
         Command::Revert { confirmed, cluster, from } => {
             return run_until_done(succession::revert(&confirmed, cluster, from.as_deref()));

@@ -80,9 +80,14 @@ pub(super) async fn request(
     flags.common.wait.say(&advice)
 }
 
-pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(), Failure> {
+pub(super) async fn recover(
+    flags: &Confirmed,
+    from: Option<&str>,
+    lost_voters: &[String],
+) -> Result<(), Failure> {
     let (named, etcd) = flags.common.connect().await?;
-    let recovery = OpRequest::new("recover", with_member(json!({}), from));
+    let parameters = if lost_voters.is_empty() { json!({}) } else { json!({"lost": lost_voters}) };
+    let recovery = OpRequest::new("recover", with_member(parameters, from));
     admit(&etcd, &recovery)?;
 
     let mut lines =
@@ -146,6 +151,13 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
          them."
             .to_owned(),
     );
+    if !lost_voters.is_empty() {
+        lines.push(format!(
+            "- The new cluster lacks {}. Never start a lost voter again: it could serve the former \
+             data to its clients.",
+            lost_voters.join(", ")
+        ));
+    }
     let warning: String =
         lines.iter().map(|line| escaped(line) + "\n").chain([STOPS.to_owned()]).collect();
     request(&named, &etcd, flags, &recovery, &warning).await

@@ -107,6 +107,11 @@ fn forget_oldest_discarded(all: &mut Vec<FormerCluster>) {
     });
 }
 
+/// Whether a recovery is under way, and the source is proved to be silent.
+fn is_giving_source_up(observed: &Observed) -> bool {
+    observed.succession().is_some() && observed.pods.iter().any(|pod| observed.proves_silence(pod))
+}
+
 /// Returns the cluster to record, once the reports prove a quorum, a complete join, or a copied
 /// volume.
 fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
@@ -115,6 +120,10 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     }
     match observed.join() {
         Some(Join::Unrecorded(cluster)) => return Some(cluster),
+        // A recovery replaces the record, which tells the members whose data to set aside.
+        Some(Join::Waits { .. }) if is_giving_source_up(observed) => {
+            return observed.partly_joined_cluster();
+        }
         Some(Join::Waits { .. } | Join::Proved) => return None,
         Some(Join::Done) | None => {}
     }

@@ -114,6 +114,11 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     }
 
     if !status.other_voters.is_empty() {
+        if observed.pods.iter().any(|pod| observed.proves_silence(pod))
+            && let Some(recover) = WayOut::recover_alone(observed)
+        {
+            return Some(recover);
+        }
         let steps = WayOut::repair(Cause::Manual("restore-new.md#a-shared-cluster"));
         return Some(steps.saying("If the other voters won't get a quorum, delete nothing"));
     }

@@ -10,7 +10,7 @@
 //! | the source has left | a flag to ignore those endpoints | `True` | never changes |
 //!
 //! An Etcd that is created again goes to the last stage at once, if its volumes show that an
-//! earlier Etcd has reached that stage.
+//! earlier Etcd has reached that stage. So does an Etcd that is recovered without its lost source.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +36,7 @@ pub(crate) enum Join {
     /// Every member votes in this cluster, which lists a member of the source. The cluster has
     /// yet to be recorded as the Etcd's.
     Unrecorded(ClusterId),
-    /// The same holds, and the cluster is recorded. Or the volumes show a completed move.
+    /// The same holds, and the cluster is recorded. Or the source is gone from the volumes' cluster.
     Proved,
     /// The status has the snapshot. No later failure of a member undoes the join.
     Done,
@@ -61,7 +61,7 @@ impl Inputs {
 impl Derived {
     /// Whether the members have yet to join the source cluster that the spec names.
     pub(crate) fn is_joining(&self) -> bool {
-        self.etcd.spec.source().is_some() && !self.is_joined()
+        self.etcd.is_joining()
     }
 
     /// Whether the source has left. A member that joins the cluster later doesn't belong to it.
@@ -69,6 +69,12 @@ impl Derived {
         self.etcd.status.holds(ConditionType::SourcesLeft)
             || (self.is_joined() && has_only_own_members(self))
             || self.has_moved_before()
+            || self.has_recovered_alone()
+    }
+
+    /// Whether a new cluster, which has only this Etcd's members, has just succeeded the source's.
+    fn has_recovered_alone(&self) -> bool {
+        self.is_new && (self.is_joined() || self.is_joining())
     }
 
     /// Whether a volume shows that an earlier Etcd has completed this move, and no pod may have a
@@ -118,7 +124,7 @@ impl Derived {
         if self.is_joined() {
             return Some(Join::Done);
         }
-        if self.has_moved_before() {
+        if self.has_moved_before() || self.has_recovered_alone() {
             return Some(Join::Proved);
         }
 

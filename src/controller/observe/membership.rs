@@ -55,10 +55,10 @@ fn counts_as_voter(member: &OwnedMemberStatus, listed: Option<&[Listed]>) -> boo
 /// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no
 /// voter reports a member list.
 pub(crate) fn other_voters(observed: &Derived) -> Vec<String> {
-    if has_left_completely(observed) {
+    if has_left_completely(observed) || observed.is_new {
         return Vec::new();
     }
-    let Some(listed) = listed(observed) else { return observed.etcd.status.other_voters.clone() };
+    let Some(listed) = listed(observed) else { return last_known_voters(observed) };
 
     let others = listed.iter().filter(|member| !member.learner && !is_own(observed, member));
     let others: BTreeSet<String> = others
@@ -69,6 +69,20 @@ pub(crate) fn other_voters(observed: &Derived) -> Vec<String> {
         )
         .collect();
     others.into_iter().collect()
+}
+
+/// Names the other voters without a member list. If the source has failed right after the first
+/// promotion, no list has reached the status, and only that member's data names them.
+fn last_known_voters(observed: &Derived) -> Vec<String> {
+    let known = &observed.etcd.status.other_voters;
+    if known.is_empty()
+        && observed.is_joining()
+        && let Some(probe) = observed.pods.iter().filter_map(Pod::probe).find(|it| it.is_voter)
+    {
+        let names: BTreeSet<&String> = probe.answering.iter().chain(&probe.silent).collect();
+        return names.into_iter().cloned().collect();
+    }
+    known.clone()
 }
 
 /// Counts the cluster's voters that don't belong to this Etcd, and how many of these voters are

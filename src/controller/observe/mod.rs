@@ -16,6 +16,7 @@ mod derived;
 mod inputs;
 mod join;
 pub(super) mod links;
+mod lost_voters;
 pub(super) mod membership;
 pub(super) mod namesake;
 pub(crate) mod node;

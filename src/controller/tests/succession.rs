@@ -1,6 +1,7 @@
 //! Tests whose data a new cluster begins with, and when the present one must not stop.
 
 use super::*;
+use crate::base::member::stamp::VoterProbe;
 use crate::base::member::{LastEntry, Task, TaskRequest, TaskResult};
 use crate::etcd::FormerCluster;
 
@@ -99,4 +100,86 @@ fn rejected_update_of_a_service_blocks_no_recovery() {
     world.etcd.spec.etcd.client_service.traffic_distribution = Some("PreferClose".to_owned());
     world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
     assert_eq!(inspect(&mut world, [Some((2, 90)), None, None]).as_deref(), Some("main-0"));
+}
+
+/// Returns an Etcd of three whose three other voters are down, and requests this recovery.
+fn without_source(parameters: &Value) -> World {
+    let voters = ["main-0", "main-1", "main-2", "src-0", "src-1", "src-2"];
+    let mut world = World::recorded(&three());
+    world.set_members(&voters);
+    world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
+    world.settle();
+    world.make();
+    world.request("it", &json!({"recover": parameters}));
+    world
+}
+
+fn without_named_source() -> World {
+    without_source(&json!({"lost": ["src-2", "src-0", "src-1"]}))
+}
+
+fn set_probe(world: &mut World, ordinal: usize, answering: &[&str]) {
+    let probe = VoterProbe {
+        at: world.now.to_string(),
+        is_voter: true,
+        answering: answering.iter().map(|name| (*name).to_owned()).collect(),
+        silent: vec!["src-0".to_owned()],
+    };
+    findings_mut(&mut world.pods[ordinal]).probe = Some(probe);
+}
+
+#[test]
+fn wrong_list_of_lost_voters_gets_the_right_command() {
+    for (lost, words) in [
+        (json!([]), "with src-0, src-1, src-2, which"),
+        (json!(["src-0", "src-2"]), "with src-1, which"),
+        (json!(["src-0", "src-1", "src-2", "main-1"]), "\"main-1\" is no voter of another"),
+    ] {
+        let mut world = without_source(&json!({"lost": lost, "member": "main-0"}));
+        world.settle();
+
+        let OperationState { state, message } = world.operation("it");
+        assert_eq!(state, "Rejected", "{message}");
+        assert!(message.contains(words), "{message}");
+        let command = "etcd-warden recover main -n shop --lost src-0,src-1,src-2 --from main-0";
+        assert!(message.ends_with(command), "{message}");
+    }
+}
+
+#[test]
+fn voters_of_a_hibernated_etcd_are_not_lost() {
+    let mut world = without_named_source();
+    let names = vec!["src-1".to_owned()];
+    let etcd = "shop/src".to_owned();
+    world.related_etcds = vec![RelatedEtcd { etcd, names, has_left: true, ..Default::default() }];
+    set_probe(&mut world, 0, &[]);
+
+    assert_eq!(inspect(&mut world, [Some((2, 90)), None, None]), None);
+    assert!(world.operation("it").message.contains("the Etcd shop/src"));
+}
+
+#[test]
+fn members_stop_only_after_a_fresh_probe() {
+    let logs = [Some((2, 90)), Some((2, 80)), Some((2, 80))];
+    for answering in [&[][..], &["src-1"]] {
+        let mut world = without_named_source();
+        assert_eq!(inspect(&mut world, logs), None, "an agent of 0.7.0 proves nothing");
+        set_probe(&mut world, 0, &[]);
+        assert_eq!(inspect(&mut world, logs).as_deref(), Some("main-0"));
+
+        world.pass(61);
+        let occasion = world.pods[0].task_requested.clone().unwrap();
+        let (kind, message) = ("prepare".to_owned(), String::new());
+        report_mut(&mut world.pods[0]).tasks =
+            vec![TaskResult { kind, occasion, message, failed: false, last_entry: None }];
+        world.settle();
+        assert!(world.operation("it").message.contains("main-0 checks that nothing answers"));
+
+        set_probe(&mut world, 0, &[]);
+        set_probe(&mut world, 2, answering);
+        world.etcd.status = world.reconcile().status;
+        let expected = if answering.is_empty() { "all members stop" } else { "with src-1, where" };
+        let message = world.operation("it").message;
+        assert!(message.contains(expected), "{message}");
+    }
 }

@@ -36,6 +36,8 @@ pub(crate) enum Edit {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     Recover,
+    /// Recovers without these voters of other owners. Their volumes aren't touched.
+    RecoverWithout(Vec<String>),
     /// Restores the latest backup. The members set their present data aside.
     Restore,
     RescueVolumes,

@@ -33,7 +33,16 @@ impl Stall {
         pods.find_map(|pod| find_own_fault(observed, pod, cause))
             .or_else(|| Self::find_alarm(observed, cause))
             .or_else(|| Self::find_down_voters(observed, cause))
-            .or_else(|| Some(Self::new(cause, WayOut::repair(find_missing_part(observed)?))))
+            .or_else(|| Self::find_absent_part(observed, cause))
+    }
+
+    fn find_absent_part(observed: &Derived, cause: &str) -> Option<Self> {
+        let part = find_missing_part(observed)?;
+        let recover = match part {
+            Cause::Voters(_) => WayOut::recover_alone(observed),
+            _ => None,
+        };
+        Some(Self::new(cause, WayOut::repair(part)).or(recover))
     }
 
     /// Returns the ways out for the voters of other owners that are down.
@@ -46,7 +55,11 @@ impl Stall {
         let can_remove = has_quorum(observed) && observed.difference().is_none();
         let remove = WayOut::run(&observed.etcd, Command::RemoveMember(*id))
             .saying(format!("If {name} is gone for good, remove it"));
-        Some(Self::new(cause, start).or(can_remove.then_some(remove)))
+        Some(
+            Self::new(cause, start)
+                .or(can_remove.then_some(remove))
+                .or(WayOut::recover_alone(observed)),
+        )
     }
 
     /// Returns the way out for an alarm of etcd.
@@ -91,6 +104,12 @@ impl WayOut {
         };
         let member = observed.etcd.member(pod.ordinal);
         Self::run(&observed.etcd, Command::ReplaceMember(member, proof))
+    }
+
+    /// Recovers without the voters of other owners, if the own members are too few for a quorum.
+    pub(crate) fn recover_alone(observed: &Derived) -> Option<Self> {
+        let lost = observed.voters_to_give_up()?.to_vec();
+        Some(Self::run(&observed.etcd, Command::RecoverWithout(lost)))
     }
 
     /// Lets these source members leave without a comparison, with those that are named already.

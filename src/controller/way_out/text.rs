@@ -1,6 +1,7 @@
 //! Renders an action: an instruction, and the command that carries it out.
 
 use super::action::{Action, Cause, Command, Edit, KeptVolumes, ObjectChange};
+use crate::base::text::in_shell;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::node::command_to_fence;
 use crate::controller::observe::source_set::REPLACED_BY;
@@ -71,6 +72,13 @@ impl Command {
             Self::Recover => with_command(
                 "If the lost volumes won't return, recover from a surviving member",
                 format!("etcd-warden recover {name} -n {namespace}"),
+            ),
+            Self::RecoverWithout(lost) => with_command(
+                format!("If you can't ever start {} again, go on alone", lost.join(", ")),
+                format!(
+                    "etcd-warden recover {name} -n {namespace} --lost {}",
+                    lost.iter().map(|voter| in_shell(voter)).collect::<Vec<_>>().join(",")
+                ),
             ),
             Self::Restore => with_command(
                 "To restore the latest backup",

@@ -277,6 +277,7 @@ impl Agent {
     /// Carries out a task that only needs the volume. Returns whether etcd must not run.
     fn work_on_volume(&mut self, facts: &Facts, etcd_runs: bool) -> bool {
         let world = &mut *self.world.borrow_mut();
+        world.probe_other_voters(self.site, self.ordinal, self.report.as_ref(), &facts.config);
         let Some(pod) = world.sites[self.site].pods.get(&self.ordinal) else { return false };
         let request = pod.task_request.clone().filter(|request| request.task.is_about_volume());
         let before = std::mem::replace(&mut self.volume_task, request.clone());

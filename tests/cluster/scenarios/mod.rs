@@ -50,6 +50,7 @@ mod limited;
 mod linted;
 mod local_server;
 mod lost_node;
+mod lost_source;
 mod lost_status;
 mod manifests;
 mod mistaken_moves;

@@ -1,14 +1,18 @@
 //! `recover`: after the quorum is lost for good, a new cluster begins with the data of a surviving
-//! member.
+//! member. The voters of other owners must be declared lost, and the agents must find them silent.
+
+use std::collections::BTreeSet;
 
 use serde::Deserialize;
 
-use super::kind::{NOT_READY, OpFault};
-use super::succession::{DataOrigin, Successor};
+use super::kind::{NO_MEMBER, NOT_READY, OpFault};
+use super::succession::{DataOrigin, Successor, check_unshared};
 use crate::base::member::ClusterId;
+use crate::base::text::in_shell;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
+use crate::controller::way_out::{Command, WayOut};
 use crate::etcd::ConditionType;
 
 pub(super) const NAME: &str = "recover";
@@ -16,12 +20,36 @@ pub(super) const NAME: &str = "recover";
 #[derive(Debug, Deserialize)]
 pub(super) struct Recover {
     member: Option<String>,
+    /// The voters of other owners that a person has declared lost.
+    #[serde(default)]
+    lost: Vec<String>,
 }
 
-fn quorate_fault(etcd: &Etcd) -> OpFault {
-    let message =
-        format!("{} has a quorum, so that lost members join again by themselves", etcd.name);
-    OpFault::new("ERR_QUORATE", message)
+impl Recover {
+    fn quorate_fault(&self, etcd: &Etcd) -> OpFault {
+        let consequence = if self.lost.is_empty() {
+            "so that lost members join again by themselves".to_owned()
+        } else {
+            format!(
+                "and needs no recovery to go on without {}: see \
+                 `etcd-warden explain docs/migrate.md`",
+                self.lost.join(", ")
+            )
+        };
+        OpFault::new("ERR_QUORATE", format!("{} has a quorum, {consequence}", etcd.name))
+    }
+
+    /// Returns the command that names the right voters, and is otherwise this request.
+    fn corrected_command(&self, etcd: &Etcd) -> String {
+        let others = &etcd.status.other_voters;
+        let command = if others.is_empty() {
+            Command::Recover
+        } else {
+            Command::RecoverWithout(others.clone())
+        };
+        let from = self.member.as_ref().map(|member| format!(" --from {}", in_shell(member)));
+        WayOut::run(etcd, command).command(etcd) + &from.unwrap_or_default()
+    }
 }
 
 impl Successor for Recover {
@@ -36,6 +64,34 @@ impl Successor for Recover {
         self.member.as_deref()
     }
 
+    fn gives_up_others(&self) -> bool {
+        !self.lost.is_empty()
+    }
+
+    fn check_others(&self, etcd: &Etcd) -> Result<(), OpFault> {
+        let others: BTreeSet<&str> = etcd.status.other_voters.iter().map(String::as_str).collect();
+        if others.is_empty() && (self.lost.is_empty() || etcd.is_joining()) {
+            return check_unshared(etcd);
+        }
+
+        let lost: BTreeSet<&str> = self.lost.iter().map(String::as_str).collect();
+        let command = self.corrected_command(etcd);
+        if let Some(unknown) = lost.difference(&others).next() {
+            let message = format!("{unknown:?} is no voter of another owner. Run: {command}");
+            return Err(OpFault::new(NO_MEMBER, message));
+        }
+
+        let unnamed: Vec<&str> = others.difference(&lost).copied().collect();
+        if unnamed.is_empty() {
+            return Ok(());
+        }
+        let consequence = format!(
+            "which would continue as a second cluster. If all other voters are lost for good, \
+             run: {command}"
+        );
+        Err(OpFault::shared(etcd, &unnamed.join(", "), &consequence))
+    }
+
     fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
         if pods == 0 {
             let message = format!(
@@ -44,12 +100,12 @@ impl Successor for Recover {
             );
             return Err(OpFault::new(NOT_READY, message));
         }
-        if etcd.status.holds(ConditionType::Ready) { Err(quorate_fault(etcd)) } else { Ok(()) }
+        if etcd.status.holds(ConditionType::Ready) { Err(self.quorate_fault(etcd)) } else { Ok(()) }
     }
 
     fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, OpFault> {
         if has_quorum(observed) {
-            return Err(quorate_fault(&observed.etcd));
+            return Err(self.quorate_fault(&observed.etcd));
         }
         Ok(DataOrigin::Volumes { cluster: present, needed: 1 })
     }

@@ -62,6 +62,16 @@ pub(super) trait Successor {
     /// Returns the member that is to prepare the new cluster, if the request names a member.
     fn member(&self) -> Option<&str>;
 
+    /// Whether a person has declared the voters of other owners lost.
+    fn gives_up_others(&self) -> bool {
+        false
+    }
+
+    /// Checks that no voter of another owner would be left behind against a person's will.
+    fn check_others(&self, etcd: &Etcd) -> Result<(), OpFault> {
+        check_unshared(etcd)
+    }
+
     /// Checks that the operation is possible.
     fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault>;
 
@@ -84,11 +94,7 @@ impl<S: Successor> OperationKind for S {
     }
 
     fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
-        if etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none() {
-            return Err(OpFault::shared(etcd, "its source", SPLIT_WARNING));
-        }
-
-        check_alone(etcd, SPLIT_WARNING)?;
+        self.check_others(etcd)?;
         if let Some(member) = self.member() {
             ordinal(etcd, awake_size(etcd, pods), member)?;
         }
@@ -127,6 +133,14 @@ impl<S: Successor> OperationKind for S {
             format!("no progress until its deadline; {state}: {wait}"),
         )
     }
+}
+
+/// Checks that the cluster has only this Etcd's members.
+pub(super) fn check_unshared(etcd: &Etcd) -> Result<(), OpFault> {
+    if etcd.is_joining() {
+        return Err(OpFault::shared(etcd, "its source", SPLIT_WARNING));
+    }
+    check_alone(etcd, SPLIT_WARNING)
 }
 
 /// Returns the number of pods that must keep running because a PVC was deleted after the decision

@@ -35,7 +35,9 @@ pub(super) fn prepare(
         return Err(Next::Waits(format!("waits: {} comes first", other.title())));
     }
 
-    let present = present_cluster(observed).map_err(Next::Failed)?;
+    let present =
+        if kind.gives_up_others() { abandoned_cluster(observed) } else { own_cluster(observed) };
+    let present = present.map_err(Next::Failed)?;
     let origin = kind.origin(observed, present).map_err(Next::Failed)?;
     check_claims(observed).map_err(Next::Failed)?;
     observed.check_nodes().map_err(|lost| wait_for(Stall::from_lost_nodes(observed, &lost)))?;
@@ -75,6 +77,10 @@ pub(super) fn prepare(
                 .map_err(|why| wait_for(Stall::from_no_successor(observed, &why)))?;
         }
 
+        if kind.gives_up_others() {
+            await_silence(observed, &result.member)?;
+        }
+
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
         let stage = StageEntry::new(OpStage::Stop, None, "all members stop".to_owned());
         return Ok(Next::Enter(StageEntry { replicas: Some(replicas.max(least)), ..stage }, None));
@@ -95,6 +101,11 @@ pub(super) fn prepare(
             find_newest_pod(observed, operation, *cluster, *needed)?
         }
     };
+
+    // An outdated pod is replaced first, and its agent may be too old to probe.
+    if kind.gives_up_others() && observed.is_current(pod) {
+        await_silence(observed, &observed.etcd.member(pod.ordinal))?;
+    }
     ask_to_prepare(observed, operation, pod, origin)
 }
 
@@ -135,7 +146,7 @@ pub(super) fn check_claims(observed: &Observed) -> Result<(), OpFault> {
 }
 
 /// Returns the present cluster, if all its members belong to this Etcd.
-fn present_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
+fn own_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
     let etcd = &observed.etcd;
     if let Some(related) = observed.sharing_etcd() {
         return Err(OpFault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT_WARNING));
@@ -143,7 +154,49 @@ fn present_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
     if observed.target.others.all > 0 {
         return Err(OpFault::shared(etcd, "its source, or other voters", SPLIT_WARNING));
     }
+    recorded_cluster(observed)
+}
 
+/// Returns the present cluster, unless something shows that its other voters aren't lost.
+fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
+    let etcd = &observed.etcd;
+    if let Some(related) = observed.find_etcd_in_cluster() {
+        return Err(OpFault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT_WARNING));
+    }
+    if let Some((pod, names)) = observed.find_answering_voters() {
+        let consequence = format!(
+            "where {} still gets an answer. The cluster wasn't replaced: restore its quorum, or \
+             stop all other voters for good",
+            pod.name
+        );
+        return Err(OpFault::shared(etcd, &names.join(", "), &consequence));
+    }
+
+    if observed.record.is_some() || !observed.is_joining() {
+        return recorded_cluster(observed);
+    }
+    observed.partly_joined_cluster().ok_or_else(|| {
+        let message =
+            format!("no member of {} is known to vote, and a learner may lack data", etcd.name);
+        OpFault::new(NO_DATA, message)
+    })
+}
+
+/// Waits until a member has just found all voters of other owners silent. After its preparation,
+/// an agent only reports a later probe.
+fn await_silence(observed: &Observed, member: &str) -> Result<(), Next> {
+    if !observed.pod_of(member).is_some_and(|pod| observed.proves_silence(pod)) {
+        let others = observed.etcd.status.other_voters.join(", ");
+        return Err(Next::Waits(format!("{member} checks that nothing answers from {others}")));
+    }
+    if observed.record.is_none() {
+        return Err(Next::Waits("the present cluster is being recorded".to_owned()));
+    }
+    Ok(())
+}
+
+fn recorded_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
+    let etcd = &observed.etcd;
     match &observed.record {
         Some(Ok(record)) => Ok(record.cluster),
         Some(Err(why)) => {

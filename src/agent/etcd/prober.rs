@@ -1,0 +1,127 @@
+//! Probes the voters of other owners while this member doesn't serve. A recovery without these
+//! voters needs the proof that none of them runs, and only a member's pod is sure to reach them.
+
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::contact::AtClientPort;
+use super::peer::{PeerMember, may_run_at};
+use super::tls::Mounted;
+use crate::agent::report::reporter::now;
+use crate::agent::volume::Volume;
+use crate::base::member::stamp::VoterProbe;
+use crate::base::member::{self, ClusterId, Config, MemberId, Report, Role, WaitReason};
+use crate::base::pb::etcdserverpb;
+
+/// The time before the first probe, which an ordinary start doesn't reach, and between two probes.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs one probe at a time in the background, since a lost machine costs a timeout.
+#[derive(Default)]
+pub(crate) struct Prober {
+    running: Option<AbortOnDropHandle<VoterProbe>>,
+    /// When the next probe begins. `None` while the member needs no probe.
+    due: Option<Instant>,
+}
+
+impl Prober {
+    /// Puts the result of a finished probe into the report, and begins the next probe if it is due.
+    pub(crate) fn update(
+        &mut self,
+        report: &mut Report,
+        config: &Config,
+        volume: &Volume,
+        mounted: &Mounted,
+    ) {
+        let Some((own, cluster)) = member_that_probes(report) else {
+            return self.reset(report);
+        };
+
+        if let Some(running) = self.running.take_if(|running| running.is_finished())
+            && let Some(Ok(probe)) = running.now_or_never()
+        {
+            let reported = &mut report.stamp.cluster.probe;
+            if reported.as_ref().is_none_or(|earlier| probe.supersedes(earlier, Timestamp::now())) {
+                *reported = Some(probe);
+            }
+        }
+
+        let due = *self.due.get_or_insert_with(|| Instant::now() + INTERVAL);
+        if self.running.is_some() || Instant::now() < due {
+            return;
+        }
+        self.due = Some(Instant::now() + INTERVAL);
+
+        // A database that can't be read shows nothing about the other voters.
+        let mut voters = volume.stored_cluster().members;
+        if voters.is_empty() {
+            return;
+        }
+        let is_voter = voters.iter().any(|member| member.id == own.0 && !member.learner);
+
+        // The database may have missed a promotion, so only a learner that has never started is
+        // known to have no vote.
+        voters.retain(|member| !member.learner || !member.name.is_empty());
+        voters.retain(|voter| voter.id != own.0 && config.ordinal_of(&voter.name).is_none());
+
+        let probe = probe_voters(mounted.clone(), cluster, voters, is_voter);
+        self.running = Some(AbortOnDropHandle::new(tokio::spawn(probe)));
+    }
+
+    /// Forgets all probes, so that the next result is of a probe that begins later.
+    pub(crate) fn reset(&mut self, report: &mut Report) {
+        *self = Self::default();
+        report.stamp.cluster.probe = None;
+    }
+}
+
+/// Returns the ids of a member that waits, and may lack a quorum. Data that doesn't belong to this
+/// Etcd's cluster must not lead to any contact.
+pub(crate) fn member_that_probes(report: &Report) -> Option<(MemberId, ClusterId)> {
+    let why = report.waiting.as_ref()?.why;
+    let member::Volume::Data { member, cluster, .. } = report.volume else { return None };
+
+    let findings = &report.stamp.volume;
+    let is_outside = report.left
+        || findings.is_foreign
+        || findings.copied_from.is_some()
+        || matches!(why, WaitReason::Removed | WaitReason::ForeignData);
+    let is_copying = report.role == Some(Role::Learner) && why == WaitReason::CatchingUp;
+    (!is_outside && !is_copying).then_some((member, cluster))
+}
+
+async fn probe_voters(
+    mounted: Mounted,
+    cluster: ClusterId,
+    voters: Vec<PeerMember>,
+    is_voter: bool,
+) -> VoterProbe {
+    let mut probe = VoterProbe { at: now(), is_voter, ..VoterProbe::default() };
+    let answers = join_all(voters.iter().map(|voter| may_run(&mounted, cluster, voter))).await;
+
+    for (voter, may_run) in voters.into_iter().zip(answers) {
+        let name = if voter.name.is_empty() { MemberId(voter.id).to_string() } else { voter.name };
+        let names = if may_run { &mut probe.answering } else { &mut probe.silent };
+        names.push(name);
+    }
+    probe
+}
+
+/// Asks both ports: a voter whose peer port is cut off may still serve clients.
+async fn may_run(mounted: &Mounted, cluster: ClusterId, voter: &PeerMember) -> bool {
+    let listed = etcdserverpb::Member {
+        id: voter.id,
+        name: voter.name.clone(),
+        client_urls: voter.client_urls.clone(),
+        ..etcdserverpb::Member::default()
+    };
+    let (at_peer_urls, at_client_url) = tokio::join!(
+        join_all(voter.peer_urls.iter().map(|url| may_run_at(mounted, url, cluster))),
+        AtClientPort::find(mounted, cluster, &listed, &[]),
+    );
+    at_peer_urls.contains(&true) || at_client_url.is_ok()
+}

@@ -1,0 +1,81 @@
+//! Derives whether the cluster could go on without the voters of other owners, from the agents'
+//! probes of these voters.
+
+use std::collections::BTreeSet;
+
+use super::derived::Derived;
+use super::join::clusters;
+use super::membership::{LEARNER, has_quorum};
+use super::pod::Pod;
+use super::related_etcd::RelatedEtcd;
+use crate::base::member::stamp::VoterProbe;
+use crate::base::member::{ClusterId, WaitReason, quorum};
+
+impl Pod {
+    /// Returns the agent's last probe of the voters of other owners.
+    pub(crate) fn probe(&self) -> Option<&VoterProbe> {
+        self.report()?.stamp.cluster.probe.as_ref()
+    }
+
+    /// Whether the member has been promoted. Without a quorum, etcd may not tell its role.
+    fn has_vote(&self) -> bool {
+        self.is_voter() || self.probe().is_some_and(|probe| probe.is_voter)
+    }
+}
+
+impl Derived {
+    /// Returns a pod that reaches voters of other owners, with their names.
+    pub(crate) fn find_answering_voters(&self) -> Option<(&Pod, &[String])> {
+        self.pods.iter().find_map(|pod| {
+            let names = pod.probe()?.answering.as_slice();
+            (!names.is_empty()).then_some((pod, names))
+        })
+    }
+
+    /// Whether a pod has just probed all voters of other owners, and no pod reaches one.
+    pub(crate) fn proves_silence(&self, pod: &Pod) -> bool {
+        pod.probe().is_some_and(|probe| probe.proves_silence(self.now))
+            && self.find_answering_voters().is_none()
+    }
+
+    /// Returns another Etcd that is in the cluster. A hibernated Etcd keeps its votes.
+    pub(crate) fn find_etcd_in_cluster(&self) -> Option<&RelatedEtcd> {
+        let others = &self.etcd.status.other_voters;
+        let has_voter = |related: &&RelatedEtcd| related.names.iter().any(|it| others.contains(it));
+        self.sharing_etcd().or_else(|| self.related_etcds.iter().find(has_voter))
+    }
+
+    /// Returns the cluster of an incomplete join, once a member votes there. A learner may lack
+    /// any part of the data.
+    pub(crate) fn partly_joined_cluster(&self) -> Option<ClusterId> {
+        let held: BTreeSet<ClusterId> = self.reports().flat_map(clusters).collect();
+        let is_proved = self.is_joining() && held.len() == 1 && self.pods.iter().any(Pod::has_vote);
+        if is_proved { held.first().copied() } else { None }
+    }
+
+    /// Names the voters of other owners, if only a recovery would end an outage without them.
+    pub(crate) fn voters_to_give_up(&self) -> Option<&[String]> {
+        let status = &self.etcd.status;
+        let is_outage = !has_quorum(self) && !self.etcd.is_terminating;
+        let has_data = self.pods.iter().any(|pod| pod.has_data() && !self.has_lost_data(pod));
+        let has_cluster = self.cluster().or_else(|| self.partly_joined_cluster()).is_some();
+        let may_be_lost = !status.other_voters.is_empty()
+            && self.find_answering_voters().is_none()
+            && self.find_etcd_in_cluster().is_none();
+        if !is_outage || !has_data || !has_cluster || !may_be_lost || self.succession().is_some() {
+            return None;
+        }
+
+        let own = status.members.iter().filter(|member| member.role.as_deref() != Some(LEARNER));
+        let needed = quorum(own.clone().count() + status.other_voters.len());
+        let is_lost = |name: &str| self.pod_of(name).is_some_and(|pod| self.has_lost_data(pod));
+        let intact = own.filter(|member| !is_lost(&member.name)).count();
+        (intact < needed).then_some(status.other_voters.as_slice())
+    }
+
+    fn has_lost_data(&self, pod: &Pod) -> bool {
+        matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::RolledBack))
+            || self.is_stranded(pod)
+            || pod.has_failing_disk()
+    }
+}
