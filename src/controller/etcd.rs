@@ -26,6 +26,8 @@ pub struct Etcd {
     pub generation: i64,
     /// `metadata.resourceVersion`.
     pub resource_version: String,
+    /// `metadata.creationTimestamp`.
+    pub created: Option<jiff::Timestamp>,
     /// Whether the Etcd is being deleted.
     pub is_terminating: bool,
     /// `metadata.annotations`.
@@ -75,6 +77,7 @@ impl Etcd {
             uid: metadata.uid.unwrap_or_default(),
             generation: metadata.generation.unwrap_or_default(),
             resource_version: metadata.resource_version.unwrap_or_default(),
+            created: metadata.creation_timestamp.map(|created| created.0),
             is_terminating: metadata.deletion_timestamp.is_some(),
             annotations: metadata.annotations.unwrap_or_default(),
             finalizers: metadata.finalizers.unwrap_or_default(),

@@ -242,6 +242,7 @@ impl World {
                 lost.for_each(|pod| site.delete_pod(pod.ordinal));
             }
             ObjectChange::SetClaimsAside(_)
+            | ObjectChange::DeleteUnboundClaims(_)
             | ObjectChange::DisownClaim(_)
             | ObjectChange::AllowSourceStop { .. }
             | ObjectChange::DeleteForeign { .. }

@@ -9,6 +9,7 @@
 
 use jiff::SignedDuration;
 
+use super::first_volumes;
 use super::record::record_write;
 use super::size::earlier_claims;
 use crate::base::member::{
@@ -53,6 +54,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
     if observed.target.pods == 0 || is_formed {
         Progress::Done
+    } else if let Some(correction) = first_volumes::next(observed, plan) {
+        correction
     } else if let Some(why) = &observed.awaited_source {
         let wait = WayOut::repair(Cause::Source).saying("If that lasts, do what its status says");
         Stall::new(why, wait).into()

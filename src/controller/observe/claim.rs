@@ -55,6 +55,14 @@ impl Claim {
         format!("see kubectl describe pvc {} -n {namespace}", self.name)
     }
 
+    /// Names the requested size and class.
+    pub(crate) fn describe_request(&self) -> String {
+        match self.class.as_deref().filter(|class| !class.is_empty()) {
+            Some(class) => format!("{} of the StorageClass {class}", self.requested),
+            None => format!("{} without a StorageClass", self.requested),
+        }
+    }
+
     /// Reads a claim.
     pub(crate) fn read(claim: &PersistentVolumeClaim) -> Option<Self> {
         let metadata = &claim.metadata;

@@ -8,11 +8,11 @@ use crate::controller::render::{storage, storage_class};
 use crate::etcd::checks::Quantity;
 
 impl Derived {
-    fn wanted_class(&self) -> Option<&str> {
+    pub(crate) fn wanted_class(&self) -> Option<&str> {
         self.etcd.desired().storage_class()
     }
 
-    fn wanted_size(&self) -> Option<Quantity> {
+    pub(crate) fn wanted_size(&self) -> Option<Quantity> {
         Quantity::read(&self.target.storage_capacity.as_text())
     }
 

@@ -65,6 +65,9 @@ pub(crate) enum ObjectChange {
     },
     /// PVCs without a pod are deleted, and their `PersistentVolumes` stay.
     SetClaimsAside(KeptVolumes),
+    /// The PVCs of the members with these ordinals are deleted, and so are the pods. None of these
+    /// PVCs has ever had a volume.
+    DeleteUnboundClaims(Vec<u32>),
     /// The members with these ordinals get each other's volumes.
     SwapVolumes(u32, u32),
     /// The PVC with this name loses its owner references.

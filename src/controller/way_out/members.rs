@@ -166,7 +166,14 @@ fn for_pod_without_agent(observed: &Derived, pod: &Pod) -> WayOut {
     let Some(trouble) = &pod.trouble else { return WayOut::repair(Cause::Pod(pod.name.clone())) };
     if let Some(claim) = pod.claim.as_ref().filter(|claim| claim.capacity.is_none()) {
         let hint = claim.hint(&observed.etcd.namespace);
-        return WayOut::repair(Cause::Storage).saying(format!("Give the PVC a volume: {hint}"));
+        let request = claim.describe_request();
+        let or_correct = if observed.record.is_none() && !claim.has_origin {
+            ". Or correct spec.storageCapacity, or spec.storageClass with spec.replaceVolumes: true"
+        } else {
+            ""
+        };
+        return WayOut::repair(Cause::Storage)
+            .saying(format!("Give the PVC a volume, {request}: {hint}{or_correct}"));
     }
     if pod.placement != Placement::Unschedulable {
         return correct(observed, "spec.etcd")

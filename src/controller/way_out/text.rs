@@ -130,6 +130,15 @@ impl ObjectChange {
                 "Retain their volumes, and delete the PVCs",
                 kept.retain_before(&kept.delete_claims(etcd)),
             ),
+            Self::DeleteUnboundClaims(ordinals) => {
+                let pods = ordinals.iter().map(|ordinal| etcd.pod_name(*ordinal));
+                let objects: Vec<String> =
+                    pods.map(|pod| format!("pvc/{} pod/{pod}", claim_name(etcd, &pod))).collect();
+                with_command(
+                    "Unless a volume is on its way, have the unbound PVCs created again",
+                    format!("kubectl delete {} -n {namespace}", objects.join(" ")),
+                )
+            }
             Self::SwapVolumes(one, other) => {
                 let [one, other] = [one, other].map(|ordinal| etcd.pod_name(*ordinal));
                 (format!("Bind the volume of {one} to the PVC of {other} again"), None)

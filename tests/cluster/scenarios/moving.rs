@@ -5,9 +5,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::interrupted::while_killing;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Writer, eventually, secure};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Writer, eventually, secure, spec};
 use crate::seed::seed;
 
+const SOON: Duration = Duration::from_mins(2);
 const IN_THE_END: Duration = Duration::from_mins(10);
 
 /// Returns class and size of each claim.
@@ -101,4 +102,51 @@ fn a_single_member_moves_to_a_smaller_volume_and_serves() {
     main.until("Supported", "True", "");
     println!("the longest pause of writes was {:.1?}", writer.longest_pause());
     writer.nothing_is_lost_by(&main, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn wrong_storage_is_corrected_before_a_cluster_exists() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let with_class = |class: &str| {
+        let mut wanted = spec(1, IMAGE_3_6);
+        wanted["storageClass"] = class.into();
+        wanted
+    };
+    let limited = installed.namespace();
+    limited.kubectl(&["create", "quota", "storage", "--hard=requests.storage=1Gi"]).ok();
+    let mut too_large = with_class("standard");
+    too_large["storageCapacity"] = "64Gi".into();
+
+    let large = Etcd::create(&limited, "large", &too_large);
+    let misspelt = ["edited", "default", "again"]
+        .map(|name| Etcd::create(&shop, name, &with_class("standrad")));
+    for etcd in &misspelt {
+        eventually(SOON, "the status names the class", || {
+            let status = etcd.object()["status"].to_string();
+            if status.contains("the StorageClass standrad") { Ok(()) } else { Err(status) }
+        });
+    }
+    limited.kubectl(&["get", "statefulset", "large"]).ok();
+
+    let [edited, default, again] = misspelt;
+    edited.change(&json!({"storageClass": "standard", "replaceVolumes": true}));
+    default.change(&json!({"storageClass": null, "replaceVolumes": true}));
+    large.change(&json!({"storageCapacity": "64Mi"}));
+    again.delete();
+    again.until_gone();
+
+    let again = Etcd::create(&shop, "again", &with_class("standard"));
+    let command = eventually(SOON, "the status has a command", || {
+        let (_, message) = again.condition("Stalled");
+        let command = message.split_once("kubectl delete ").map(|(_, rest)| rest.to_owned());
+        command.ok_or(message)
+    });
+    shop.kubectl(&["delete"].into_iter().chain(command.split(' ')).collect::<Vec<_>>()).ok();
+
+    for etcd in [edited, default, again, large] {
+        etcd.until_ready();
+    }
+    assert_eq!(claims(&shop), "standard 64Mi;".repeat(3));
 }

@@ -1,0 +1,112 @@
+//! Corrects the volumes of an Etcd that has no cluster yet. A wrong class or size provides no
+//! volume, and Kubernetes lets neither the PVC template nor an unbound PVC change. So the
+//! StatefulSet is created again, and then each PVC that was never bound.
+//!
+//! Bound PVCs stay. Once the cluster is complete, they grow, or `replaceVolumes` replaces them.
+
+use jiff::Timestamp;
+
+use super::objects::renewed_set;
+use crate::controller::observe::{Claim, LiveObject, Observed, Pod};
+use crate::controller::plan::{Plan, Progress, Write};
+use crate::controller::way_out::{ObjectChange, Stall, WayOut};
+use crate::etcd::checks::Quantity;
+use crate::etcd::raw::at;
+
+/// A pod that waits for a PVC which the spec wouldn't create.
+struct Misfit<'a> {
+    pod: &'a Pod,
+    claim: &'a Claim,
+}
+
+/// Returns `None` if nothing is to be corrected.
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Option<Progress> {
+    if observed.record.is_some() || observed.is_joined() || observed.succession().is_some() {
+        return None;
+    }
+    let set = observed.stateful_set().filter(|set| !set.is_terminating)?;
+
+    if observed.creates_other_claims(&set.object, Quantity::ne) {
+        return lacks_volume(observed).then(|| renew_stateful_set(observed, set, plan));
+    }
+
+    let misfits = observed.pods.iter().filter_map(|pod| {
+        let claim = unbound_claim(pod).filter(|claim| !fits(observed, set, claim))?;
+        Some(Misfit { pod, claim })
+    });
+    let (own, others): (Vec<_>, Vec<_>) =
+        misfits.partition(|misfit| may_delete(observed, misfit.claim));
+    if own.is_empty() {
+        return explain_misfits(observed, &others).map(Progress::Stalled);
+    }
+
+    // The deletion fails if the PVC has been bound since it was read.
+    plan.write(own.iter().map(|misfit| Write::DeleteClaim {
+        claim: misfit.claim.into(),
+        pod: Some(misfit.pod.into()),
+        by_force: false,
+    }));
+    Some(Progress::Working("the PVCs without a volume are created again".to_owned()))
+}
+
+/// Whether a member waits for a volume. If a PVC is rejected, as by a quota, its pod is missing.
+fn lacks_volume(observed: &Observed) -> bool {
+    (0..observed.target.pods).any(|ordinal| match observed.pod(ordinal) {
+        Some(pod) => unbound_claim(pod).is_some(),
+        None => !observed.bound_claims.contains_key(&ordinal),
+    })
+}
+
+fn renew_stateful_set(observed: &Observed, set: &LiveObject, plan: &mut Plan) -> Progress {
+    match renewed_set(observed) {
+        Ok(successor) => {
+            plan.write([Write::OrphanPods { uid: set.uid.clone(), successor }]);
+            Progress::Working("the StatefulSet gets the spec's storage class and size".to_owned())
+        }
+        Err(wait) => wait,
+    }
+}
+
+/// Returns a pod's PVC if it has never had a volume, and names no source of data.
+fn unbound_claim(pod: &Pod) -> Option<&Claim> {
+    let claim = pod.claim.as_ref()?;
+    (!pod.is_running && !claim.is_deleted && !claim.may_have_data()).then_some(claim)
+}
+
+/// Whether a PVC is like those of a StatefulSet that has the spec's class and size.
+fn fits(observed: &Observed, set: &LiveObject, claim: &Claim) -> bool {
+    let has_class = match observed.wanted_class() {
+        Some(wanted) => claim.class.as_deref() == Some(wanted),
+        // Only the API server knows the default class, and gives it to each PVC of this template.
+        None => claim.class.is_none() || claim.created >= creation_time(set),
+    };
+    has_class && claim.requested() == observed.wanted_size()
+}
+
+fn creation_time(set: &LiveObject) -> Option<Timestamp> {
+    at(&set.object, "metadata.creationTimestamp").as_str()?.parse().ok()
+}
+
+/// Whether a PVC is of this Etcd's own making, or the spec allows its deletion. A person or a
+/// backup tool may have prepared any other PVC on purpose.
+fn may_delete(observed: &Observed, claim: &Claim) -> bool {
+    let etcd = &observed.etcd;
+    let is_own = etcd.created.is_some() && claim.created >= etcd.created;
+    !claim.is_unlabelled && (is_own || etcd.spec.replace_volumes)
+}
+
+/// Gives the command for the PVCs that the controller leaves alone, once their pods can't start.
+fn explain_misfits(observed: &Observed, misfits: &[Misfit<'_>]) -> Option<Stall> {
+    let stuck: Vec<&Misfit<'_>> =
+        misfits.iter().filter(|misfit| misfit.pod.trouble.is_some()).collect();
+    let claim = stuck.first()?.claim;
+
+    let cause = format!(
+        "the PVC {} has no volume, and wasn't created from this spec: it requests {}",
+        claim.name,
+        claim.describe_request()
+    );
+    let ordinals = stuck.iter().map(|misfit| misfit.pod.ordinal).collect();
+    let delete = WayOut::change(&observed.etcd, ObjectChange::DeleteUnboundClaims(ordinals));
+    Some(Stall::new(cause, delete))
+}

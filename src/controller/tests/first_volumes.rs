@@ -1,0 +1,119 @@
+//! Tests the correction of a storage class or a size before a cluster exists.
+
+use super::*;
+
+const CREATED: &str = "2026-11-29T20:00:00Z";
+const EARLIER: &str = "2026-11-29T19:00:00Z";
+const LATER: &str = "2026-11-29T20:05:00Z";
+
+/// Returns a new Etcd whose pods wait for PVCs of this class and size.
+fn pending(class: &str, size: &str) -> World {
+    let mut world =
+        World::new(&json!({"replicas": 3, "storageClass": class, "storageCapacity": size}));
+    world.etcd.created = CREATED.parse().ok();
+    for pod in &mut world.pods {
+        stop(pod, ReportState::Missing);
+        pod.trouble = Some("pod has unbound immediate PersistentVolumeClaims".to_owned());
+    }
+    change_claims(&mut world, |claim| {
+        claim.capacity = None;
+        claim.class = Some(class.to_owned());
+        claim.requested = size.to_owned();
+        claim.created = CREATED.parse().ok();
+    });
+    world
+}
+
+fn change_claims(world: &mut World, change: impl Fn(&mut Claim)) {
+    world.pods.iter_mut().filter_map(|pod| pod.claim.as_mut()).for_each(change);
+}
+
+/// Replaces the StatefulSet as the controller asks, and returns what its PVCs request.
+fn renew(world: &mut World) -> Option<Value> {
+    let mut set = world.decide().writes.into_iter().find_map(|write| match write {
+        Write::OrphanPods { successor, .. } => successor,
+        _ => None,
+    })?;
+    assert_eq!(deleted(world), [""; 0], "the former template would create them again");
+
+    set["metadata"]["creationTimestamp"] = LATER.into();
+    let spec = set["spec"]["volumeClaimTemplates"][0]["spec"].clone();
+    *world.first_mut(Kind::StatefulSet) = set;
+    Some(json!([spec["storageClassName"], spec["resources"]["requests"]["storage"]]))
+}
+
+fn deleted(world: &World) -> Vec<String> {
+    let uid = |write| match write {
+        Write::DeleteClaim { claim, pod: Some(_), by_force: false } => Some(claim.uid),
+        _ => None,
+    };
+    world.decide().writes.into_iter().filter_map(uid).collect()
+}
+
+#[test]
+fn corrected_spec_renews_the_template_and_then_the_pvcs() {
+    for (class, size) in [(Some("fast"), "16Gi"), (Some("fsat"), "8Gi"), (None, "16Gi")] {
+        let mut world = pending("fsat", "16Gi");
+        assert_eq!(renew(&mut world), None);
+        assert_eq!(deleted(&world), [""; 0]);
+
+        let spec = json!({"replicas": 3, "storageClass": class, "storageCapacity": size});
+        world.etcd.spec = etcd(&spec).spec;
+        assert_eq!(renew(&mut world), Some(json!([class, size])));
+        assert_eq!(deleted(&world), ["claim-0", "claim-1", "claim-2"]);
+
+        change_claims(&mut world, |claim| {
+            claim.class = Some(class.unwrap_or("default").to_owned());
+            claim.requested = size.to_owned();
+            claim.created = LATER.parse().ok();
+        });
+        assert_eq!(renew(&mut world), None);
+        assert_eq!(deleted(&world), [""; 0]);
+    }
+}
+
+#[test]
+fn template_is_renewed_if_its_pvcs_are_rejected() {
+    let mut world = pending("fast", "16Ti");
+    world.pods.clear();
+    world.etcd.spec = etcd(&json!({"replicas": 3, "storageClass": "fast"})).spec;
+
+    assert_eq!(renew(&mut world), Some(json!(["fast", "16Gi"])));
+}
+
+#[test]
+fn pvc_that_may_have_data_or_is_a_persons_stays() {
+    let changes: [fn(&mut Claim); 3] = [
+        |claim| claim.capacity = Some("16Gi".to_owned()),
+        |claim| claim.has_origin = true,
+        |claim| claim.is_unlabelled = true,
+    ];
+    for change in changes {
+        let mut world = pending("fast", "16Gi");
+        world.etcd.spec.replace_volumes = true;
+        change_claims(&mut world, |claim| claim.class = Some("fsat".to_owned()));
+        change(world.pods[1].claim.as_mut().unwrap());
+
+        assert_eq!(deleted(&world), ["claim-0", "claim-2"]);
+    }
+}
+
+#[test]
+fn pvcs_of_an_earlier_etcd_go_by_command_or_permission() {
+    let mut world = pending("fast", "16Gi");
+    change_claims(&mut world, |claim| {
+        claim.class = Some("fsat".to_owned());
+        claim.created = EARLIER.parse().ok();
+    });
+
+    assert_eq!(deleted(&world), [""; 0]);
+    world.assert_message_has("Stalled", "16Gi of the StorageClass fsat");
+    world.assert_message_has(
+        "Stalled",
+        "kubectl delete pvc/main-main-0 pod/main-0 pvc/main-main-1 pod/main-1 pvc/main-main-2 \
+         pod/main-2 -n shop",
+    );
+
+    world.etcd.spec.replace_volumes = true;
+    assert_eq!(deleted(&world).len(), 3);
+}
