@@ -4,12 +4,29 @@
 use crc_fast::{CrcAlgorithm, checksum};
 
 use super::names::{LABEL_MAX, hyphenated, is_rfc1123_label};
-use super::{MemberUrl, OwnedSourceMember};
+use super::{MemberNames, MemberUrl, OwnedSourceMember};
 
 /// Whether the spec can't have this real name. A member without a name has never started, and can't
 /// be listed at all.
 pub(crate) fn needs_alias(name: &str) -> bool {
     name == "default" || (!name.is_empty() && !is_rfc1123_label(name))
+}
+
+/// Whether a URL names a pod that has the name of one of this Etcd's pods, in the same namespace.
+/// No `memberNamePrefix` renames pods. An unknown namespace may be any.
+pub(crate) fn takes_pod_name(url: &str, etcd: &str, namespace: Option<&str>) -> bool {
+    let host = MemberUrl::read(url).host();
+    let labels: Vec<&str> = host.trim_end_matches('.').split('.').collect();
+    let (pod, is_in_namespace) = match labels[..] {
+        // Such a name only resolves in the pod's own namespace.
+        [pod, _] => (pod, true),
+        [pod, _, other] => (pod, namespace == Some(other)),
+        [pod, _, other, "svc"] | [pod, _, other, "svc", "cluster", "local"] => {
+            (pod, namespace.is_none_or(|namespace| namespace == other))
+        }
+        _ => return false,
+    };
+    is_in_namespace && MemberNames { prefix: None, name: etcd }.ordinal(pod).is_some()
 }
 
 /// Returns a label that resembles a member's name. If that label is taken or needs an alias itself,

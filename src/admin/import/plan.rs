@@ -14,6 +14,7 @@ use crate::base::text::{printable, shortened};
 use crate::etcd::checks::Quantity;
 use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
+use crate::etcd::source_names::takes_pod_name;
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
 use crate::etcd_client::{DEFAULT_TXN_OPS, V2Keys};
 use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
@@ -104,6 +105,17 @@ fn enabled_downgrade(survey: &Survey) -> Option<String> {
     ))
 }
 
+/// The Etcd's StatefulSet and pods can't have the names of the source's.
+fn taken_pod_name(survey: &Survey, wish: &Wish) -> Option<String> {
+    let mut urls = survey.members.iter().flat_map(|member| &member.peer_urls);
+    let url = urls.find(|url| takes_pod_name(url, &wish.name, wish.namespace.as_deref()))?;
+    Some(format!(
+        "the source's pod at {url} has a name that the Etcd {} needs for its own pods: give \
+         another name, or another --namespace",
+        wish.name
+    ))
+}
+
 /// Derives the manifest, with the faults that would stop the join, and the notes.
 pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let mut manifest = manifest(survey, wish);
@@ -120,6 +132,7 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     import.faults.extend(disagreement(survey));
     import.faults.extend(enabled_downgrade(survey));
     import.faults.extend(other_scheme(survey, wish));
+    import.faults.extend(taken_pod_name(survey, wish));
 
     let namespace = wish.namespace.as_deref().unwrap_or("default");
     let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
@@ -419,6 +432,33 @@ mod tests {
                 member.peer_urls.insert(0, format!("http://localhost:{}", member.id));
             }
             assert_eq!(plan(&survey, &wish()).faults, [""; 0], "{names:?}");
+        }
+    }
+
+    #[test]
+    fn prefix_is_offered_and_accepted_only_where_it_works() {
+        for (domain, can_work) in [
+            ("main", false),
+            ("main.shop", false),
+            ("main-headless.shop.svc.cluster.local", false),
+            ("main.old.svc", true),
+            ("example.org", true),
+        ] {
+            let mut survey = survey();
+            for member in &mut survey.members {
+                member.name = format!("main-{}", member.id);
+                member.peer_urls = vec![format!("http://{}.{domain}:2380", member.name)];
+            }
+            let wish = Wish { namespace: Some("shop".to_owned()), ..wish() };
+            let patch = Some(json!({"spec": {"memberNamePrefix": "new"}}));
+
+            let Import { manifest, faults, .. } = plan(&survey, &wish);
+            for faults in [faults, rule_violations(&manifest, "shop")].map(|all| all.join("\n")) {
+                assert!(faults.contains("another name"), "{domain}: {faults}");
+                assert_eq!(faults.contains("memberNamePrefix"), can_work, "{domain}: {faults}");
+            }
+            let faults = plan(&survey, &Wish { patch, ..wish }).faults;
+            assert_eq!(faults.is_empty(), can_work, "{domain}: {faults:?}");
         }
     }
 

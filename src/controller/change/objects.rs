@@ -15,7 +15,7 @@ use crate::controller::render::{
     source_endpoints,
 };
 use crate::controller::safeguard::Safeguard;
-use crate::controller::way_out::{Cause, Edit, ObjectChange, Stall, WayOut};
+use crate::controller::way_out::{Edit, ObjectChange, Stall, WayOut};
 use crate::etcd::raw::at;
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
@@ -216,9 +216,7 @@ pub(super) fn explain_problem(observed: &Observed, problem: &Problem) -> Stall {
         }
         (ProblemCode::Record, Some(Err(RecordError::Foreign))) => {
             let name = ClusterRecord::name(&etcd.name);
-            let kind = Kind::ConfigMap.name();
-            WayOut::change(etcd, ObjectChange::DeleteForeign { kind, name })
-                .saying("If it can be lost")
+            WayOut::for_foreign_object(observed, Kind::ConfigMap.name(), &name)
         }
         (ProblemCode::Record, Some(Err(RecordError::Namesake))) => {
             return explain_namesake(observed, &problem.message);
@@ -255,15 +253,7 @@ fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Stall {
         return explain_namesake(observed, &cause);
     }
 
-    // A StatefulSet may take the only copy of its data with it.
-    let way_out = if live.kind != Kind::StatefulSet {
-        WayOut::change(etcd, ObjectChange::DeleteForeign { kind, name: name.clone() })
-    } else if observed.has_members {
-        WayOut::repair(Cause::RejectedRequest).saying("Let its owner rename it")
-    } else {
-        WayOut::edit(etcd, Edit::Rename).saying("Delete this Etcd, and rename it in its manifest")
-    };
-    Stall::new(cause, way_out)
+    Stall::new(cause, WayOut::for_foreign_object(observed, kind, name))
 }
 
 fn explain_namesake(observed: &Observed, cause: &str) -> Stall {
@@ -271,6 +261,10 @@ fn explain_namesake(observed: &Observed, cause: &str) -> Stall {
     let difference = observed.difference_from_namesake().unwrap_or_default();
     let recreate = WayOut::edit(etcd, Edit::Recreate)
         .saying("Delete this Etcd and create it with that, and it goes on with that cluster");
-    Stall::new(format!("{cause}, which had {difference}"), recreate)
-        .or(WayOut::change(etcd, ObjectChange::DeleteEarlierObjects))
+    let otherwise = if observed.has_source() {
+        WayOut::spare_source(observed)
+    } else {
+        WayOut::change(etcd, ObjectChange::DeleteEarlierObjects)
+    };
+    Stall::new(format!("{cause}, which had {difference}"), recreate).or(otherwise)
 }

@@ -8,6 +8,7 @@ use crate::controller::observe::namesake::was_created_for;
 use crate::controller::observe::{Inputs, Observed};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::{verification, verification_name};
+use crate::controller::way_out::WayOut;
 use crate::etcd::raw::at;
 
 fn own_job(inputs: &Inputs) -> Option<&Value> {
@@ -36,8 +37,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     };
 
     if observed.verification.is_some() && own.is_none() {
+        let way_out = WayOut::for_foreign_object(observed, "CronJob", &name);
         return Progress::Waits(format!(
-            "the CronJob {name} exists and isn't this Etcd's: rename it, or delete it"
+            "the CronJob {name} exists and isn't this Etcd's. {way_out}"
         ));
     }
     let Some(job) = own.filter(|job| observed.adjustments.is_applied(&wanted, job)) else {

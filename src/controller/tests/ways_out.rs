@@ -118,6 +118,43 @@ fn foreign_stateful_set_is_not_to_be_deleted() {
 }
 
 #[test]
+fn no_object_that_may_be_the_sources_is_to_be_touched() {
+    let mut world = World::new(&joining());
+    world.pods.clear();
+    world.objects.push(live_object(Kind::ConfigMap, "main-cluster", json!({})));
+    let record = world.objects.len() - 1;
+
+    for index in 0..=record {
+        let mut world = world.clone();
+        world.objects[index].object["metadata"] = json!({});
+        let LiveObject { kind, name, .. } = world.objects[index].clone();
+        world.objects.truncate(record.max(index + 1));
+
+        let status = world.decide().status;
+        let text = json!(status).to_string();
+        assert!(text.contains("may be the source's"), "{kind:?} {name}: {text}");
+        for command in text.split("kubectl delete ").skip(1) {
+            assert!(command.starts_with("etcd main -n shop"), "{kind:?} {name}: {text}");
+        }
+        if kind == Kind::StatefulSet {
+            assert!(status.last_errors[0].description.contains("rename it"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn earlier_etcd_that_may_be_the_source_is_not_given_up() {
+    let mut world = World::new(&joining());
+    world.pods.clear();
+    world.etcd.uid = "later".to_owned();
+    world.etcd.spec.member_name_prefix = Some("new".to_owned());
+
+    let message = stalled(&world).message;
+    assert!(message.contains("an earlier Etcd"), "{message}");
+    assert!(!message.contains("kubectl delete statefulsets"), "{message}");
+}
+
+#[test]
 fn status_takes_the_next_step_from_no_message() {
     let mut world = at_rest(&three());
     for pod in &mut world.pods {

@@ -86,7 +86,7 @@ pub(crate) enum ObjectChange {
     AllowSourceStop {
         set: String,
     },
-    /// Another owner's object is deleted. It must be of a kind that has no pods and no volumes.
+    /// Another owner's object is deleted. Only `WayOut::for_foreign_object` advises that.
     DeleteForeign {
         kind: &'static str,
         name: String,

@@ -2,6 +2,7 @@
 
 use super::action::{Cause, Command, Edit, ObjectChange};
 use super::stall::{Stall, WayOut};
+use crate::controller::kind::Kind;
 use crate::controller::observe::copies::DataRisk;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::node::LostNodes;
@@ -10,6 +11,9 @@ use crate::controller::observe::security::Hazard;
 use crate::controller::observe::trial::{NoSuccessor, PodRefusal};
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::problem::{Problem, ProblemCode};
+
+/// The policies in `data-deletion.yaml` look for the words `rename it`.
+const RENAME: &str = "Delete this Etcd, and rename it in its manifest";
 
 impl Stall {
     /// Gives a request that fails its way out.
@@ -117,7 +121,45 @@ impl Stall {
     }
 }
 
+impl WayOut {
+    /// Returns the way out if another owner's object has a name that this Etcd needs. Nothing
+    /// proves that an object isn't the source's, so none is to be touched before the source has
+    /// left.
+    pub(crate) fn for_foreign_object(observed: &Derived, kind: &'static str, name: &str) -> Self {
+        let etcd = &observed.etcd;
+        if observed.has_source() {
+            return Self::spare_source(observed);
+        }
+
+        // A StatefulSet may take the only copy of its data with it.
+        if kind != Kind::StatefulSet.name() {
+            Self::change(etcd, ObjectChange::DeleteForeign { kind, name: name.to_owned() })
+        } else if observed.has_members {
+            Self::repair(Cause::RejectedRequest).saying("Let its owner rename it")
+        } else {
+            Self::edit(etcd, Edit::Rename).saying(RENAME)
+        }
+    }
+
+    /// Returns the way out that leaves all objects of the source as they are.
+    pub(crate) fn spare_source(observed: &Derived) -> Self {
+        if observed.has_members {
+            return Self::repair(Cause::Manual("migrate.md#cancel-a-move")).saying(
+                "It may be the source's, so keep it until the source has left. If the move waits \
+                 for it, cancel the move, and create the Etcd under another name",
+            );
+        }
+        Self::edit(&observed.etcd, Edit::Rename)
+            .saying(format!("It may be the source's, so keep it. {RENAME}"))
+    }
+}
+
 impl Derived {
+    /// Whether the members are to join a source, or still share their cluster with it.
+    pub(crate) fn has_source(&self) -> bool {
+        (self.is_joining() || self.is_joined()) && !self.has_source_left()
+    }
+
     /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is
     /// deleted.
     pub(crate) fn explain_deleted_claims(&self) -> Option<Stall> {

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Source, Writer, eventually, joining};
+use crate::harness::{
+    Etcd, IMAGE_3_6, Installed, Namespace, Shell, Source, Writer, eventually, joining,
+};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -42,6 +44,40 @@ fn a_peer_url_and_a_name_that_are_taken_stop_a_target_and_are_named() {
     assert!(before.iter().all(|member| members.contains(member)), "{members:?}");
     writer.until_more_than(10);
     writer.nothing_is_lost_by(&second, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn etcd_with_the_name_of_its_source_is_told_to_take_another() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
+    shop.kubectl(&["create", "serviceaccount", "src"]).ok();
+    let before = source.members();
+
+    let import = format!("etcd-warden import src -n shop --endpoints {}", source.endpoint());
+    let mut shell = Shell::new(&shop, IMAGE_3_6);
+    shell.spec["memberNamePrefix"] = json!("new");
+    let rejected = shell.run(&import);
+    assert_eq!((rejected.status.code(), &*rejected.stdout), (Some(1), ""));
+    assert!(rejected.stderr.contains("give another name"), "{rejected:?}");
+
+    let mut spec = joining(1, IMAGE_3_6, &source.bootstrap());
+    spec["memberNamePrefix"] = json!("new");
+    let namesake = Etcd::create(&shop, "src", &spec);
+    let status = eventually(SOON, "the status names the source", || {
+        let status = namesake.object()["status"].to_string();
+        if status.contains("may be the source's") { Ok(status) } else { Err(status) }
+    });
+    for command in status.split("kubectl delete ").skip(1) {
+        assert!(command.starts_with("etcd src "), "{status}");
+    }
+
+    namesake.delete();
+    namesake.until_gone();
+    shop.kubectl(&["get", "serviceaccount/src", "service/src-client"]).ok();
+    assert_eq!(source.members(), before);
+    Etcd::create(&shop, "next", &spec).until_joined();
 }
 
 /// Checks that the Etcd stops before it is added, and joins once the URL is free again.

@@ -16,7 +16,7 @@ use crate::controller::observe::secrets::Secrets;
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::protection::overlapping_cas;
 use crate::controller::secret::{Secret, SecretData};
-use crate::controller::way_out::{ObjectChange, Stall, WayOut};
+use crate::controller::way_out::{Stall, WayOut};
 use crate::etcd::desired::{OwnSecret, Port};
 
 pub(crate) use certificates::certificate_names;
@@ -109,8 +109,7 @@ impl SecretPlanner<'_> {
     }
 
     fn note_foreign(&mut self, cause: String, kind: &'static str, name: &str) {
-        let delete = ObjectChange::DeleteForeign { kind, name: name.to_owned() };
-        self.faults.push(Stall::new(cause, WayOut::change(&self.observed.etcd, delete)));
+        self.faults.push(Stall::new(cause, WayOut::for_foreign_object(self.observed, kind, name)));
     }
 
     fn value(&self, name: &str, key: &str) -> Option<Zeroizing<String>> {

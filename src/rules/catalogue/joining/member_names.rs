@@ -1,6 +1,7 @@
 //! The names of source members: RFC 1123 labels that no other member has.
 
 use crate::base::text::phrase::{bare, phrase, quote, removal};
+use crate::etcd::source_names::takes_pod_name;
 use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::common::url_syntax::explain_template;
 use crate::rules::finding::{
@@ -13,8 +14,15 @@ use crate::rules::input::{ADVERTISED, BOOTSTRAP, MEMBER_NAME_PREFIX, NAME, Setti
 /// The fix for a stored name. After the join, `bootstrap-member-renamed` rejects another name.
 const KEEP_NAME_FIX: &str = "leave it until that member leaves the cluster";
 
-const OTHER_NAME_FIX: &str =
-    "create the Etcd with another name, or with another spec.memberNamePrefix";
+/// Returns the fix for a name of the Etcd's own members. A prefix doesn't rename the pods.
+fn other_name_fix(view: &View<'_>) -> &'static str {
+    let namespace = Some(view.namespace).filter(|namespace| !namespace.is_empty());
+    if view.peer_urls.iter().any(|url| takes_pod_name(url.text, view.name(), namespace)) {
+        "create the Etcd with another name"
+    } else {
+        "create the Etcd with another name, or with another spec.memberNamePrefix"
+    }
+}
 
 fn name_field(member: usize) -> String {
     format!("{BOOTSTRAP}.members[{member}].name")
@@ -111,7 +119,7 @@ pub(super) fn bootstrap_member_name_collision(view: &View<'_>, _: &Settings, rep
         report.add(
             invalid(name_field(index), name)
                 .because(problem)
-                .fix(OTHER_NAME_FIX)
+                .fix(other_name_fix(view))
                 .depends_on(own)
                 .related_to(MEMBER_NAME_PREFIX),
         );
@@ -129,7 +137,7 @@ pub(super) fn druid_member_name(view: &View<'_>, warnings: &mut WarningCollector
                 quote(name),
                 quote(&stem)
             );
-            let finding = warning(name_field(index), problem).fix(OTHER_NAME_FIX);
+            let finding = warning(name_field(index), problem).fix(other_name_fix(view));
             warnings.add(finding.reads(&[NAME, MEMBER_NAME_PREFIX]));
         }
     }
