@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::report::api::{ApiFault, ApiServer, PasswordError};
-use crate::base::member::security::Logins;
-use crate::etcd_client::{Endpoint, Fault, UNKNOWN_AUTH_REVISION};
+use crate::base::member::security::{Logins, ROOT};
+use crate::etcd_client::{Endpoint, Fault, LoginResult, UNKNOWN_AUTH_REVISION};
 
 /// A rejected password is tried again after this time: the Secret may have been changed back before
 /// the controller noticed. So is every password of a cluster that has no auth revision.
@@ -74,18 +74,24 @@ impl LoginCheck {
         }
 
         let mut rejected = None;
+        let mut is_root_passwordless = false;
         for (user, password) in users.passwords() {
             let password = api.read_password(password).await?;
-            let is_accepted = own.accepts(user, &password).await?;
-            if !is_accepted {
-                rejected = Some(user.to_owned());
-                break;
+            match own.try_login(user, &password).await? {
+                LoginResult::Accepted => {}
+                // Agents and backups need no password of root.
+                LoginResult::Passwordless if user == ROOT => is_root_passwordless = true,
+                LoginResult::Rejected | LoginResult::Passwordless => {
+                    rejected = Some(user.to_owned());
+                    break;
+                }
             }
         }
 
         let may_change_unnoticed = rejected.is_some() || auth_revision == UNKNOWN_AUTH_REVISION;
         self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY_INTERVAL);
-        self.last = Logins { revision: users.revision, auth_revision, rejected };
+        self.last =
+            Logins { revision: users.revision, auth_revision, rejected, is_root_passwordless };
         Ok(())
     }
 }

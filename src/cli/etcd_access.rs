@@ -37,6 +37,18 @@ pub(super) struct EtcdAccess {
     /// Accepts any certificate of a server
     #[arg(long, env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY")]
     insecure_skip_tls_verify: bool,
+    /// With false, endpoints without a scheme use TLS
+    #[arg(
+        long,
+        env = "ETCDCTL_INSECURE_TRANSPORT",
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true",
+        value_parser = clap::builder::BoolishValueParser::new(),
+        hide_possible_values = true
+    )]
+    insecure_transport: Option<bool>,
     /// User, as NAME or NAME:PASSWORD
     #[arg(long, env = "ETCDCTL_USER", value_name = "NAME")]
     user: Option<String>,
@@ -70,7 +82,10 @@ impl EtcdAccess {
             .map(|url| url.trim().trim_end_matches('/'))
             .filter(|url| !url.is_empty());
         let mut given: Vec<&str> = given.collect();
-        let has_tls = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
+        let has_tls = self.cacert.is_some()
+            || self.cert.is_some()
+            || self.insecure_skip_tls_verify
+            || self.insecure_transport == Some(false);
 
         let urls = match &self.discovery_srv {
             Some(_) if !given.is_empty() => {
@@ -143,6 +158,27 @@ mod tests {
     use super::*;
     use crate::base::pki;
     use crate::base::text::testing::saved_by_powershell;
+
+    #[tokio::test]
+    async fn insecure_transport_chooses_the_scheme_as_in_etcdctl() {
+        #[derive(clap::Parser)]
+        struct Flags {
+            #[command(flatten)]
+            access: EtcdAccess,
+        }
+
+        for (flags, expected) in [
+            ("--insecure-transport", Some("http://db:2379")),
+            ("--insecure-transport=true --cacert=ca.crt", Some("https://db:2379")),
+            ("--insecure-transport=false --insecure-skip-tls-verify", Some("https://db:2379")),
+            ("--insecure-transport=false", None),
+        ] {
+            let line = format!("import {flags} --endpoints=db:2379");
+            let Flags { access } = clap::Parser::try_parse_from(line.split(' ')).unwrap();
+            let url = access.urls().await.ok().map(|urls| urls.concat());
+            assert_eq!(url.as_deref(), expected, "{flags}");
+        }
+    }
 
     #[test]
     fn certificates_that_powershell_saved_are_read() {

@@ -19,6 +19,7 @@ use crate::controller::Etcd;
 use crate::controller::render::{PROGRAM_DIRECTORY, root_password};
 use crate::etcd::desired::CONTAINER;
 use crate::etcd::{MemberReadiness, MemberUrl};
+use crate::etcd_client::LoginResult;
 
 /// The flags of `etcdctl`.
 #[derive(Debug, clap::Args)]
@@ -144,14 +145,16 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Fail
     })?;
 
     let mut command = Command::new("etcdctl");
-    let paths = Mounted::below(Path::new("/")).paths(&TlsFiles::CLIENT);
+    let mounted = Mounted::below(Path::new("/"));
+    let paths = mounted.paths(&TlsFiles::CLIENT);
+    let has_certificate = paths.ca.exists();
 
     // etcdctl rejects a flag that a variable sets, too.
     if !std::env::args().any(|argument| argument.starts_with("--endpoints")) {
         command.env("ETCDCTL_ENDPOINTS", &url);
     }
 
-    if paths.ca.exists() {
+    if has_certificate {
         command.envs([
             ("ETCDCTL_CACERT", paths.ca),
             ("ETCDCTL_CERT", paths.client_certificate),
@@ -175,10 +178,20 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Fail
             .read_password(&PasswordRef::new(secret, key))
             .await
             .map_err(|error| Failure::Failed(error.to_string()))?;
-        command.envs([("ETCDCTL_USER", ROOT), ("ETCDCTL_PASSWORD", &password)]);
+
+        // Without a password, etcd takes the user from the client certificate.
+        if !has_certificate || !is_root_passwordless(&mounted, &url, &password).await {
+            command.envs([("ETCDCTL_USER", ROOT), ("ETCDCTL_PASSWORD", &password)]);
+        }
     }
 
     Ok(command)
+}
+
+/// Any other failure is left to etcdctl, which reports it.
+async fn is_root_passwordless(mounted: &Mounted, url: &str, password: &str) -> bool {
+    let Ok(endpoint) = mounted.connect(url, None) else { return false };
+    matches!(endpoint.try_login(ROOT, password).await, Ok(LoginResult::Passwordless))
 }
 
 #[cfg(test)]

@@ -56,6 +56,8 @@ pub(crate) enum Kind {
     UnknownUser,
     /// The password isn't the user's.
     WrongPassword,
+    /// The user was created without a password, and etcd never gives it one.
+    PasswordlessUser,
     /// The user is known, and lacks the permission.
     PermissionDenied,
     /// The request needs authentication to be enabled.
@@ -86,9 +88,10 @@ impl Kind {
     /// Returns the class that this kind is a special case of. A class returns itself.
     const fn class(self) -> Self {
         match self {
-            Self::UnknownUser | Self::WrongPassword | Self::PermissionDenied => {
-                Self::Authentication
-            }
+            Self::UnknownUser
+            | Self::WrongPassword
+            | Self::PasswordlessUser
+            | Self::PermissionDenied => Self::Authentication,
             Self::Withheld
             | Self::AuthenticationDisabled
             | Self::Compacted
@@ -121,6 +124,7 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("not leader", Kind::NotLeader),
     ("user name is empty", Kind::Authentication),
     ("user name not found", Kind::UnknownUser),
+    ("no password user", Kind::PasswordlessUser),
     ("authentication failed", Kind::WrongPassword),
     ("invalid auth token", Kind::Authentication),
     ("permission denied", Kind::PermissionDenied),
@@ -194,6 +198,7 @@ impl Fault {
         let advice = match kind.class() {
             Kind::Certificate => FaultAdvice::CompareCertificates,
             Kind::Authentication if kind == Kind::WrongPassword => FaultAdvice::CorrectPassword,
+            Kind::Authentication if kind == Kind::PasswordlessUser => FaultAdvice::UseCertificate,
             Kind::Authentication => FaultAdvice::GiveUser,
             _ => FaultAdvice::None,
         };
@@ -325,6 +330,7 @@ enum FaultAdvice {
     None,
     CompareCertificates,
     CorrectPassword,
+    UseCertificate,
     GiveUser,
 }
 
@@ -336,6 +342,10 @@ impl FaultAdvice {
                 " (compare the CA and the names in the certificates of both sides)"
             }
             Self::CorrectPassword => " (the password isn't the one that the cluster has)",
+            Self::UseCertificate => {
+                " (the user has no password: use a client certificate whose common name is a user \
+                 with the role root)"
+            }
             Self::GiveUser => {
                 " (the cluster demands a user with the role root: name root's password in \
                  spec.etcd.authSecretRef, or give backup run --user)"
@@ -388,6 +398,11 @@ mod tests {
         for (message, kind, class) in [
             ("etcdserver: permission denied", Kind::PermissionDenied, Kind::Authentication),
             ("etcdserver: user name not found", Kind::UnknownUser, Kind::Authentication),
+            (
+                "auth: authentication failed, password was given for no password user",
+                Kind::PasswordlessUser,
+                Kind::Authentication,
+            ),
             ("mvcc: required revision has been compacted", Kind::Compacted, Kind::Unknown),
             ("etcdserver: role name already exists", Kind::AlreadyExists, Kind::Unknown),
             ("etcdserver: Peer URLs already exists", Kind::Exists, Kind::Exists),

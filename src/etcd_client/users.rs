@@ -8,6 +8,7 @@ use super::endpoint::{CHANGE_TIMEOUT, READ_TIMEOUT};
 use super::kv::prefix_range;
 use super::method::Method;
 use super::{Endpoint, Fault, Kind};
+use crate::base::member::security::ROOT;
 use crate::base::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
     AuthenticateRequest, Permission, PermissionType,
@@ -16,6 +17,16 @@ use crate::base::pb::etcdserverpb::{
 /// Stands for an auth revision that the cluster can't be asked for. etcd's own revisions begin
 /// at 1.
 pub(crate) const UNKNOWN_AUTH_REVISION: u64 = 0;
+
+/// How etcd answers a login with a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LoginResult {
+    Accepted,
+    Rejected,
+    /// The user was created with `--no-password`, which only its deletion undoes. etcd doesn't
+    /// delete root while authentication is enabled.
+    Passwordless,
+}
 
 #[derive(prost::Message)]
 struct AuthStatus {
@@ -70,7 +81,7 @@ impl Endpoint {
 
         // The client certificate may name a user. A failed login tells the two cases apart, but
         // makes etcd log a warning.
-        tolerate(anonymous.accepts("", "").await, Kind::AuthenticationDisabled)
+        tolerate(anonymous.try_login("", "").await, Kind::AuthenticationDisabled)
     }
 
     /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on
@@ -134,27 +145,46 @@ impl Endpoint {
         self.unary(Method::UserGrantRole, CHANGE_TIMEOUT, grant).await
     }
 
-    /// Gives a user this password, and creates the user if needed. Returns whether the password is
-    /// new.
-    pub(crate) async fn put_user(&self, name: &str, password: &str) -> Result<bool, Fault> {
+    /// Gives a user this password, and creates the user if needed. Returns what a login would have
+    /// led to before. A user without a password stays unchanged: etcd would confirm a change, and
+    /// ignore it.
+    pub(crate) async fn put_user(&self, name: &str, password: &str) -> Result<LoginResult, Fault> {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let found: Result<(), _> = self
             .unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
+        if !tolerate(found, Kind::UnknownUser)? {
+            let added = self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await;
+            return added.map(|()| LoginResult::Rejected);
+        }
 
         // Every change of a user invalidates the tokens of all clients.
-        if !tolerate(found, Kind::UnknownUser)? {
-            self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await.map(|()| true)
-        } else if self.log_in(name, password).await.is_err() {
-            self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await.map(|()| true)
-        } else {
-            Ok(false)
+        match self.try_login(name, password).await {
+            Ok(LoginResult::Rejected) => {}
+            Err(fault) if fault.is(Kind::AuthenticationDisabled) => {}
+            unchanged => return unchanged,
+        }
+        let changed = self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await;
+        changed.map(|()| LoginResult::Rejected)
+    }
+
+    /// Tries a user's password.
+    pub(crate) async fn try_login(&self, name: &str, password: &str) -> Result<LoginResult, Fault> {
+        match self.log_in(name, password).await {
+            Ok(_) => Ok(LoginResult::Accepted),
+            Err(fault) if fault.is(Kind::WrongPassword) => Ok(LoginResult::Rejected),
+            Err(fault) if fault.is(Kind::PasswordlessUser) => Ok(LoginResult::Passwordless),
+            Err(fault) => Err(fault),
         }
     }
 
-    /// Whether a user can log in with a password.
-    pub(crate) async fn accepts(&self, name: &str, password: &str) -> Result<bool, Fault> {
-        tolerate(self.log_in(name, password).await, Kind::WrongPassword)
+    /// Whether root was created without a password. Only a failed login shows that, at which etcd
+    /// logs a warning. A client that logs in as root needn't ask.
+    pub(crate) async fn is_root_passwordless(&self) -> Result<bool, Fault> {
+        if self.login.as_ref().is_some_and(|login| login.user.name == ROOT) {
+            return Ok(false);
+        }
+        Ok(self.try_login(ROOT, "").await? == LoginResult::Passwordless)
     }
 }
 

@@ -153,6 +153,7 @@ impl World {
             rejected: (wanted.revision != *present).then(|| "root".to_owned()),
             revision: wanted.revision,
             auth_revision: 1,
+            is_root_passwordless: false,
         });
 
         let logins = pod.has_token_key().then(|| checked.unwrap_or_default());

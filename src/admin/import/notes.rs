@@ -25,6 +25,7 @@ const NOTES: &[fn(&PlannedJoin<'_>) -> Option<String>] = &[
     peer_secret,
     client_secrets,
     password_secret,
+    root_certificate,
     network,
     compaction,
     transaction_limit,
@@ -249,6 +250,16 @@ fn password_secret(join: &PlannedJoin<'_>) -> Option<String> {
         "create the Secret {} with the password of root in the key password",
         join.secret("authSecretRef")?
     ))
+}
+
+fn root_certificate(join: &PlannedJoin<'_>) -> Option<String> {
+    let client = join.secret("clientUrlTls.clientTLSSecretRef")?;
+    join.survey.settings.is_root_passwordless.then(|| {
+        format!(
+            "root has no password, so the common name of the certificate in the Secret {client} \
+             must be a user with the role root. Authentication stays enabled"
+        )
+    })
 }
 
 fn network(join: &PlannedJoin<'_>) -> Option<String> {

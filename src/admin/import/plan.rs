@@ -105,6 +105,16 @@ fn enabled_downgrade(survey: &Survey) -> Option<String> {
     ))
 }
 
+/// Agents log in at the source by root's password, or by their client certificate.
+fn missing_login(survey: &Survey, manifest: &Value) -> Option<String> {
+    let has_certificate = !at(manifest, "spec.etcd.clientUrlTls").is_null();
+    (survey.settings.is_root_passwordless && !has_certificate).then(|| {
+        "root has no password, so the new pods need a client certificate: give endpoints with \
+         https, and --cacert, --cert and --key"
+            .to_owned()
+    })
+}
+
 /// The Etcd's StatefulSet and pods can't have the names of the source's.
 fn taken_pod_name(survey: &Survey, wish: &Wish) -> Option<String> {
     let mut urls = survey.members.iter().flat_map(|member| &member.peer_urls);
@@ -132,6 +142,7 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     import.faults.extend(disagreement(survey));
     import.faults.extend(enabled_downgrade(survey));
     import.faults.extend(other_scheme(survey, wish));
+    import.faults.extend(missing_login(survey, &import.manifest));
     import.faults.extend(taken_pod_name(survey, wish));
 
     let namespace = wish.namespace.as_deref().unwrap_or("default");
@@ -299,10 +310,11 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
     };
 
     let image = wish.image.clone().or_else(|| survey.release().map(image_for));
+    let has_password = survey.has_authentication && !survey.settings.is_root_passwordless;
     let others = json!({
         "etcd": {
             "image": image,
-            "authSecretRef": survey.has_authentication.then(|| secret("password"))
+            "authSecretRef": has_password.then(|| secret("password"))
         }
     });
     for spec in [peers, clients, others].into_iter().chain(kept_settings(survey)) {
@@ -491,6 +503,23 @@ mod tests {
 
         assert_eq!(manifest["spec"]["sharedConfig"], compaction);
         assert!(!notes.join("\n").contains("revisions"), "{notes:?}");
+    }
+
+    #[test]
+    fn password_is_asked_for_only_if_root_has_one() {
+        let mut survey = Survey { has_authentication: true, ..survey() };
+        let with_tls = Wish { endpoints: vec!["https://10.0.0.1:2379".to_owned()], ..wish() };
+        for has_password in [true, false] {
+            survey.settings.is_root_passwordless = !has_password;
+
+            let Import { manifest, faults, notes } = plan(&survey, &with_tls);
+            let notes = notes.join("\n");
+            assert_eq!(faults, [""; 0]);
+            assert_eq!(manifest["spec"]["etcd"]["authSecretRef"].is_object(), has_password);
+            assert_eq!(notes.contains("with the password of root"), has_password, "{notes}");
+            assert_eq!(notes.contains("root has no password"), !has_password, "{notes}");
+            assert_eq!(plan(&survey, &wish()).faults.is_empty(), has_password);
+        }
     }
 
     #[test]

@@ -59,6 +59,8 @@ pub(super) struct SourceSettings {
     pub(super) downgrade: Option<EnabledDowngrade>,
     /// The highest `--max-txn-ops` of the members that could be asked.
     pub(super) txn_ops: Option<usize>,
+    /// Whether authentication is enabled, and root was created without a password.
+    pub(super) is_root_passwordless: bool,
 }
 
 impl SourceSettings {
@@ -68,7 +70,8 @@ impl SourceSettings {
         let history = History::probe(endpoint, has_kubernetes_keys);
         let (history, downgrade, txn_ops) =
             tokio::join!(history, endpoint.enabled_downgrade(), txn_ops);
-        Self { history, downgrade, txn_ops: txn_ops.into_iter().flatten().max() }
+        let txn_ops = txn_ops.into_iter().flatten().max();
+        Self { history, downgrade, txn_ops, is_root_passwordless: false }
     }
 }
 
@@ -179,6 +182,8 @@ impl Survey {
             survey.add_members(&contacts).await;
             survey.settings =
                 SourceSettings::probe(endpoint, &contacts, survey.has_kubernetes_keys).await;
+            survey.settings.is_root_passwordless =
+                survey.has_authentication && endpoint.is_root_passwordless().await?;
             survey.compare(contacts, options).await;
         }
 
@@ -321,7 +326,9 @@ async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
 
 fn explain_faults(faults: &[Fault]) -> String {
     let has = |kind| faults.iter().any(|fault| fault.is(kind));
-    let remedy = if has(Kind::Authentication) {
+    let remedy = if has(Kind::PasswordlessUser) {
+        "omit --user, and give that user's certificate with --cert and --key"
+    } else if has(Kind::Authentication) {
         "give root's password with --user and ETCDCTL_PASSWORD"
     } else if has(Kind::Certificate) {
         "check --cacert, --cert and --key"

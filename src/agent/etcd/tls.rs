@@ -110,7 +110,7 @@ impl Mounted {
 
     /// Creates a client of a member. For this pod's member, `own_host` is the name in the
     /// certificate.
-    pub(super) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, Fault> {
+    pub(crate) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, Fault> {
         let Self { etcd: name, namespace, .. } = self;
         let host = MemberUrl::read(url).host();
         let is_of_etcd = own_host.is_some()

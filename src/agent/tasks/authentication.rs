@@ -7,7 +7,10 @@ use crate::agent::report::api::ApiServer;
 use crate::base::member::PasswordRef;
 use crate::base::member::security::ROOT;
 use crate::base::member::users::Users;
-use crate::etcd_client::Endpoint;
+use crate::etcd_client::{Endpoint, LoginResult};
+
+const ROOT_STAYS: &str =
+    "root stays without a password, and the other users have the passwords in their Secrets";
 
 /// Carries out the request of a controller that knows no declared users. Existing declared users
 /// stay unchanged.
@@ -52,15 +55,18 @@ async fn apply(
     steps.extend(present.additions(api.etcd(), wanted));
 
     let mut result = "the users have the passwords in their Secrets";
+    let mut passwordless = None;
     for step in steps {
         match step {
             UserChange::AddRole(role) => own.add_role(&role).await?,
             UserChange::Permit { role, prefix, kind } => own.permit(&role, prefix, kind).await?,
             UserChange::PutUser(user, password) => {
                 let password = api.read_password(password).await?;
-                let has_changed = own.put_user(user, &password).await?;
-                if has_changed && user == ROOT {
-                    result = "has changed the password of root";
+                match (own.put_user(user, &password).await?, user) {
+                    (LoginResult::Rejected, ROOT) => result = "has changed the password of root",
+                    (LoginResult::Passwordless, ROOT) => result = ROOT_STAYS,
+                    (LoginResult::Passwordless, _) => passwordless = Some(user),
+                    (LoginResult::Accepted | LoginResult::Rejected, _) => {}
                 }
             }
             UserChange::Grant { user, role } => own.grant_role(user, &role).await?,
@@ -79,6 +85,14 @@ async fn apply(
         let message = format!(
             "etcd has a user {name} without a role of etcd-warden, which stays as it is: declare \
              another name, or run etcdctl user delete {name}"
+        );
+        return Err(message.into());
+    }
+
+    if let Some(name) = passwordless {
+        let message = format!(
+            "the user {name} was created without a password, and etcd can't give it one: run \
+             etcdctl user delete {name}, and it is created again"
         );
         return Err(message.into());
     }

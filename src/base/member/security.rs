@@ -122,6 +122,9 @@ pub(crate) struct Logins {
     /// The first user that etcd has rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rejected: Option<String>,
+    /// Whether root was created without a password. That doesn't count as a rejection.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_root_passwordless: bool,
 }
 
 #[cfg(test)]

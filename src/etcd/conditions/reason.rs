@@ -145,6 +145,9 @@ reasons! {
         "The CronJob that verifies backups can't be created. The message says why.";
     AsWanted: True, [TlsReady, AuthenticationReady], "",
         "The cluster has what the spec wants, and its certificates or passwords work.";
+    RootWithoutPassword: True, [AuthenticationReady], "users.md#authentication",
+        "Authentication is enabled. root was created without a password, and etcd can't give it \
+         one, so the password in its Secret has no effect.";
     Changing: False, [TlsReady, AuthenticationReady], CHANGE_PAGE,
         "Certificates, passwords or users are being changed. If that lasts, the message quotes the \
          error.";

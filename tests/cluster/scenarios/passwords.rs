@@ -7,9 +7,11 @@ use serde_json::json;
 use super::backups::{backed_up, without_proxy};
 use super::security::{etcdctl, set_value, until_password_is, value};
 use super::upkeep::asked;
+use crate::harness::certificates::{hosts, with_tls};
 use crate::harness::{
-    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Output, Source, Writer, eventually, joining,
+    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Output, Shell, Source, Writer, eventually, joining, spec,
 };
+use crate::support::pem::{Authority, Pair};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -103,4 +105,70 @@ fn authentication_by_hand_is_named_adopted_and_restored_with_the_present_passwor
     });
     main.until_ready();
     assert!(etcdctl(&main, &["auth", "status"]).ok().contains("false"));
+}
+
+/// Kamaji's chart makes such sources.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn source_whose_root_has_no_password_moves_and_stays_closed() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let authority = Authority::new("ca");
+    let server = authority.sign_hosts(&[hosts(&shop, "src"), hosts(&shop, "main")].concat());
+    let root = authority.sign("root");
+    let apply_secret = |name: &str, pair: &Pair| {
+        let files = json!({"ca.crt": authority.pem, "tls.crt": pair.chain, "tls.key": pair.key});
+        let secret = json!({
+            "apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": files
+        });
+        shop.apply(&secret.to_string());
+    };
+    for name in ["ca", "server", "main-server"] {
+        apply_secret(name, &server);
+    }
+    for name in ["client", "main-client"] {
+        apply_secret(name, &root);
+    }
+
+    let mut wanted = with_tls(spec(1, IMAGE_3_6));
+    wanted["etcd"].as_object_mut().unwrap().remove("peerUrlTls");
+    let source = Etcd::create(&shop, "src", &wanted);
+    source.until_ready();
+    let enable = "etcdctl put color blue && etcdctl user add root --no-password && \
+                  etcdctl user add etcd-warden-app --no-password && etcdctl auth enable";
+    source.script(0, enable).ok();
+
+    let folder = tempfile::tempdir().unwrap();
+    for (file, text) in [("ca", &authority.pem), ("crt", &root.chain), ("key", &root.key)] {
+        std::fs::write(folder.path().join(file), text).unwrap();
+    }
+    let import = "etcd-warden import main -n shop --replicas 1 --insecure-transport=false \
+                  --endpoints src-client.shop.svc:2379 --cacert ca --cert crt --key key \
+                  | kubectl apply -f -";
+    let imported = Output::run(&mut Shell::new(&shop, IMAGE_3_6).command(&folder, import), "");
+    assert!(imported.stderr.contains("root has no password"), "{imported:?}");
+    imported.ok();
+
+    let main = Etcd::named(&shop, "main");
+    main.until_joined();
+    main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
+    main.until("SourcesLeft", "True", "");
+    source.delete();
+    source.until_gone();
+    main.until_ready();
+    let authentication = || etcdctl(&main, &["auth", "status"]).ok();
+    assert!(authentication().contains("true"));
+
+    main.change(&json!({"security": {"authentication": {}}}));
+    main.until("AuthenticationReady", "False", "etcdctl user delete etcd-warden-app");
+    etcdctl(&main, &["user", "delete", "etcd-warden-app"]).ok();
+    main.until("AuthenticationReady", "True", "root has no password");
+    main.until_ready();
+
+    let status = main.object()["status"].to_string();
+    assert!(!status.contains("has changed the password"), "{status}");
+    assert!(status.contains("root stays without a password"), "{status}");
+    assert!(authentication().contains("true"));
+    let user = format!("--user=etcd-warden-app:{}", value(&shop, "main-binding", "password"));
+    assert!(etcdctl(&main, &[&user, "get", "color"]).ok().contains("blue"));
 }

@@ -209,6 +209,8 @@ fn check_logins(observed: &Observed) -> Assessment {
     let rejected = rejected.map(|(user, password)| {
         format!("etcd rejects the user {user} with the password in the Secret {}", password.secret)
     });
+    let is_root_passwordless =
+        security.logins.as_ref().is_some_and(|logins| logins.is_root_passwordless);
     let is_outdated = match (&etcd.status.authentication_revision, &security.passwords) {
         (Some(applied), Some(Ok(wanted))) => applied != wanted,
         _ => !etcd.desired().users().is_empty(),
@@ -229,6 +231,11 @@ fn check_logins(observed: &Observed) -> Assessment {
         (None, true) if is_outdated => finding(
             Reason::SharedCluster,
             format!("the users of the spec aren't applied yet: {FROZEN}"),
+        ),
+        (None, _) if is_root_passwordless => finding(
+            Reason::RootWithoutPassword,
+            "enabled; root has no password, and etcd can't give it one: its clients need a \
+             certificate",
         ),
         (None, true) => finding(Reason::AsWanted, format!("enabled; {FROZEN}")),
         (None, false) => finding(Reason::AsWanted, "enabled, with the passwords in the Secrets"),
