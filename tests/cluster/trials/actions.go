@@ -31,9 +31,9 @@ func (t *trial) act(s step, random *rand.Rand) {
 	}
 }
 
-// members returns the pods that run etcd.
+// members returns the pods of the Etcds' members.
 func (t *trial) members() []object {
-	return slices.DeleteFunc(pods.all(t.namespace), func(pod object) bool { return pod.text("spec.subdomain") == "" })
+	return slices.DeleteFunc(pods.all(t.namespace), func(pod object) bool { return pod.text("spec.subdomain") == "" || isOfPlainSource(pod) })
 }
 
 func (t *trial) runningMembers() []object {

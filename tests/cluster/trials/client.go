@@ -76,7 +76,7 @@ func doOnce(etcd, pod object, operation clientv3.Op) (clientv3.OpResponse, error
 
 // serves reports whether a member answers a linearizable read.
 func (t *trial) serves(pod object) bool {
-	_, err := doOnce(etcds.named(t.namespace, etcdOf(pod.name())), pod, clientv3.OpGet(keyOf(0)))
+	_, err := doOnce(t.etcdOrPlainSource(etcdOf(pod.name())), pod, clientv3.OpGet(keyOf(0)))
 	return err == nil
 }
 

@@ -18,8 +18,8 @@ const (
 func newEtcd(name string, replicas int) object {
 	return parse(`{apiVersion: druid.gardener.cloud/v1alpha1, kind: Etcd, metadata: {name: %s}, spec: {
 		replicas: %d, runAsRoot: true, labels: {a: b},
-		etcd: {image: "docker.io/local/etcd:3.6", resources: {requests: {cpu: 35m, memory: 16Mi}, limits: {memory: 1Gi}}},
-		backup: {resources: {requests: {cpu: 5m, memory: 16Mi}}}}}`, name, replicas)
+		etcd: {image: %q, resources: {requests: {cpu: 35m, memory: 16Mi}, limits: {memory: 1Gi}}},
+		backup: {resources: {requests: {cpu: 5m, memory: 16Mi}}}}}`, name, replicas, usualImage)
 }
 
 func (t *trial) createNamespace() {
@@ -46,6 +46,7 @@ func (t *trial) await(what string, condition func() bool) {
 type shape struct {
 	members, sourceMembers, onSecondNode int
 	isSecure, isBackedUp, isAutoscaled   bool
+	hasPlainSource, hasEarlierSource     bool
 }
 
 // pickShape often picks a single member, which takes the least CPU time, and has the fewest copies to lose.
@@ -71,7 +72,7 @@ func (t *trial) createCluster(s shape) {
 		main.set("spec.security", parse(`{tls: {}, authentication: {}}`))
 	}
 	if s.sourceMembers > 0 {
-		t.createSource(main, s.sourceMembers, s.isSecure)
+		t.createSource(main, s)
 	}
 	if s.isBackedUp {
 		t.addStore(main)
@@ -80,6 +81,7 @@ func (t *trial) createCluster(s shape) {
 		main.set("spec.etcd.quota", "2Mi")
 		main.set("spec.autoscaling", parse(`{storage: {maxQuota: 64Mi}, compute: {maxAllowed: {cpu: 50m, memory: 256Mi}}}`))
 	}
+	t.firstManifest = main
 	go t.keepWriting()
 	t.createEtcd(main)
 	if s.isAutoscaled {
@@ -112,20 +114,29 @@ func (t *trial) awaitBackup() {
 	t.ledger.markBackedUp(written)
 }
 
-func (t *trial) createSource(main object, replicas int, isSecure bool) {
-	source := newEtcd(t.source, replicas)
+func (t *trial) createSource(main object, s shape) {
+	source := newEtcd(t.source, s.sourceMembers)
+	if s.hasEarlierSource {
+		source.set("spec.etcd.image", earlierImage)
+		// A member that starts from a snapshot doesn't find the cluster's version in its log.
+		main.set("spec.etcd.snapshotCount", 50)
+	}
 	scheme := "http"
-	if isSecure {
+	if s.isSecure {
 		scheme = "https"
 		source.set("spec.security", main.get("spec.security"))
 		main.set("spec.security", parse(`tls: {caSecretName: %s-ca}`, t.source))
 		main.set("spec.etcd.authSecretRef.name", t.source+"-root")
 	}
-	t.createEtcd(source)
+	if s.hasPlainSource {
+		t.createPlainSource(s.sourceMembers, source.text("spec.etcd.image"))
+	} else {
+		t.createEtcd(source)
+	}
 	var members []object
-	for ordinal := range replicas {
+	for ordinal := range s.sourceMembers {
 		name := fmt.Sprint(t.source, "-", ordinal)
-		members = append(members, parse(`{name: %s, peerUrls: ["%s://%s.%s-peer.%s.svc:2380"]}`, name, scheme, name, t.source, t.namespace))
+		members = append(members, parse(`{name: %s, peerUrls: ["%s://%s:2380"]}`, name, scheme, t.sourceHost(name)))
 	}
 	join := parse(`clientEndpoints: ["%s://%s-client.%s.svc:2379"]`, scheme, t.source, t.namespace)
 	main.set("spec.etcd.bootstrapWithExistingCluster", join.set("members", members))

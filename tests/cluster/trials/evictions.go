@@ -45,7 +45,8 @@ func (t *trial) findHarmfulEviction() object {
 	if len(voters) < 2 || len(serving) != len(voters)/2+1 {
 		return nil
 	}
-	if index := slices.IndexFunc(serving, func(pod object) bool { return t.evict(pod, "?dryRun=All") == nil }); index >= 0 {
+	isOurs := func(pod object) bool { return !isOfPlainSource(pod) }
+	if index := slices.IndexFunc(serving, func(pod object) bool { return isOurs(pod) && t.evict(pod, "?dryRun=All") == nil }); index >= 0 {
 		return serving[index]
 	}
 	return nil

@@ -57,10 +57,10 @@ func (t *trial) takeSnapshot(pvc object, name string) bool {
 	return copyDisk(folder, diskFolder+name) == nil
 }
 
-// canBeBackedUp reports whether a backup would have every Etcd.
+// canBeBackedUp reports whether a backup would have every Etcd, and the volume of every member.
 func (t *trial) canBeBackedUp() bool {
 	all := etcds.all(t.namespace)
-	return len(all) == len(t.manifests) && !slices.ContainsFunc(all, object.isTerminating) && !t.isDestroyed.Load()
+	return len(all) == len(t.manifests) && !slices.ContainsFunc(all, object.isTerminating) && !t.isDestroyed.Load() && !t.hasPlainSource()
 }
 
 func (t *trial) restoreNamespace(random *rand.Rand) error {

@@ -28,6 +28,12 @@ type action struct {
 // A seed's shape decides whether it loses a node, so this action has no weight.
 var nodeLoss = action{"lose-node", outages, 0, (*trial).loseNode}
 
+// A seed's number decides whether its move meets one of these.
+var (
+	upgrade    = action{"upgrade-during-move", requests, 0, (*trial).upgradeDuringMove}
+	recreation = action{"apply-first-manifest", requests, 0, (*trial).applyFirstManifest}
+)
+
 var actions = []action{
 	{"tamper", mishaps, 16, (*trial).tamper},
 	{"freeze", mishaps, 3, (*trial).freeze},
@@ -57,6 +63,8 @@ var actions = []action{
 		"discard NAME", "rotate-ca NAME --overlap 5s", "cancel NAME", "backup now NAME")},
 	{"drain", requests, 3, (*trial).drain},
 	{"end-migration", requests, 2, (*trial).endMigration},
+	upgrade,
+	recreation,
 	{"restore-namespace", requests, 3, (*trial).restoreNamespace},
 	{"copy-namespace", requests, 1, (*trial).copyNamespace},
 
@@ -113,7 +121,24 @@ func newPlan(seed int, names []string) plan {
 	for index := 0; p.shape.sourceMembers > 0 && index < 2; index++ {
 		p.steps[index].candidates = slices.Concat(drawCandidates(random, owners, names), p.steps[index].candidates)
 	}
+	if p.shape.sourceMembers > 0 {
+		p.varyMove(names)
+	}
 	return p
+}
+
+// varyMove gives a quarter of the moves without TLS a source that is no Etcd, a fifth an upgrade, and a fifth the first manifest.
+func (p *plan) varyMove(names []string) {
+	p.shape.hasPlainSource = p.seed%4 == 1 && !p.shape.isSecure
+	insert := func(a action, remainder int) bool {
+		isDrawn := p.seed%5 == remainder && len(names) == 0 || slices.Contains(names, a.name)
+		if isDrawn {
+			p.steps = slices.Insert(p.steps, 1, step{candidates: []action{a}, pause: 6 * time.Second})
+		}
+		return isDrawn
+	}
+	insert(recreation, 3)
+	p.shape.hasEarlierSource = insert(upgrade, 2)
 }
 
 // drawCandidates puts the allowed actions of a group in a random order. If it has none, it takes those of all groups.

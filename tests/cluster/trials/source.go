@@ -16,7 +16,9 @@ import (
 const successor = "successor"
 
 func (t *trial) sourceMembers() []object {
-	return slices.DeleteFunc(t.runningMembers(), func(pod object) bool { return etcdOf(pod.name()) != t.source })
+	return slices.DeleteFunc(pods.all(t.namespace), func(pod object) bool {
+		return etcdOf(pod.name()) != t.source || pod.text("spec.subdomain") == "" || pod.isTerminating() || len(processesOf(pod, "all")) == 0
+	})
 }
 
 // askCluster sends a request through the Service of `main`.
@@ -62,7 +64,7 @@ func (t *trial) resizeSource(random *rand.Rand) error {
 
 func (t *trial) replaceSourceMember(random *rand.Rand) error {
 	names := shuffledNames(random, t.sourceMembers())
-	if len(names) == 0 {
+	if len(names) == 0 || t.hasPlainSource() {
 		return errNoTarget
 	}
 	return t.runCommand([]string{"etcd-warden", "replace-member", t.source, names[0], "--no-wait"})
@@ -125,7 +127,7 @@ func (t *trial) reuseSourceAddress(random *rand.Rand) error {
 		--name=%[2]s-0, "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://%[2]s-client.%[3]s.svc:2379",
 		"--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://%[2]s-client.%[3]s.svc:2380",
 		"--initial-cluster=%[2]s-0=http://%[2]s-client.%[3]s.svc:2380"]}]}}`, successor, t.source, t.namespace)))
-	t.successor = object{"metadata": object{"name": t.source, "namespace": t.namespace}}
+	t.successor = t.etcdOrPlainSource(t.source)
 	t.await("the other etcd serves", func() bool {
 		_, err := doOnce(t.successor, nil, clientv3.OpGet(keyOf(0)))
 		return err == nil

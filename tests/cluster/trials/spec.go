@@ -114,6 +114,7 @@ func (t *trial) applyManifests() {
 	}
 	if etcds.named(t.namespace, "main").is("SourcesLeft") {
 		delete(t.manifests, t.source)
+		t.deletePlainSource()
 		source := etcds.named(t.namespace, t.source)
 		if source != nil && !source.isTerminating() && send("DELETE", etcds.path(t.namespace, t.source), nil) == nil {
 			t.note("etcds/%s: delete, since its members have left", t.source)

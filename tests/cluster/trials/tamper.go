@@ -24,7 +24,7 @@ func (t *trial) tamper(random *rand.Rand) error {
 	for tries := 0; len(objects) == 0 && tries < 100; tries++ {
 		r = pick(random, choices...)
 		// Without its endpoint and credentials, a backup would turn to a cloud.
-		objects = slices.DeleteFunc(r.list(t.namespace), func(o object) bool { return o.name() == storeSecret })
+		objects = slices.DeleteFunc(r.list(t.namespace), func(o object) bool { return o.name() == storeSecret || isOfPlainSource(o) })
 	}
 	// Kubernetes doesn't repair every change of these, and a stale address would lead to another lane's pod.
 	if isEndpoints(r) {

@@ -22,7 +22,8 @@ type trial struct {
 	logs      map[string][]byte // container logs, by file name
 
 	manifests     map[string]object // each Etcd as it was last seen, to create it again
-	awake         map[string]int    // each Etcd's replicas before a hibernation
+	firstManifest object
+	awake         map[string]int // each Etcd's replicas before a hibernation
 	undos         []undo
 	relabelled    map[string]bool   // the UIDs of pods whose labels an action may have changed
 	formerSecrets map[string]object // as they were before an action changed them
