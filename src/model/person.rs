@@ -233,6 +233,7 @@ impl World {
                 site.delete_pod(*ordinal);
             }
             ObjectChange::SwapVolumes(one, other) => return site.swap(*one, *other),
+            ObjectChange::RenewToken(ordinal) => site.delete_pod(*ordinal),
             ObjectChange::DeleteAllPods => site.delete_pods(),
             ObjectChange::RemoveFinalizers(_) => site.release_objects(),
             ObjectChange::ScaleSource { replicas, .. } => self.scale_source(*replicas),

@@ -11,7 +11,6 @@ use tokio_util::task::AbortOnDropHandle;
 use super::contact::AtClientPort;
 use super::peer::{PeerMember, may_run_at};
 use super::tls::Mounted;
-use crate::agent::report::reporter::now;
 use crate::agent::volume::Volume;
 use crate::base::member::stamp::VoterProbe;
 use crate::base::member::{self, ClusterId, Config, MemberId, Report, Role, WaitReason};
@@ -100,7 +99,8 @@ async fn probe_voters(
     voters: Vec<PeerMember>,
     is_voter: bool,
 ) -> VoterProbe {
-    let mut probe = VoterProbe { at: now(), is_voter, ..VoterProbe::default() };
+    let mut probe =
+        VoterProbe { at: format!("{:.0}", Timestamp::now()), is_voter, ..VoterProbe::default() };
     let answers = join_all(voters.iter().map(|voter| may_run(&mounted, cluster, voter))).await;
 
     for (voter, may_run) in voters.into_iter().zip(answers) {

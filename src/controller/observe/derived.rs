@@ -73,6 +73,7 @@ impl Deref for Derived {
 impl Derived {
     /// Derives what follows from the inputs alone. The mechanisms shape the rest.
     pub(crate) fn new(mut inputs: Inputs) -> Self {
+        inputs.expire_reports_without_token();
         for pod in &mut inputs.pods {
             if Safeguard::ReportsExpire.is_on() {
                 pod.expire_report(inputs.now);

@@ -95,7 +95,11 @@ pub(crate) fn others(observed: &Derived) -> Others {
         _ if observed.has_source_left() => observed.etcd.status.other_voters.len(),
         _ => observed.etcd.status.other_voters.len().max(observed.etcd.sources()),
     };
-    Others { all, dead: unhealthy_others(observed).len() }
+
+    // A member that serves and can't report doesn't tell when the others fail or leave.
+    let is_mute = |pod: &Pod| pod.is_ready && pod.report_state.is_rejected();
+    let is_blind = listed(observed).is_none() && observed.pods.iter().any(is_mute);
+    Others { all, dead: if is_blind { all } else { unhealthy_others(observed).len() } }
 }
 
 /// Lists the members that belong to no known Etcd, and that the join didn't name, learners first.

@@ -36,6 +36,7 @@ pub(crate) mod source_set;
 pub(crate) mod status_record;
 pub(super) mod stored_clearances;
 pub(super) mod succession;
+mod token;
 pub(super) mod trial;
 pub(super) mod version;
 mod volumes;

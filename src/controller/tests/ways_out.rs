@@ -179,3 +179,60 @@ fn status_takes_the_next_step_from_no_message() {
     world.etcd.status.conditions.retain(|condition| condition.kind != "Stalled");
     assert_eq!(next_step(&world), ["  To go on", "    kubectl get nothing"]);
 }
+
+/// Creates the `ServiceAccount` again, half a minute after the last reports.
+fn recreate_account(world: &mut World) {
+    let now = world.now;
+    for pod in &mut world.pods {
+        pod.created = Some(now);
+        pod.whole = json!({"spec": {"serviceAccountName": "main"}}).into();
+        report_mut(pod).stamp.written = Some(now.to_string());
+    }
+    world.pass(30);
+    world.first_mut(Kind::ServiceAccount)["metadata"]["creationTimestamp"] = json!(world.now);
+}
+
+#[test]
+fn pods_without_a_token_are_restarted_one_at_a_time() {
+    let mut world = at_rest(&three());
+    recreate_account(&mut world);
+    step(&mut world, 1);
+    world.assert_message_has("Stalled", "kubectl delete pod main-0 -n shop");
+
+    world.pods[0].is_terminating = true;
+    step(&mut world, 1);
+    assert!(!stalled(&world).message.contains("kubectl delete"), "{}", stalled(&world).message);
+
+    world.pods[0] = voter(0);
+    step(&mut world, 1);
+    world.assert_message_has("Stalled", "kubectl delete pod main-1 -n shop");
+}
+
+#[test]
+fn report_with_a_renewed_token_counts() {
+    let mut world = at_rest(&three());
+    recreate_account(&mut world);
+    world.pass(1);
+    for pod in &mut world.pods {
+        report_mut(pod).stamp.written = Some(world.now.to_string());
+    }
+    step(&mut world, 1);
+    assert_eq!(stalled(&world).status, "False");
+}
+
+#[test]
+fn shared_cluster_without_reports_allows_no_eviction() {
+    let mut world = World::running(&three());
+    world.settle();
+    assert_eq!(world.budget()["spec"]["minAvailable"], 2);
+
+    recreate_account(&mut world);
+    let writes = world.reconcile_once().writes;
+    let least = writes.iter().find_map(|write| match write {
+        Write::Apply { kind: Kind::PodDisruptionBudget, object, .. } => {
+            object["spec"]["minAvailable"].as_u64()
+        }
+        _ => None,
+    });
+    assert_eq!(least, Some(3));
+}

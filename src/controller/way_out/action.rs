@@ -72,6 +72,8 @@ pub(crate) enum ObjectChange {
     SwapVolumes(u32, u32),
     /// The PVC with this name loses its owner references.
     DisownClaim(String),
+    /// The pod with this ordinal is deleted, and its successor has a valid token.
+    RenewToken(u32),
     DeleteAllPods,
     /// These nodes are marked as out of service.
     FenceNodes(Vec<String>),

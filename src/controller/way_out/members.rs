@@ -154,12 +154,23 @@ fn find_own_fault(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
     let way_out = match &pod.report_state {
         _ if observed.lost_node(pod).is_some() => WayOut::repair(Cause::Node(pod.name.clone())),
         _ if pod.is_terminating => WayOut::repair(Cause::Pod(pod.name.clone())),
+        _ if observed.has_revoked_token(pod) && can_be_restarted(observed, pod) => {
+            WayOut::change(&observed.etcd, ObjectChange::RenewToken(pod.ordinal))
+        }
         ReportState::Missing | ReportState::Stale => for_pod_without_agent(observed, pod),
         ReportState::Invalid(_) => WayOut::repair(Cause::Release),
         ReportState::Expired { .. } => WayOut::repair(Cause::ApiServer(pod.name.clone())),
         ReportState::Current(report) => return for_wait_reason(observed, pod, report, cause),
     };
     Some(Stall::new(cause, way_out))
+}
+
+/// Whether a pod's volume outlasts it, and it is absent already, or would be the only absent pod.
+fn can_be_restarted(observed: &Derived, pod: &Pod) -> bool {
+    let are_all_ready = observed.missing_pod().is_none()
+        && observed.pods.iter().all(|pod| pod.is_ready && !pod.is_terminating)
+        && observed.related_etcds.iter().all(|related| related.absences.is_empty());
+    !pod.has_deleted_claim() && (are_all_ready || !pod.is_ready)
 }
 
 fn for_pod_without_agent(observed: &Derived, pod: &Pod) -> WayOut {

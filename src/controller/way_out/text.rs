@@ -147,6 +147,10 @@ impl ObjectChange {
                 "Remove that owner",
                 format!("kubectl patch pvc {claim} -n {namespace} -p '{REMOVE_OWNERS}'"),
             ),
+            Self::RenewToken(ordinal) => with_command(
+                "Wait up to an hour for a new token, or restart the member",
+                format!("kubectl delete pod {} -n {namespace}", etcd.pod_name(*ordinal)),
+            ),
             Self::DeleteAllPods => with_command(
                 "Or interrupt the cluster",
                 format!("kubectl delete pods -n {namespace} -l {}", selector(name)),
