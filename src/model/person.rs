@@ -70,7 +70,13 @@ impl Run {
         let is_admitted = match edit {
             // Only an obstacle knows the right value.
             Edit::Correct(_) => return false,
-            Edit::Recreate | Edit::StartEmpty(_) if world.must_complete() => return false,
+            Edit::Recreate | Edit::StartEmpty(_) | Edit::JoinAgain(_) if world.must_complete() => {
+                return false;
+            }
+            Edit::JoinAgain(_) => {
+                let allow = patch_of(&Edit::AllowQuorumLoss).unwrap();
+                world.update(at, |manifest| json_patch::merge(manifest, &allow)) && world.delete(at)
+            }
             Edit::Scale(replicas) => {
                 world.upkeep.wakes.remove(&at);
                 world.scale(at, *replicas)
@@ -91,8 +97,9 @@ impl Run {
             world.create_under_another_name(at);
         }
         drop(world);
-        if matches!(edit, Edit::Recreate | Edit::RecreateWithoutSource | Edit::StartEmpty(_)) {
-            self.create_again(at, !matches!(edit, Edit::StartEmpty(_)));
+        let keeps_claims = matches!(edit, Edit::Recreate | Edit::RecreateWithoutSource);
+        if keeps_claims || matches!(edit, Edit::StartEmpty(_) | Edit::JoinAgain(_)) {
+            self.create_again(at, keeps_claims);
         }
         if *edit == Edit::RecreateWithoutSource {
             self.world.borrow_mut().sites[at].etcd.spec.etcd.bootstrap_with_existing_cluster = None;
@@ -143,6 +150,7 @@ pub(super) fn patch_of(edit: &Edit) -> Option<Value> {
         | Edit::Recreate
         | Edit::RecreateWithoutSource
         | Edit::Rename
+        | Edit::JoinAgain(_)
         | Edit::StartEmpty(_) => None,
     }
 }
@@ -233,7 +241,9 @@ impl World {
                 site.delete_pod(*ordinal);
             }
             ObjectChange::SwapVolumes(one, other) => return site.swap(*one, *other),
-            ObjectChange::RenewToken(ordinal) => site.delete_pod(*ordinal),
+            ObjectChange::RenewToken(ordinal) | ObjectChange::ReleaseVolume(ordinal, _) => {
+                site.delete_pod(*ordinal)
+            }
             ObjectChange::DeleteAllPods => site.delete_pods(),
             ObjectChange::RemoveFinalizers(_) => site.release_objects(),
             ObjectChange::ScaleSource { replicas, .. } => self.scale_source(*replicas),

@@ -8,6 +8,7 @@ use crate::base::member::stamp::OtherMember;
 use crate::base::member::{Listed, MemberId, Progress, Role, WaitReason, Waiting, quorum};
 use crate::controller::observe::{Membership, Pod};
 use crate::controller::{self, Etcd, ReportState};
+use crate::etcd::ConditionType;
 
 /// One member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -90,7 +91,7 @@ pub(super) fn members(etcd: &Etcd, pods: &[Pod]) -> Vec<Member> {
     others.sort_by(|one, other| one.name.cmp(&other.name));
     members.extend(others);
 
-    if list.is_empty() {
+    if list.is_empty() && !etcd.status.holds(ConditionType::SourcesLeft) {
         members.extend(sources(etcd).map(unseen_source_member));
     }
     members

@@ -9,6 +9,7 @@ use super::stored_messages::{Message, NextStep, quotes_member, without_hint, wit
 use super::summary::{Event, Summary};
 use super::text::{Ages, DISASTERS, errors, join_parts, operation, since, titled, votes};
 use crate::base::member::WaitReason;
+use crate::controller::render::selector;
 use crate::controller::status::explanations;
 use crate::controller::status::stall::WAY_OUT;
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
@@ -189,7 +190,7 @@ impl Summary {
             };
         }
 
-        let pods = format!("-n {namespace} -l app.kubernetes.io/part-of={}", self.name);
+        let pods = format!("-n {namespace} -l {}", selector(&self.name));
         if causes.first().is_some_and(|cause| cause.reason.is_some()) {
             let command = format!("kubectl logs {pods} -c etcd --prefix --tail 30");
             return NextStep { purpose: "read the members' logs".to_owned(), command };

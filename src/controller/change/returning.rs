@@ -10,7 +10,7 @@ use crate::controller::observe::{Derived, Membership, Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
 use crate::controller::safeguard::Safeguard;
-use crate::controller::way_out::{Cause, Edit, OtherCopy, Stall, WayOut};
+use crate::controller::way_out::{Cause, Edit, KeptVolumes, OtherCopy, Stall, WayOut};
 
 pub(super) fn next(observed: &Observed) -> Progress {
     let present = observed.pods.len();
@@ -70,6 +70,9 @@ impl AbsenceCause {
 
 /// Adds the operation that helps if a member's volume or its data is lost for good.
 fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
+    if let Some(left_behind) = explain_left_behind(observed) {
+        return left_behind;
+    }
     if needs_backup(observed) {
         return stall.instead(advise(observed, Remedy::Restore));
     }
@@ -78,6 +81,24 @@ fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
         Some(remedy) => stall.instead(remedy),
         None => stall.or(remedy_for_volume(observed, pod)),
     }
+}
+
+/// Returns the stall of members whose cluster another Etcd has replaced without them.
+fn explain_left_behind(observed: &Observed) -> Option<Stall> {
+    let etcd = &observed.etcd;
+    if has_quorum(observed) || observed.cluster().is_none() || observed.succession().is_some() {
+        return None;
+    }
+
+    let other = &observed.find_departed_etcd()?.etcd;
+    let cause = format!("the Etcd {other} now runs another cluster, without these members");
+    let way_out = if etcd.sources() > 0 {
+        let claims = observed.pods.iter().filter_map(|pod| pod.claim.as_ref());
+        WayOut::edit(etcd, Edit::JoinAgain(KeptVolumes::from_claims(claims)))
+    } else {
+        WayOut::repair(Cause::Manual("lost-nodes.md#a-shared-cluster"))
+    };
+    Some(Stall::new(cause, way_out))
 }
 
 /// Returns what helps if no quorum can form, because of what this member's volume has.
@@ -114,9 +135,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     }
 
     if !status.other_voters.is_empty() {
-        if observed.pods.iter().any(|pod| observed.proves_silence(pod))
-            && let Some(recover) = WayOut::recover_alone(observed)
-        {
+        if let Some(recover) = recover_from_silence(observed) {
             return Some(recover);
         }
         let steps = WayOut::repair(Cause::Manual("restore-new.md#a-shared-cluster"));
@@ -132,6 +151,12 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
         Some(Ok(restore)) => restore.saying("If the lost data won't return, restore a backup"),
         _ => WayOut::repair(Cause::Manual("recover.md")),
     })
+}
+
+/// Returns the recovery without the voters of other owners, if a probe has found them silent.
+fn recover_from_silence(observed: &Observed) -> Option<WayOut> {
+    let is_silent = observed.pods.iter().any(|pod| observed.proves_silence(pod));
+    if is_silent { WayOut::recover_alone(observed) } else { None }
 }
 
 /// Whether each volume is empty or was rolled back, and not all are empty.
@@ -197,9 +222,9 @@ fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> Opt
         Remainder::OwnQuorum => advise(observed, Remedy::Replace(pod)),
         Remainder::QuorumElsewhere => WayOut::new_volume(observed, pod)
             .saying("If its volume stays unusable, give the member a new one"),
-        Remainder::SharedCluster => {
+        Remainder::SharedCluster => recover_from_silence(observed).unwrap_or_else(|| {
             steps("lost-nodes.md#a-shared-cluster", "If its volume stays unusable")
-        }
+        }),
         Remainder::Minority => advise(observed, Remedy::Recover),
         Remainder::Nothing => steps(
             "recover.md",

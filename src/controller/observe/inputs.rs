@@ -97,11 +97,6 @@ pub(crate) struct Inventory {
 }
 
 impl Inputs {
-    /// Returns the image of etcd that the spec, or else the administrator, names.
-    pub(crate) fn wanted_image(&self) -> Option<&str> {
-        self.installation.image(&self.etcd)
-    }
-
     /// Returns the pod template of the Etcd's StatefulSet.
     pub(crate) fn template(&self) -> Option<&Value> {
         Some(at(&self.stateful_set()?.object, "spec.template"))

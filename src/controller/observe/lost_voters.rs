@@ -17,6 +17,12 @@ impl Pod {
         self.report()?.stamp.cluster.probe.as_ref()
     }
 
+    /// Whether the member's volume fails, or lacks its data.
+    pub(super) fn has_lost_data(&self) -> bool {
+        matches!(self.wait_reason(), Some(WaitReason::DataLost | WaitReason::RolledBack))
+            || self.has_failing_disk()
+    }
+
     /// Whether the member has been promoted. Without a quorum, etcd may not tell its role.
     fn has_vote(&self) -> bool {
         self.is_voter() || self.probe().is_some_and(|probe| probe.is_voter)
@@ -38,11 +44,29 @@ impl Derived {
             && self.find_answering_voters().is_none()
     }
 
-    /// Returns another Etcd that is in the cluster. A hibernated Etcd keeps its votes.
+    /// Returns another Etcd that is in the cluster, and has a member that may return. A hibernated
+    /// Etcd keeps its votes.
     pub(crate) fn find_etcd_in_cluster(&self) -> Option<&RelatedEtcd> {
-        let others = &self.etcd.status.other_voters;
-        let has_voter = |related: &&RelatedEtcd| related.names.iter().any(|it| others.contains(it));
-        self.sharing_etcd().or_else(|| self.related_etcds.iter().find(has_voter))
+        self.related_etcds.iter().find(|related| {
+            let is_inside = !related.has_left || self.has_voter_of(related);
+            let is_lost = !related.names.is_empty()
+                && related.names.iter().all(|name| related.lost.contains(name));
+            is_inside && !is_lost
+        })
+    }
+
+    /// Returns an Etcd that had voters in the cluster, and now serves another one.
+    pub(crate) fn find_departed_etcd(&self) -> Option<&RelatedEtcd> {
+        let mut related = self.related_etcds.iter();
+        related.find(|related| self.serves_another_cluster(related) && self.has_voter_of(related))
+    }
+
+    pub(crate) fn serves_another_cluster(&self, related: &RelatedEtcd) -> bool {
+        related.served.is_some_and(|served| Some(served) != self.cluster())
+    }
+
+    fn has_voter_of(&self, related: &RelatedEtcd) -> bool {
+        related.names.iter().any(|name| self.etcd.status.other_voters.contains(name))
     }
 
     /// Returns the cluster of an incomplete join, once a member votes there. A learner may lack
@@ -74,8 +98,6 @@ impl Derived {
     }
 
     fn has_lost_data(&self, pod: &Pod) -> bool {
-        matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::RolledBack))
-            || self.is_stranded(pod)
-            || pod.has_failing_disk()
+        pod.has_lost_data() || self.is_stranded(pod)
     }
 }

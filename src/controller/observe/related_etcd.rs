@@ -8,7 +8,7 @@ use super::absence::{Absence, absences_of_other_etcd};
 use super::connection::MemberIds;
 use super::object::LiveObject;
 use super::pod::Pod;
-use crate::base::member::Config;
+use crate::base::member::{ClusterId, Config};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
@@ -40,6 +40,10 @@ pub(crate) struct RelatedEtcd {
     pub(crate) endangered: Vec<String>,
     /// The members that answer linearizable reads.
     pub(crate) serving: Vec<String>,
+    /// The cluster in which these members answer.
+    pub(crate) served: Option<ClusterId>,
+    /// The members whose volumes fail, or lack their data.
+    pub(crate) lost: Vec<String>,
     pub(crate) namespace: String,
     pub(crate) is_terminating: bool,
     /// Whether the Etcd has members that leave the cluster when the Etcd is deleted.
@@ -64,6 +68,11 @@ impl RelatedEtcd {
         Self {
             endangered: members_if(|pod| pod.has_deleted_claim() && !pod.membership().is_removed()),
             serving: members_if(Pod::proves_quorum),
+            served: pods
+                .iter()
+                .find(|pod| pod.proves_quorum())
+                .and_then(|pod| pod.report()?.cluster),
+            lost: members_if(Pod::has_lost_data),
             namespace: etcd.namespace.clone(),
             is_terminating: etcd.is_terminating,
             is_joiner: etcd.sources() > 0

@@ -23,6 +23,23 @@ fn pvc_that_is_newer_than_the_mount_is_another_one() {
 }
 
 #[test]
+fn pod_without_its_pvc_is_given_up_only_for_a_backup() {
+    let mut world = mounted();
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        lose_role(pod, WaitReason::Unhealthy);
+    }
+    world.pods[1].set_claim(None);
+    let advice = |world: &World| world.condition("DataVolumesReady").message;
+    assert!(!advice(&world).contains("kubectl delete pod"), "{}", advice(&world));
+
+    let report = json!({"until": "2026-11-29T20:05:00Z"});
+    world.pods[1].backup = Some(serde_json::from_value(report).unwrap());
+    let expected = "after 2026-11-29T20:05:00Z: kubectl delete pod main-1 -n shop";
+    assert!(advice(&world).contains(expected), "{}", advice(&world));
+}
+
+#[test]
 fn voter_stays_while_another_etcd_has_deleted_pvcs() {
     for (endangered, leaves) in [(&["old-0"][..], true), (&["old-0", "old-1"], false)] {
         let mut world = mounted();

@@ -165,6 +165,20 @@ fn pvc_deletion_is_not_advised_for_the_last_lasting_copy() {
 }
 
 #[test]
+fn another_cluster_with_the_same_names_proves_no_copy() {
+    let mut world = among(1, &["main-0", "old-0", "old-1"]);
+    silence_node(&mut world, 0);
+    let names = Vec::from(["old-0", "old-1"].map(str::to_owned));
+    world.related_etcds = vec![RelatedEtcd { serving: names.clone(), names, ..Default::default() }];
+    world.assert_message_has("Stalled", "kubectl delete pvc");
+
+    world.related_etcds[0].served = Some(ClusterId(0xdead));
+    let message = world.condition("Stalled").message;
+    assert!(message.contains("now runs another cluster"), "{message}");
+    assert!(!message.contains("kubectl delete pvc"), "{message}");
+}
+
+#[test]
 fn new_volume_is_not_advised_for_a_low_quota() {
     let mut world = at_rest(&three());
     world.uses(&json!({"databaseBytes": 9_u64 << 30}));

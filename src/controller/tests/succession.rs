@@ -159,6 +159,20 @@ fn voters_of_a_hibernated_etcd_are_not_lost() {
 }
 
 #[test]
+fn voters_of_an_etcd_without_usable_volumes_are_lost() {
+    let mut world = without_named_source();
+    let names = vec!["src-0".to_owned(), "src-1".to_owned()];
+    let logs = [Some((2, 90)), Some((2, 80)), Some((2, 80))];
+    world.related_etcds = vec![RelatedEtcd { lost: names.clone(), names, ..Default::default() }];
+    set_probe(&mut world, 0, &[]);
+
+    let mut with_survivor = world.clone();
+    with_survivor.related_etcds[0].lost.pop();
+    assert_eq!(inspect(&mut with_survivor, logs), None);
+    assert_eq!(inspect(&mut world, logs).as_deref(), Some("main-0"));
+}
+
+#[test]
 fn members_stop_only_after_a_fresh_probe() {
     let logs = [Some((2, 90)), Some((2, 80)), Some((2, 80))];
     for answering in [&[][..], &["src-1"]] {

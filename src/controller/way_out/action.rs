@@ -30,6 +30,8 @@ pub(crate) enum Edit {
     Rename,
     /// The Etcd is deleted, and created again without these volumes.
     StartEmpty(KeptVolumes),
+    /// The same, though its members can't leave their cluster. The new Etcd joins its source.
+    JoinAgain(KeptVolumes),
 }
 
 /// A command of etcd-warden.
@@ -63,6 +65,8 @@ pub(crate) enum ObjectChange {
         by_force: bool,
         kept: KeptVolumes,
     },
+    /// The pod with this ordinal is deleted, and with it a volume whose PVC is gone.
+    ReleaseVolume(u32, OtherCopy),
     /// PVCs without a pod are deleted, and their `PersistentVolumes` stay.
     SetClaimsAside(KeptVolumes),
     /// The PVCs of the members with these ordinals are deleted, and so are the pods. None of these

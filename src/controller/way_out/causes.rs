@@ -1,6 +1,7 @@
 //! The ways out for errors about objects, volumes, nodes and Secrets.
 
 use super::action::{Cause, Command, Edit, ObjectChange};
+use super::other_copy::OtherCopy;
 use super::stall::{Stall, WayOut};
 use crate::controller::kind::Kind;
 use crate::controller::observe::copies::DataRisk;
@@ -182,18 +183,34 @@ impl Derived {
     }
 }
 
+/// Returns the way out for a PVC that has lost its finalizer, so that its volume may be gone.
+fn fall_back_on_backup(observed: &Derived) -> Option<WayOut> {
+    if !observed.etcd.status.other_voters.is_empty() || has_quorum(observed) {
+        return None;
+    }
+    let pod = observed.on_deleted_claims().find(|pod| pod.claim.is_none())?;
+    let (proof, until) = OtherCopy::find_in_backup(observed)?;
+
+    let release = WayOut::change(&observed.etcd, ObjectChange::ReleaseVolume(pod.ordinal, proof));
+    Some(release.saying(format!(
+        "If nothing can be saved, give the volume up, and then restore the backup, which may lack \
+         the writes after {until}"
+    )))
+}
+
 fn for_deleted_claims(observed: &Derived, cause: String) -> Stall {
     let etcd = &observed.etcd;
     if observed.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
         let retain = WayOut::repair(Cause::Manual("deleted-pvc.md#no-member-can-start"))
             .saying("If no member can start in its present pod, retain the volume");
-        return Stall::new(cause, retain);
+        return Stall::new(cause, retain).or(fall_back_on_backup(observed));
     }
     if !has_quorum(observed) {
         let save = WayOut::run(etcd, Command::SaveBackup)
             .saying("Without a quorum, no member can copy it. Save it now");
         let steps = WayOut::repair(Cause::Manual("deleted-pvc.md#without-a-quorum"));
-        return Stall::new(cause, save).or(steps.saying("Then follow the steps"));
+        let stall = Stall::new(cause, save).or(steps.saying("Then follow the steps"));
+        return stall.or(fall_back_on_backup(observed));
     }
     if etcd.spec.replicas > 0 {
         return Stall::new(cause, WayOut::run(etcd, Command::RescueVolumes));

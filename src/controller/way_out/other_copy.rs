@@ -4,8 +4,8 @@ use crate::base::member::{ClusterId, Volume, quorum};
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::{CORRUPT, Derived, Pod};
 
-/// Proves that a quorum serves a volume's data from other volumes. Only [`OtherCopy::find`]
-/// creates the proof, and every way out that deletes data needs it.
+/// Proves that a quorum serves a volume's data from other volumes, or that a backup has it. Only
+/// this file creates the proof, and every way out that deletes data needs it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OtherCopy(());
 
@@ -29,11 +29,21 @@ impl OtherCopy {
         is_served.then_some(Self(()))
     }
 
+    /// Returns the proof that a backup has the data, and until when.
+    pub(crate) fn find_in_backup(observed: &Derived) -> Option<(Self, &str)> {
+        let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+        let until = reports.filter_map(|report| report.until.as_deref()).max()?;
+        Some((Self(()), until))
+    }
+
     /// Whether the members of other Etcds that serve from lasting volumes are a quorum of all
     /// voters.
     pub(crate) fn have_others_a_lasting_quorum(observed: &Derived) -> bool {
         let mut lasting = 0;
         for related in &observed.related_etcds {
+            if observed.serves_another_cluster(related) {
+                continue;
+            }
             let serving = related.serving.iter();
             lasting += serving.filter(|member| !related.endangered.contains(member)).count();
         }

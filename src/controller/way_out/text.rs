@@ -61,6 +61,15 @@ impl Edit {
                  Etcd again",
                 kept.retain_before(&format!("{delete} && {}", kept.delete_claims(etcd))),
             ),
+            Self::JoinAgain(kept) => with_command(
+                "If that cluster has the data, retain the volumes, delete this Etcd and its PVCs, \
+                 and create it again, so that it joins",
+                kept.retain_before(&format!(
+                    "kubectl annotate {object} --overwrite {ALLOW_QUORUM_LOSS}=true && {delete} \
+                     && {}",
+                    kept.delete_claims(etcd)
+                )),
+            ),
         }
     }
 }
@@ -125,6 +134,10 @@ impl ObjectChange {
                     etcd.pod_name(*ordinal)
                 ),
                 kept.retain_before(&command_to_delete(etcd, *ordinal, *by_force)),
+            ),
+            Self::ReleaseVolume(ordinal, _) => with_command(
+                "Give the volume up, and then restore the backup",
+                format!("kubectl delete pod {} -n {namespace}", etcd.pod_name(*ordinal)),
             ),
             Self::SetClaimsAside(kept) => with_command(
                 "Retain their volumes, and delete the PVCs",
@@ -220,7 +233,7 @@ impl Cause {
     /// Returns the command that shows more about the cause.
     fn command_to_inspect(&self, etcd: &Etcd) -> String {
         let Etcd { name, namespace, .. } = etcd;
-        let own = format!("-n {namespace} -l app.kubernetes.io/part-of={name}");
+        let own = format!("-n {namespace} -l {}", selector(name));
         match self {
             Self::ApiServer(pod) => format!("kubectl logs {pod} -n {namespace} -c {CONTAINER}"),
             Self::Node(pod) | Self::Pod(pod) => {
