@@ -62,11 +62,6 @@ items:
     - &isProtectedByDefault
       name: isProtectedByDefault
       expression: "false"
-    - name: isProtected
-      expression: >-
-        variables.isEnforced && params.metadata.?annotations[?'etcd-warden.dev/deletion-protection']
-        .orValue(variables.isProtectedByDefault
-        && params.metadata.?annotations[?'confirmation.gardener.cloud/deletion'].orValue('') != 'true' ? 'true' : 'false') != 'false'
     - name: etcd
       expression: "string(params.metadata.name)"
     - &name
@@ -110,6 +105,14 @@ items:
       expression: "dyn(oldObject).?spec.?volumeName.orValue('') != ''"
     - name: isMembersClaim
       expression: "variables.isBound && variables.ordinal.matches('^[0-9]+$') && !variables.isNamesakesClaim"
+    # No pod uses such a PVC, so it would be gone before anyone reads a warning.
+    - name: isHibernatedClaim
+      expression: "variables.hasOurController && variables.isMembersClaim && params.?spec.?replicas.orValue(1) == 0"
+    - name: isProtected
+      expression: >-
+        variables.isEnforced && params.metadata.?annotations[?'etcd-warden.dev/deletion-protection']
+        .orValue(variables.isHibernatedClaim || variables.isProtectedByDefault
+        && params.metadata.?annotations[?'confirmation.gardener.cloud/deletion'].orValue('') != 'true' ? 'true' : 'false') != 'false'
     - name: conditions
       expression: "params.?status.?conditions.orValue([])"
     - name: hasDeletedClaim

@@ -18,7 +18,6 @@ use crate::controller::render::backup_store;
 use crate::controller::takeover::{TakeoverCheck, TakeoverState};
 use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
-use crate::etcd::checks::Schedule;
 use crate::etcd::{ConditionType, Minor, Release, operation};
 
 const TAKEOVER_STEPS: [&str; 7] = [
@@ -121,15 +120,6 @@ async fn check_takeover(
     checks.push(("every member answers", survey.as_ref().err().map(ToString::to_string)));
     if let (Some(found), Some(config)) = (found, preview.config) {
         checks.extend(checks_of_cluster(found, &config, &image));
-    }
-
-    for (field, schedule) in [
-        ("spec.etcd.defragmentationSchedule", &etcd.spec.etcd.defragmentation_schedule),
-        ("spec.backup.fullSnapshotSchedule", &etcd.spec.backup.full_snapshot_schedule),
-    ] {
-        if let Some(difference) = schedule.as_deref().and_then(Schedule::find_difference) {
-            common.wait.say(&format!("WARNING {field} {difference}\n"))?;
-        }
     }
 
     print_checks(common, &checks)?;

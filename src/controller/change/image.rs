@@ -15,7 +15,9 @@ use crate::etcd::operation::{OpStage, OpState};
 pub(crate) const DOWNGRADE: &str = "downgrade";
 
 pub(super) fn shape(observed: &mut Derived) {
-    let kept = if why_image_stays(observed).is_some() { observed.present_image() } else { None };
+    let stays = why_image_stays(observed).is_some();
+    let image = if stays { observed.present_image() } else { observed.wanted_image() };
+    let kept = image.filter(|image| Some(*image) != observed.installation.image(&observed.etcd));
     observed.target.image = kept.map(str::to_owned);
 }
 

@@ -18,6 +18,7 @@ use crate::controller::render::{
     Frozen, Target, current_revision, is_spread, role_name, storage, storage_class,
 };
 use crate::controller::safeguard::Safeguard;
+use crate::etcd::Minor;
 use crate::etcd::RESTORE;
 use crate::etcd::raw::{at, items_of};
 
@@ -71,6 +72,21 @@ impl Deref for Derived {
 }
 
 impl Derived {
+    /// Returns the image of etcd that the spec, or else the administrator, names. Only the spec
+    /// changes a cluster's minor, since that can't be undone without a backup.
+    pub(crate) fn wanted_image(&self) -> Option<&str> {
+        let named = self.installation.image(&self.etcd);
+        if self.etcd.spec.etcd.image.is_some() || !self.has_members {
+            return named;
+        }
+
+        let present = self.present_image();
+        match (present.and_then(Minor::of_image), named.and_then(Minor::of_image)) {
+            (Some(running), Some(default)) if running != default => present,
+            _ => named,
+        }
+    }
+
     /// Derives what follows from the inputs alone. The mechanisms shape the rest.
     pub(crate) fn new(mut inputs: Inputs) -> Self {
         inputs.expire_reports_without_token();

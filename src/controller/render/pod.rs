@@ -63,26 +63,25 @@ pub(super) fn build_spec(render: Render<'_>) -> Result<PodDraft, RenderError> {
 
 fn affinity(render: Render<'_>) -> Option<Affinity> {
     let constraints = &render.etcd.spec.scheduling_constraints;
-    if let Some(affinity) = &constraints.affinity {
-        return Some(affinity.clone());
+    let mut affinity = constraints.affinity.clone();
+    if render.target.spreads && constraints.topology_spread_constraints.is_empty() {
+        let anti_affinity = &mut affinity.get_or_insert_default().pod_anti_affinity;
+        anti_affinity.get_or_insert_with(|| default_anti_affinity(&render.etcd.name));
     }
-
-    let spreads = render.target.spreads && constraints.topology_spread_constraints.is_empty();
-    spreads.then(|| default_affinity(&render.etcd.name))
+    affinity
 }
 
 /// Prefers different nodes, and then different zones. A preference keeps no pod from being
 /// scheduled.
-fn default_affinity(etcd: &str) -> Affinity {
+fn default_anti_affinity(etcd: &str) -> PodAntiAffinity {
     let preferences = vec![
         avoid_members(etcd, "kubernetes.io/hostname", 100),
         avoid_members(etcd, "topology.kubernetes.io/zone", 50),
     ];
-    let anti_affinity = PodAntiAffinity {
+    PodAntiAffinity {
         preferred_during_scheduling_ignored_during_execution: Some(preferences),
         ..PodAntiAffinity::default()
-    };
-    Affinity { pod_anti_affinity: Some(anti_affinity), ..Affinity::default() }
+    }
 }
 
 fn avoid_members(etcd: &str, topology_key: &str, weight: i32) -> WeightedPodAffinityTerm {
@@ -98,7 +97,7 @@ fn avoid_members(etcd: &str, topology_key: &str, weight: i32) -> WeightedPodAffi
 
 /// Whether a pod of an Etcd, or a pod template, has the default anti-affinity.
 pub(crate) fn is_spread(etcd: &str, pod: &Value) -> bool {
-    pod.pointer("/spec/affinity") == Some(&json!(default_affinity(etcd)))
+    pod.pointer("/spec/affinity/podAntiAffinity") == Some(&json!(default_anti_affinity(etcd)))
 }
 
 pub(super) fn pod_security(render: Render<'_>) -> PodSecurityContext {

@@ -24,6 +24,8 @@ pub struct Target {
     /// left.
     pub(crate) pods: u32,
     pub(crate) quota: IntOrText<'static>,
+    /// A lower quota in bytes, which applies once the database is known to fit.
+    pub(crate) postponed_quota: Option<u64>,
     pub(crate) storage_capacity: IntOrText<'static>,
     /// The resources of etcd's container.
     pub(crate) resources: Option<ResourceRequirements>,
@@ -78,6 +80,7 @@ impl Target {
             members: etcd.spec.replicas,
             pods: etcd.spec.replicas,
             quota: etcd.spec.etcd.quota.clone(),
+            postponed_quota: None,
             storage_capacity: etcd.spec.storage_capacity.clone(),
             resources: etcd.spec.etcd.resources.clone(),
             image: None,

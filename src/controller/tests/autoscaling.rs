@@ -31,6 +31,24 @@ fn with_storage() -> World {
 }
 
 #[test]
+fn quota_is_lowered_only_once_the_database_fits() {
+    let quota = |world: &mut World| {
+        world.make();
+        world.config().unwrap().etcd.quota_bytes / MI
+    };
+    let mut world = at_rest(&json!({"replicas": 3, "etcd": {"quota": "128Mi"}}));
+    world.etcd.spec = etcd(&json!({"replicas": 3, "etcd": {"quota": "32Mi"}})).spec;
+    assert_eq!(quota(&mut world), 128, "no member has reported a size");
+
+    world.has_database(40, 20);
+    assert_eq!(quota(&mut world), 128);
+    world.assert_message_has("Stalled", "Raise spec.etcd.quota");
+
+    world.has_database(20, 20);
+    assert_eq!(quota(&mut world), 32);
+}
+
+#[test]
 fn quota_rises_after_the_volumes_and_up_to_its_bound() {
     let mut world = with_storage();
     world.has_database(3000, 3000);

@@ -352,3 +352,17 @@ fn image_changes_only_to_a_minor_that_fits_all_voters() {
         }
     }
 }
+
+#[test]
+fn default_image_changes_the_patch_and_never_the_minor() {
+    let mut world = at_rest(&three());
+    for (default, expected) in [("etcd:v3.7.1", "etcd:v3.6.4"), ("etcd:v3.6.9", "etcd:v3.6.9")] {
+        world.installation.etcd_image = Some(default.to_owned());
+        world.settle();
+        assert_eq!(world.present_image(), Some(expected));
+    }
+
+    world.installation.etcd_image = Some("etcd:v3.7.1".to_owned());
+    assert_writes!(world.settle(), []);
+    assert_eq!(world.condition("Reconciling").status, "False");
+}

@@ -319,6 +319,23 @@ fn only_new_clusters_get_the_default_spread() {
 }
 
 #[test]
+fn node_affinity_keeps_the_default_spread() {
+    let term = json!({"matchExpressions": [{"key": "disk", "operator": "Exists"}]});
+    let required = json!({"nodeSelectorTerms": [term]});
+    let nodes = json!({"requiredDuringSchedulingIgnoredDuringExecution": required});
+    let constraints = json!({"affinity": {"nodeAffinity": nodes}});
+    let mut world = World::new(&json!({"replicas": 3, "schedulingConstraints": constraints}));
+    world.objects.clear();
+
+    for _ in 0..2 {
+        world.make();
+        let affinity = &world.first(Kind::StatefulSet)["spec"]["template"]["spec"]["affinity"];
+        assert_eq!(affinity["nodeAffinity"], nodes);
+        assert!(affinity["podAntiAffinity"].to_string().contains("kubernetes.io/hostname"));
+    }
+}
+
+#[test]
 fn peers_get_no_certificate_that_etcd_would_reject() {
     const WILDCARD: &str = "*.main-peer.shop.svc";
     for (other_name, skips_names, is_used) in [

@@ -3,7 +3,7 @@
 
 use super::druid_schedule::{check_druid_schedule, split_fields};
 use super::{CheckResult, invalid};
-use crate::base::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
+use crate::base::text::phrase::{Phrase, phrase, quote, string};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use chrono::DateTime;
@@ -14,9 +14,6 @@ use jiff::Timestamp;
 struct CronField {
     name: &'static str,
     least: u32,
-    /// The first number that `*` stands for.
-    wildcard_start: u32,
-    /// The largest number, which is also the last that `*` stands for.
     most: u32,
     /// Names of the numbers from `least` on.
     names: &'static [&'static str],
@@ -27,11 +24,11 @@ const MONTHS: [&str; 12] =
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
 const CRON_FIELDS: [CronField; 5] = [
-    CronField { name: "minute", least: 0, wildcard_start: 0, most: 59, names: &[] },
-    CronField { name: "hour", least: 0, wildcard_start: 0, most: 23, names: &[] },
-    CronField { name: "day of month", least: 1, wildcard_start: 1, most: 31, names: &[] },
-    CronField { name: "month", least: 1, wildcard_start: 1, most: 12, names: &MONTHS },
-    CronField { name: "day of week", least: 0, wildcard_start: 1, most: 7, names: &WEEKDAYS },
+    CronField { name: "minute", least: 0, most: 59, names: &[] },
+    CronField { name: "hour", least: 0, most: 23, names: &[] },
+    CronField { name: "day of month", least: 1, most: 31, names: &[] },
+    CronField { name: "month", least: 1, most: 12, names: &MONTHS },
+    CronField { name: "day of week", least: 0, most: 7, names: &WEEKDAYS },
 ];
 
 impl CronField {
@@ -40,12 +37,16 @@ impl CronField {
     fn read_item(&self, item: &str) -> Option<u64> {
         let (range, step) =
             item.split_once('/').map_or((item, None), |(range, step)| (range, Some(step)));
+
+        // Day 7 is another name for Sunday, so a range without an end stops before it.
+        let last = if self.names == WEEKDAYS { 6 } else { self.most };
         let (from, to) = match range.split_once('-') {
             Some((from, to)) => (self.read_number(from)?, self.read_number(to)?),
-            None if matches!(range, "*" | "?") => (self.wildcard_start, self.most),
-            None => self
-                .read_number(range)
-                .map(|from| (from, if step.is_some() { self.most } else { from }))?,
+            None if matches!(range, "*" | "?") => (self.least, last),
+            None => {
+                let from = self.read_number(range)?;
+                (from, if step.is_some() { last.max(from) } else { from })
+            }
         };
 
         // SAT-SUN is a weekend.
@@ -104,7 +105,7 @@ pub(crate) struct Schedule {
     /// The numbers that each field contains, one bit for each.
     numbers: [u64; 5],
     /// Whether the schedule restricts both the day of month and the day of week. A match of either
-    /// is enough then, as in every cron.
+    /// is enough then, as in a `CronJob`.
     is_either_day: bool,
 }
 
@@ -126,55 +127,8 @@ impl Schedule {
         Ok(Self {
             weekday_7: weekday == "7" || weekday.ends_with("-7"),
             numbers,
-            is_either_day: !day.starts_with(['*', '?']) && !weekday.starts_with(['*', '?']),
-        })
-    }
-
-    /// Says that a schedule means something else in a `CronJob` and under etcd-druid. Returns
-    /// `None` if the meaning is the same.
-    pub(crate) fn find_difference(text: &str) -> Option<Mistake> {
-        let theirs = Self::read_as_cron_job(text)?.for_kubernetes();
-        let problem = phrase!(
-            "{} is due on other days here than in a CronJob or under etcd-druid",
-            quote(text)
-        );
-        Some(Mistake::new(problem, phrase!("for theirs, write {}", value(quote(&theirs)))))
-    }
-
-    /// Parses a schedule as a `CronJob` and etcd-druid do, if the result is due on other days than
-    /// our own reading. For both, weekdays are 0 to 6, and a day field with a step restricts the
-    /// days.
-    fn read_as_cron_job(text: &str) -> Option<Self> {
-        let [.., day, _, weekday] = split_fields(expand_macro(text)).ok()?;
-        // The usual schedule, which each review would parse once more.
-        if day == "*" && weekday == "*" {
-            return None;
-        }
-
-        let own = Self::read(text)?;
-        let theirs = CronField { name: "", least: 0, wildcard_start: 0, most: 6, names: &WEEKDAYS };
-
-        // A `CronJob` and etcd-druid reject 7, and a range that runs backwards.
-        let read = |item| theirs.read_item(item).filter(|numbers| (1..1 << 7).contains(numbers));
-        let weekdays = weekday.split(',').try_fold(0, |all, item| Some(all | read(item)?))?;
-
-        let [minutes, hours, days, months, _] = own.numbers;
-        let numbers = [minutes, hours, days, months, weekdays];
-        let other = Self {
-            weekday_7: false,
-            numbers,
             is_either_day: !has_wildcard(day) && !has_wildcard(weekday),
-        };
-
-        let mut dates = (1..=31).flat_map(|day| (0..7).map(move |weekday| (day, weekday)));
-        dates.any(|date| own.is_due_on(date) != other.is_due_on(date)).then_some(other)
-    }
-
-    fn is_due_on(&self, (day, weekday): (u32, u32)) -> bool {
-        let [_, _, days, _, weekdays] = self.numbers;
-        let has_day = days & 1 << day != 0;
-        let has_weekday = (weekdays | weekdays >> 7) & 1 << weekday != 0;
-        if self.is_either_day { has_day || has_weekday } else { has_day && has_weekday }
+        })
     }
 
     /// Whether the schedule is ever due, unlike the 31st of February.
@@ -333,7 +287,7 @@ mod tests {
             ("0 0 31 2 *", "2026-12-20T01:00:00Z", None),
             ("59-1 * * * *", "2026-12-20T01:00:00Z", None),
             ("0 1 19-12 * 2", "2026-12-20T01:00:00Z", Some("2026-12-22T01:00:00Z")),
-            ("0 1 */2 * 2", "2026-12-20T01:00:00Z", Some("2026-12-29T01:00:00Z")),
+            ("0 1 */2 * 2", "2026-12-20T01:00:00Z", Some("2026-12-21T01:00:00Z")),
         ] {
             let after: Timestamp = after.parse().unwrap();
             let found = Schedule::read(text).unwrap().next(after).map(|time| time.to_string());
@@ -343,26 +297,17 @@ mod tests {
 
     /// The expected days are those of `getRange` and `dayMatches` in robfig/cron 3.0.1.
     #[test]
-    fn other_meaning_in_a_cron_job_is_found() {
+    fn days_are_those_of_a_cron_job() {
         let odd = "1,3,5,7,9,11,13,15,17,19,21,23,25,27,29,31";
         for (text, there) in [
-            ("0 3 * * */2", Some("0 3 * * 0,2,4,6".to_owned())),
-            ("0 3 * * 1/2", Some("0 3 * * 1,3,5".to_owned())),
-            ("0 3 */2 * 6", Some(format!("0 3 {odd} * 6"))),
-            ("0 3 5 * 1,*", Some("0 3 5 * *".to_owned())),
-            ("0 3 * * 2/2", None),
-            ("0 3 */2 * *", None),
-            ("0 3 1 * MON", None),
-            ("0 3 * * SAT-SUN", None),
-            ("0 3 */2 * 7", None),
-            ("@weekly", None),
+            ("0 3 * * */2", "0 3 * * 0,2,4,6".to_owned()),
+            ("0 3 * * 1/2", "0 3 * * 1,3,5".to_owned()),
+            ("0 3 * * 2/2", "0 3 * * 2,4,6".to_owned()),
+            ("0 3 */2 * 6", format!("0 3 {odd} * 6")),
+            ("0 3 */2 * *", format!("0 3 {odd} * *")),
+            ("0 3 5 * 1,*", "0 3 5 * *".to_owned()),
         ] {
-            assert_eq!(
-                Schedule::read_as_cron_job(text).map(|other| other.for_kubernetes()),
-                there,
-                "{text}"
-            );
-            assert!(there.is_none_or(|text| Schedule::read_as_cron_job(&text).is_none()), "{text}");
+            assert_eq!(Schedule::read(text).unwrap().for_kubernetes(), there, "{text}");
         }
     }
 

@@ -560,7 +560,13 @@ fn a_protected_cluster_keeps_its_volumes_and_is_repaired() {
     main.change(&json!({"replicas": 0}));
     main.until("Ready", "Unknown", "hibernated");
     assert_eq!(shop.kubectl(&all).rejected().matches("the only copy").count(), 3);
+
+    // No pod would keep these PVCs, so they need no annotation.
+    shop.kubectl(&["annotate", "etcd/main", "etcd-warden.dev/deletion-protection-"]).ok();
+    expect(&shop, "secret/main-ca", Warned);
+    expect(&shop, "pvc/main-main-0", Rejected);
     protect(&shop, "false");
+    expect(&shop, "pvc/main-main-0", Warned);
     main.delete();
     main.until_gone();
     expect(&shop, "pvc,secrets --all", Allowed);

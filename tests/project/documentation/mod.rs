@@ -11,6 +11,7 @@ mod references;
 
 mod pictures;
 mod sample;
+mod selectors;
 mod tour;
 
 #[cfg(test)]

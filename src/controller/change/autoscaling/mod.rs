@@ -2,6 +2,7 @@
 //! the status, and a later reconciliation applies the result like a change of the spec.
 
 mod compute;
+mod quota_floor;
 mod storage;
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Amount;
@@ -15,9 +16,14 @@ use crate::etcd::{Autoscaled, IntOrText, Text};
 
 pub(super) use storage::wants_defragmentation;
 
+pub(super) fn shape(observed: &mut Derived) {
+    apply_result(observed);
+    quota_floor::shape(observed);
+}
+
 /// Lays the stored result over the spec. Nothing is written back, so the spec never differs from a
 /// manifest in Git.
-pub(super) fn shape(observed: &mut Derived) {
+fn apply_result(observed: &mut Derived) {
     let scales_compute = observed.etcd.spec.autoscaling.compute.is_some();
     let Some(scaled) = observed.etcd.status.autoscaling.clone() else { return };
     let target = &mut observed.target;
@@ -65,17 +71,20 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         None
     };
     plan.status.autoscaling = Some(status).filter(|status| *status != Autoscaled::default());
+    if let Some(stall) = quota_floor::find_stall(observed) {
+        return stall.into();
+    }
     news.map_or(Progress::Done, Progress::Working)
 }
 
 /// Returns the highest value that a member reports.
-fn highest(observed: &Observed, value: fn(&Usage) -> u64) -> u64 {
+fn highest(observed: &Derived, value: fn(&Usage) -> u64) -> u64 {
     let pods = (0..observed.target.members).filter_map(|ordinal| observed.pod(ordinal));
     pods.map(|pod| value(&pod.usage())).max().unwrap_or_default()
 }
 
 /// Whether there are members, and every member reports a value.
-fn all_report(observed: &Observed, value: fn(&Usage) -> u64) -> bool {
+fn all_report(observed: &Derived, value: fn(&Usage) -> u64) -> bool {
     let reports = |ordinal| observed.pod(ordinal).is_some_and(|pod| value(&pod.usage()) > 0);
     observed.target.members > 0 && (0..observed.target.members).all(reports)
 }

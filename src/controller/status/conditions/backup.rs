@@ -116,7 +116,8 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessmen
     if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
         let message = format!(
             "the verification of {began:.0} has failed: \
-             kubectl logs -n {} -l app.kubernetes.io/name={}",
+             kubectl logs -n {} -l app.kubernetes.io/name={},\
+             app.kubernetes.io/component=backup-verification",
             etcd.namespace,
             verification_name(&etcd.name)
         );

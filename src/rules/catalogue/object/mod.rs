@@ -276,12 +276,6 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "The time of a schedule never comes."
     ),
     warning!(
-        "schedule-differs",
-        On::Object(only_under!(Warden, schedules::schedule_differs)),
-        "With etcd-warden's controller, a schedule is due on other days than in a CronJob or under \
-         etcd-druid.",
-    ),
-    warning!(
         "store-without-provider",
         On::Object(backup::store_without_provider),
         "The store has no provider, so no backups are taken.",

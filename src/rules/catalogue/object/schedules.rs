@@ -4,7 +4,7 @@ use crate::base::text::phrase::{phrase, quote, string};
 use crate::etcd::Operator;
 use crate::etcd::checks::{Schedule, check_druid_schedule};
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid};
-use crate::rules::input::schedules::{self, WINDOW, druid_schedules};
+use crate::rules::input::schedules::{self, druid_schedules};
 use crate::rules::input::{Settings, View};
 
 /// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs the
@@ -47,16 +47,6 @@ pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
             warnings.add(
                 draft.fix("write a date that exists, and each range with its lower number first"),
             );
-        }
-    }
-}
-
-pub(super) fn schedule_differs(view: &View<'_>, warnings: &mut WarningCollector) {
-    let window = view.spec().and_then(|spec| spec.maintenance_window.get()?.schedule.text());
-    let window = window.map(|text| (WINDOW, text));
-    for (field, text) in schedules::schedules(view).chain(window) {
-        if let Some(difference) = Schedule::find_difference(text) {
-            warnings.add(field_warning(field, "").explain(difference));
         }
     }
 }
