@@ -106,12 +106,12 @@ impl RecoveryError {
     }
 
     /// Whether an object doesn't exist.
-    pub(crate) const fn is_not_found(&self) -> bool {
+    pub(crate) fn is_not_found(&self) -> bool {
         matches!(self, Self::Store(error) if error.is_not_found())
     }
 
     /// Whether a single object is gone or damaged, so that another object may do.
-    pub(super) const fn is_about_object(&self) -> bool {
+    pub(super) fn is_about_object(&self) -> bool {
         match self {
             Self::Store(error) => error.is_about_object(),
             Self::Part { .. } | Self::Snapshot(_) | Self::Database(_) => true,

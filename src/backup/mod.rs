@@ -19,6 +19,7 @@ pub(crate) mod cursor;
 pub(crate) mod data_dir;
 pub(crate) mod druid;
 pub(crate) mod error;
+mod expiry;
 pub(crate) mod history;
 pub(crate) mod import;
 pub(crate) mod interval;

@@ -76,11 +76,15 @@ fn matters(reported: &State, state: &State) -> bool {
         (Some(before), Some(now)) => now.duration_since(before) >= REPORT_INTERVAL,
         (before, now) => before != now,
     };
+    let expiry =
+        |state: &State| state.expiry_fault.as_ref().map(|fault| without_digits(&fault.message));
+
     is_newer
         || reported.from != state.from
         || reported.verified != state.verified
         || reported.fault.as_deref().map(without_digits)
             != state.fault.as_deref().map(without_digits)
+        || expiry(reported) != expiry(state)
         || reported.requested != state.requested
 }
 
@@ -95,12 +99,14 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
     let client = cluster.ok_or("the pod has no service account token")?.client;
 
     let text = |time: Option<Timestamp>| time.map(|time| format!("{time:.0}"));
+    let shown = |fault: &str| escaped(&shortened(fault, FAULT_MAX));
     let report = BackupReport {
         from: text(state.from),
         until: text(state.until),
         verified: text(state.verified),
-        fault: state.fault.as_ref().map(|fault| escaped(&shortened(fault, FAULT_MAX))),
+        fault: state.fault.as_deref().map(shown),
         fault_is_notice: state.fault_is_notice,
+        expiry_fault: state.expiry_fault.as_ref().map(|fault| shown(&fault.message)),
         requested: state.requested.clone(),
     };
     let annotations = json!({ BACKUP_REPORT: format::encode(&report) });
@@ -118,6 +124,7 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::ship::ExpiryFault;
 
     #[test]
     fn only_changes_that_matter_are_reported() {
@@ -130,5 +137,8 @@ mod tests {
         assert!(matters(&state, &State { from: at(1), ..state.clone() }));
         assert!(matters(&state, &State { verified: at(9), ..state.clone() }));
         assert!(matters(&state, &State { fault: Some("x".to_owned()), ..state.clone() }));
+
+        let fault = ExpiryFault { after: Timestamp::UNIX_EPOCH, message: "locked".to_owned() };
+        assert!(matters(&state, &State { expiry_fault: Some(fault), ..state.clone() }));
     }
 }

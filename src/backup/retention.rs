@@ -84,8 +84,7 @@ fn period(taken: Timestamp, now: Timestamp) -> Option<RetentionPeriod> {
 }
 
 impl Retention {
-    /// Returns the objects that can be deleted, in an order in which the deletion may stop at any
-    /// time.
+    /// Returns the objects that can be deleted.
     pub(crate) fn expired(&self, timeline: &Timeline, now: Timestamp) -> Vec<Object> {
         let begin = now.saturating_sub(self.log).unwrap_or(Timestamp::MIN);
         // This snapshot is needed to recover the beginning of the retention period.
@@ -120,7 +119,7 @@ impl Retention {
     }
 
     /// Returns the names of all objects in a store that the backup of the timeline `current`
-    /// deletes, in the order of deletion.
+    /// deletes.
     pub(super) fn expired_names(
         &self,
         catalog: &Catalog,
@@ -147,8 +146,6 @@ impl Retention {
             labels.extend(its_labels.iter().map(|label| label.name(id)));
         }
 
-        // A description is deleted before its snapshot, so that no description refers to a missing
-        // snapshot.
         let names = objects.iter().flat_map(|object| match object {
             Object::Full(id, full) => [
                 Some(full.name(*id)),
@@ -199,14 +196,12 @@ fn is_still_described(catalog: &Catalog, expired: &[Object], snapshot: &str) -> 
     })
 }
 
-/// Returns all objects of a timeline. The label `Replaced`, which lets the objects expire, comes
-/// last.
+/// Returns all objects of a timeline.
 fn all_objects(history: &History) -> (Vec<Object>, Vec<Label>) {
     let Timeline { cluster: id, parts, notes, .. } = &history.timeline;
     let parts = parts.iter().map(|part| Object::Part(*id, *part));
     let fulls = history.described().map(|full| Object::Full(*id, *full));
-    let mut labels = history.labels.clone();
-    labels.sort_by_key(|label| matches!(label, Label::Replaced(_)));
+    let labels = history.labels.clone();
     (parts.chain(fulls).chain(notes.iter().map(|note| Object::Note(*id, *note))).collect(), labels)
 }
 

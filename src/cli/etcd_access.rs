@@ -139,7 +139,7 @@ impl EtcdAccess {
     }
 }
 
-fn with_default_scheme(url: &str, scheme: &str) -> String {
+pub(super) fn with_default_scheme(url: &str, scheme: &str) -> String {
     if url.contains("://") { url.to_owned() } else { format!("{scheme}://{url}") }
 }
 

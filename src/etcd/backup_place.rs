@@ -41,7 +41,7 @@ impl BackupPlace {
                 .to_owned(),
             secret: secret.map(|name| (namespace.to_owned(), name.to_owned())),
             container: store.container.text()?.to_owned(),
-            prefix: store.prefix.text()?.trim_matches('/').to_owned(),
+            prefix: clean_prefix(store.prefix.text()?),
         })
     }
 
@@ -62,6 +62,19 @@ impl BackupPlace {
     pub(crate) fn prefix(&self) -> &str {
         &self.prefix
     }
+}
+
+/// Returns the path that a prefix means. etcd-backup-restore resolves it in the same way.
+pub(crate) fn clean_prefix(prefix: &str) -> String {
+    let mut segments = Vec::new();
+    for segment in prefix.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." => _ = segments.pop(),
+            _ => segments.push(segment),
+        }
+    }
+    segments.join("/")
 }
 
 /// Whether an Etcd joins another cluster, or has joined such a cluster and the other members are
@@ -115,9 +128,12 @@ mod tests {
         };
 
         let first = of_store("shop", &store);
-        for same in
-            [json!({"provider": "S3"}), json!({"prefix": "/a/b/"}), json!({"endpointOverride": ""})]
-        {
+        for same in [
+            json!({"provider": "S3"}),
+            json!({"prefix": "/a/b/"}),
+            json!({"prefix": "./a//b"}),
+            json!({"endpointOverride": ""}),
+        ] {
             assert_eq!(of_store("shop", &store_with(same.clone())), first, "{same}");
         }
 

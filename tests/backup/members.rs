@@ -10,7 +10,7 @@ use super::client::{Client, PASSWORD, number};
 use super::cluster::Cluster;
 use super::druid::etcdctl;
 use super::exact::{put, recovered_revision, start_backup};
-use super::program::{fail, succeed};
+use super::program::{Backup, count_fulls, fail, succeed, until};
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
@@ -113,5 +113,41 @@ fn mount_point_gets_a_member_without_old_alarms() {
 
         cluster.replace_by(&target);
         assert_eq!(put(&cluster), before + 1, "{minor}");
+    }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn endpoint_without_a_scheme_is_completed() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = Backup::start_at(&cluster.client(0).to_string(), &cluster, 0, &text, &[]);
+    until("there is a snapshot", || count_fulls(&store) == 1);
+    backup.stop();
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn flags_that_the_member_rejects_end_the_backup() {
+    let mut cluster = Cluster::start_with("3.6", 2, &["--bcrypt-cost=4"]);
+    let (_, store) = store_in(&cluster);
+    let log = Backup::start_at(&cluster.url(1), &cluster, 0, &store, &[]).wait_for_failure();
+    assert!(log.contains("give the endpoint and the data directory of one member"), "{log}");
+
+    // A member that starts later is checked then.
+    cluster.kill(1);
+    let backup = Backup::start_at(&cluster.url(1), &cluster, 0, &store, &[]);
+    until("it waits", || backup.log().contains("the member doesn't answer"));
+    cluster.start_member(1);
+    backup.wait_for_failure();
+    cluster.until_writable();
+
+    etcdctl(&cluster, &["user", "add", &format!("root:{PASSWORD}")]);
+    etcdctl(&cluster, &["auth", "enable"]);
+    let file = cluster.directory().join("password");
+    fs::write(&file, "wrong").unwrap();
+    for flags in [&[][..], &["--user=root", "--password-file", file.to_str().unwrap()]] {
+        let log = Backup::start(&cluster, 0, &store, flags).wait_for_failure();
+        assert!(log.contains("user"), "{log}");
     }
 }

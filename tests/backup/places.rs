@@ -83,7 +83,7 @@ fn certificates_as_openssl_writes_them_work() {
                 format!("--cert {name}.crt --key {name}.key")
             };
             let line = format!(
-                "run {} --data-dir data --endpoint {url} --cacert server.crt {own}",
+                "run {} --data-dir data --endpoint {host}:2379 --cacert server.crt {own}",
                 store.path().display()
             );
 
@@ -96,6 +96,17 @@ fn certificates_as_openssl_writes_them_work() {
                 ),
                 "invalid peer certificate",
             );
+        }
+
+        // Flags that don't fit the member's TLS end the backup.
+        let mut wrong = vec![("", "the member has TLS"), ("--cacert other.crt", "certificate")];
+        wrong.extend((!trust.is_empty()).then_some(("--cacert server.crt", "certificate")));
+        for (flags, expected) in wrong {
+            let line = format!("run . --data-dir data --endpoint {host}:2379 {flags}");
+            let mut backup = Running::start(command(&[]).stderr(Stdio::piped()), directory, &line);
+            until(&format!("{line} fails"), || backup.0.try_wait().unwrap().is_some());
+            let error = std::io::read_to_string(backup.0.stderr.take().unwrap()).unwrap();
+            assert!(!backup.0.wait().unwrap().success() && error.contains(expected), "{error}");
         }
 
         let config = format!(

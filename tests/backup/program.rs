@@ -62,11 +62,22 @@ pub struct Backup {
 impl Backup {
     /// Backs up a member to a store.
     pub fn start(cluster: &Cluster, member: usize, store: &str, flags: &[&str]) -> Self {
+        Self::start_at(&cluster.url(member), cluster, member, store, flags)
+    }
+
+    /// Does the same, with another endpoint.
+    pub fn start_at(
+        endpoint: &str,
+        cluster: &Cluster,
+        member: usize,
+        store: &str,
+        flags: &[&str],
+    ) -> Self {
         let log =
             cluster.directory().join(format!("backup-{member}-{:08x}.log", fastrand::u32(..)));
         let mut command = command(&[]);
         command
-            .args(["run", store, "--endpoint", &cluster.url(member), "--data-dir"])
+            .args(["run", store, "--endpoint", endpoint, "--data-dir"])
             .arg(cluster.data(member));
 
         let period: &[&str] = if flags.contains(&"--period") { &[] } else { &["--period", "1s"] };
@@ -95,6 +106,13 @@ impl Backup {
     pub fn stop(self) {
         self.terminate();
         self.wait();
+    }
+
+    /// Waits until it has failed. Returns its log.
+    pub fn wait_for_failure(mut self) -> String {
+        until("the backup has ended", || !self.is_running());
+        assert!(!self.process.wait().unwrap().success());
+        self.log()
     }
 
     /// Waits until it has ended.

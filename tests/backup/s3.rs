@@ -4,7 +4,7 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::providers::Server;
 use super::relay::{Listener, forward, read_head};
@@ -31,6 +31,12 @@ pub enum Mode {
     Cuts(u64),
     /// It never answers the second part of an upload.
     Stalls,
+    /// It answers 503 above so many requests in a second.
+    Throttles(usize),
+    /// It has no bulk deletion, and answers 403 to the deletion of a part of the WAL.
+    LocksParts,
+    /// A proxy drops the signed header of a conditional write.
+    DropsConditions,
 }
 
 struct Shared {
@@ -38,6 +44,8 @@ struct Shared {
     /// The first line of each request.
     requests: Vec<String>,
     has_conflicted: bool,
+    /// When the requests were served that count for the limit.
+    served: Vec<Instant>,
 }
 
 pub struct S3 {
@@ -50,8 +58,12 @@ pub struct S3 {
 impl S3 {
     pub fn start(mode: Mode) -> Self {
         let (server, credentials) = Server::start_s3();
-        let shared =
-            Arc::new(Mutex::new(Shared { mode, requests: Vec::new(), has_conflicted: false }));
+        let shared = Arc::new(Mutex::new(Shared {
+            mode,
+            requests: Vec::new(),
+            has_conflicted: false,
+            served: Vec::new(),
+        }));
         let (address, of_proxy) = (server.address, shared.clone());
         let proxy = Listener::start((address.ip(), 9001).into(), move |client| {
             serve(client, address, &of_proxy)
@@ -102,6 +114,16 @@ fn decide(
         }
         Mode::NoConditions if is_conditional => Some(("501 Not Implemented", "NotImplemented")),
         Mode::AppendOnly if deletes => Some(("403 Forbidden", "AccessDenied")),
+        Mode::Throttles(rate) => {
+            shared.served.retain(|at| at.elapsed() < Duration::from_secs(1));
+            let is_served = shared.served.len() < rate;
+            shared.served.extend(is_served.then(Instant::now));
+            (!is_served).then_some(("503 Slow Down", "SlowDown"))
+        }
+        Mode::LocksParts if line.contains("?delete") => Some(("400 Bad Request", "NotImplemented")),
+        Mode::LocksParts if deletes && line.contains("/log/") => {
+            Some(("403 Forbidden", "RetentionPolicyNotMet"))
+        }
         Mode::ObjectLock
             if is_put
                 && !headers.contains("x-amz-checksum-")
@@ -115,7 +137,7 @@ fn decide(
 }
 
 fn serve(mut client: TcpStream, server: SocketAddr, shared: &Mutex<Shared>) -> io::Result<()> {
-    let (line, headers) = read_head(&mut client)?;
+    let (line, mut headers) = read_head(&mut client)?;
     let lower = headers.to_lowercase();
     let (mode, error) = decide(shared, &line, &lower);
     if let Some((status, code)) = error {
@@ -132,6 +154,7 @@ fn serve(mut client: TcpStream, server: SocketAddr, shared: &Mutex<Shared>) -> i
 
     match mode {
         Mode::Slow(time) => std::thread::sleep(time),
+        Mode::DropsConditions => headers = headers.replace("if-none-match: *\r\n", ""),
         Mode::Stalls if line.contains("partNumber=2") => {
             return io::copy(&mut client, &mut io::sink()).map(drop);
         }

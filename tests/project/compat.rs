@@ -184,6 +184,7 @@ mod tests {
             verified: None,
             fault: Some(text("the store doesn't answer")),
             fault_is_notice: false,
+            expiry_fault: None,
             requested: None,
         }
     }

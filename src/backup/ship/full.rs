@@ -3,9 +3,10 @@
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::{Link, ShipError, UploadPlace};
+use super::{ExpiryFault, Link, ShipError, UploadPlace};
 use crate::backup::catalog::Catalog;
 use crate::backup::data_dir::follower::FollowError;
+use crate::backup::expiry::delete_expired;
 use crate::backup::label::Label;
 use crate::backup::object::Full;
 use crate::backup::snapshot::{self, now_in_seconds};
@@ -40,9 +41,20 @@ impl Link {
             "took a full snapshot"
         );
 
+        // The last result stands until this deletion has one.
+        self.backup.state.send_modify(|state| {
+            if let Some(fault) = &mut state.expiry_fault {
+                fault.after = full.taken;
+            }
+        });
+
         // A deletion that fails now is repeated after the next snapshot.
-        if let Some(Err(error)) = stop.run_until_cancelled(self.expire(place, &full)).await {
-            tracing::warn!(%error, "expired backups stay");
+        if let Some(expired) = stop.run_until_cancelled(self.expire(place, &full)).await {
+            let fault = expired.err().map(|error| {
+                tracing::warn!(%error, "expired backups stay");
+                ExpiryFault { after: full.taken, message: error.to_string() }
+            });
+            self.backup.state.send_modify(|state| state.expiry_fault = fault);
         }
         Ok(full)
     }
@@ -80,8 +92,9 @@ impl Link {
         if let Some(expired) = expired.filter(|expired| !expired.is_empty()) {
             tracing::info!(objects = expired.len(), "deletes expired backups");
             drop(catalog);
-            store.delete(expired).await?;
+            let deleted = delete_expired(store, expired).await;
             self.report(&Catalog::read(store).await?, directory);
+            deleted?;
         }
 
         Ok(())

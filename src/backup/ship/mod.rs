@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use self::observer::Observer;
 use self::upload::Upload;
 use super::catalog::Catalog;
+use super::expiry::ExpiryError;
 use super::history::TimelineId;
 use super::retention::Retention;
 use super::snapshot::SnapshotError;
@@ -74,10 +75,21 @@ pub(crate) struct State {
     /// Whether the fault is the notice that this cluster began empty over another cluster's
     /// backups.
     pub fault_is_notice: bool,
+    /// Why expired backups stay in the store.
+    pub expiry_fault: Option<ExpiryFault>,
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
     /// Whether this member was the last to upload. Such a member continues after an interruption.
     pub is_working: bool,
+}
+
+/// Why expired backups have stayed after a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ExpiryFault {
+    /// When that snapshot was taken. The member that takes a later one reports its own result.
+    pub after: Timestamp,
+    /// The error.
+    pub message: String,
 }
 
 /// An etcd that is backed up.
@@ -122,6 +134,9 @@ pub(crate) enum ShipError {
     /// The store can't be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// Expired objects can't be deleted.
+    #[error(transparent)]
+    Expiry(#[from] ExpiryError),
     /// A certificate can't be read.
     #[error("can't read {path}: {cause}", path = .path.display())]
     Certificate {
@@ -281,11 +296,13 @@ impl Link {
         }
 
         let newest = history.and_then(|history| history.periods().pop());
+        let taken = history.and_then(|history| Some(history.timeline.fulls.last()?.taken));
         self.backup.state.send_modify(|state| {
             if notice.is_some() {
                 state.fault = notice;
                 state.fault_is_notice = true;
             }
+            state.expiry_fault.take_if(|fault| taken > Some(fault.after));
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
             state.verified = history.and_then(|history| history.timeline.verified());

@@ -8,15 +8,14 @@ use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use object_store::{GetOptions, GetRange, GetResult, GetResultPayload};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{SILENCE, Store, StoreError, generic, within};
+use super::error::Cause;
+use super::{SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Opener;
 
 /// How often a download is resumed without a single new byte.
 const RESUMES_MAX: u32 = 3;
 /// How much of a local file is read at once, in bytes.
 const PIECE_BYTES: u64 = 1024 * 1024;
-/// Number of objects that are fetched at the same time.
-const CONCURRENT_DOWNLOADS: usize = 128;
 /// How much is fetched ahead, in stored bytes.
 pub(crate) const AHEAD: u64 = 16 * 1024 * 1024;
 
@@ -42,7 +41,7 @@ impl Download {
                     self.read += piece.len() as u64;
                     return Ok(Some(piece));
                 }
-                Ok(None) => generic("the download ended early"),
+                Ok(None) => Cause::Other("the download ended early".to_owned()),
                 Err(error) => error,
             };
 
@@ -57,12 +56,19 @@ impl Download {
                 GetOptions { range, if_match: self.e_tag.clone(), ..GetOptions::default() };
             self.pieces = match self.store.get(&self.name, options).await {
                 Ok(found) => pieces_of(found),
-                Err(error) => stream::iter([Err(error)]).boxed(),
+                Err(cause @ Cause::Answer(_)) => {
+                    return Err(self.store.failed(format!("read {}", self.name))(cause));
+                }
+                Err(cause) => stream::iter([Err(generic(cause))]).boxed(),
             };
         }
 
         Ok(None)
     }
+}
+
+fn generic(cause: impl std::error::Error + Send + Sync + 'static) -> object_store::Error {
+    object_store::Error::Generic { store: "store", source: cause.into() }
 }
 
 fn pieces_of(found: GetResult) -> Pieces {
@@ -86,8 +92,9 @@ async fn read_piece(file: std::fs::File) -> object_store::Result<Option<(Bytes, 
 }
 
 impl Store {
-    async fn get(&self, name: &str, options: GetOptions) -> object_store::Result<GetResult> {
-        within(SILENCE, self.objects.get_opts(&self.path(name), options)).await
+    async fn get(&self, name: &str, options: GetOptions) -> Result<GetResult, Cause> {
+        let path = self.prefix.find(name);
+        self.patiently(self.patience, || self.objects.get_opts(&path, options.clone())).await
     }
 
     /// Reads a small object.
@@ -153,7 +160,7 @@ impl Prefetch {
 
     fn request(&mut self) {
         let mut used: u64 = self.requested.iter().map(|(size, _)| size).sum();
-        while self.requested.len() < CONCURRENT_DOWNLOADS
+        while self.requested.len() < self.store.pace.concurrency()
             && let Some((name, size)) = self
                 .later
                 .pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= AHEAD)
@@ -168,8 +175,8 @@ impl Prefetch {
     /// Returns the content of the next object.
     pub(crate) async fn next(&mut self) -> Result<Bytes, StoreError> {
         let read = match self.requested.pop_front() {
-            Some((_, task)) => task.await.map_err(generic),
-            None => Err(generic("all objects were read")),
+            Some((_, task)) => task.await.map_err(|error| Cause::Other(error.to_string())),
+            None => Err(Cause::Other("all objects were read".to_owned())),
         };
         self.request();
         read.map_err(self.store.failed("read the next object".to_owned()))?

@@ -1,7 +1,21 @@
 //! An object store with backups: S3 and compatible stores, Azure, Google Cloud Storage, or a
 //! directory.
+//!
+//! A request passes `pace`, the client of `object_store`, and `http`, which reduces an error
+//! response to an `answer`.
 
+mod answer;
+#[cfg(test)]
+mod behaviour;
+mod delete;
 mod download;
+mod error;
+mod http;
+mod list;
+#[cfg(test)]
+pub(super) mod mock;
+mod pace;
+mod prefix;
 mod providers;
 mod trust;
 mod upload;
@@ -15,20 +29,26 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use object_store::aws::AmazonS3ConfigKey;
+use object_store::client::{HttpConnector, ReqwestConnector};
+use object_store::list::PaginatedListStore;
 use object_store::local::LocalFileSystem;
-use object_store::path::Path as ObjectPath;
 use object_store::{ObjectStore, RetryConfig};
 
+pub(crate) use self::delete::Remaining;
 pub(crate) use self::download::{AHEAD, Prefetch};
+use self::error::Cause;
+pub(crate) use self::error::StoreError;
+use self::http::AnswerConnector;
+use self::pace::{PATIENCE, Pace};
+use self::prefix::Prefix;
 use self::providers::{azure, google, s3};
-use self::trust::NewClient;
+use self::trust::Connector;
 pub(crate) use self::upload::Upload;
 use super::cipher::{CipherError, Keys, NoKey};
 use super::object::Object;
-use crate::base::text::causes;
 use crate::base::text::file::FileText;
-use crate::base::text::{escaped, sha256};
+use crate::base::text::sha256;
 
 /// How long a store may be silent. No request has a total timeout, since a large snapshot can take
 /// hours.
@@ -85,13 +105,14 @@ impl FromStr for Location {
         };
 
         let (container, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-        let is_plain = |text: &str| !text.contains(['?', '#', '@', ' ']);
+        // A password with a slash would continue in the prefix.
+        let has_password = container.contains(':') && prefix.contains('@');
 
-        // In a host, a backslash would end the name.
+        // In a host, a backslash would end the name. A store's URL takes no parameters.
         if container.is_empty()
-            || container.contains('\\')
-            || !is_plain(container)
-            || !is_plain(prefix)
+            || container.contains(['\\', '#', '@', ' '])
+            || rest.contains('?')
+            || has_password
         {
             return Err(NoLocation);
         }
@@ -223,6 +244,12 @@ impl Credentials {
         self.files.get(key).map(String::as_str).filter(|value| !value.is_empty())
     }
 
+    /// Returns the keys that the store knows, too.
+    fn keys(&self) -> Vec<String> {
+        let names = ["secretAccessKey", "sseCustomerKey", "storageKey"];
+        names.iter().filter_map(|name| self.get(name)).map(str::to_owned).collect()
+    }
+
     fn is(&self, key: &str) -> bool {
         self.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
@@ -273,81 +300,43 @@ fn hash(paths: &[PathBuf]) -> Option<String> {
 /// Key of a Google service account in a Secret.
 const SERVICE_ACCOUNT: &str = "serviceaccount.json";
 
-/// Why a store can't be used.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum StoreError {
-    /// The credentials can't be read, or a required key is missing.
-    #[error("{0}")]
-    Credentials(String),
-    /// The settings are wrong.
-    #[error("can't use {location}: {cause}")]
-    Setup {
-        /// The store.
-        location: String,
-        /// The client's error.
-        cause: object_store::Error,
-    },
-    /// An object can't be encrypted or decrypted.
-    #[error("{name} in {location}: {cause}")]
-    Cipher {
-        /// The store.
-        location: String,
-        /// The object.
-        name: String,
-        /// What is wrong.
-        cause: CipherError,
-    },
-    /// A directory doesn't exist, or is gone.
-    #[error(
-        "there is no directory {0}: create it, mount its volume, or write a URL such as \
-         s3://bucket/path"
-    )]
-    Gone(String),
-    /// A request failed.
-    #[error("{location}: can't {action}: {}{}", escaped(&causes(.cause)), remedy(.cause))]
-    Request {
-        /// The store.
-        location: String,
-        /// What was tried.
-        action: String,
-        /// The client's error.
-        cause: object_store::Error,
-    },
-}
-
-impl StoreError {
-    /// Whether an object doesn't exist.
-    pub(super) const fn is_not_found(&self) -> bool {
-        matches!(self, Self::Request { cause: object_store::Error::NotFound { .. }, .. })
-    }
-
-    /// Whether one object is gone or unreadable, while the store works.
-    pub(super) const fn is_about_object(&self) -> bool {
-        self.is_not_found() || matches!(self, Self::Cipher { .. })
-    }
-}
-
-fn remedy(error: &object_store::Error) -> &'static str {
-    match error {
-        object_store::Error::Unauthenticated { .. } => {
-            " (the store doesn't accept the credentials)"
-        }
-        object_store::Error::PermissionDenied { .. } => {
-            " (the credentials are valid, but don't allow this: they need to list, read, create \
-             and delete objects)"
-        }
-        _ => "",
-    }
-}
-
 /// A store with the backups of an etcd.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
     objects: Arc<dyn ObjectStore>,
+    /// `None` for a directory.
+    pages: Option<Pages>,
     location: Location,
+    prefix: Arc<Prefix>,
     keys: Option<Keys>,
+    pace: Arc<Pace>,
+    /// For how long a listing or a download is repeated while the store throttles or fails.
+    patience: Duration,
     /// Whether the store has answered that it has no conditional writes.
     rejects_conditions: Arc<AtomicBool>,
+}
+
+/// Lists a store page by page.
+#[derive(Clone)]
+struct Pages {
+    client: Arc<dyn PaginatedListStore>,
+    /// Whether a listing can begin after a name. S3 Express rejects that.
+    takes_offset: bool,
+}
+
+impl fmt::Debug for Pages {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Pages")
+    }
+}
+
+/// Returns both interfaces of a cloud's client.
+fn with_pages(
+    client: impl ObjectStore + PaginatedListStore,
+    takes_offset: bool,
+) -> (Arc<dyn ObjectStore>, Option<Pages>) {
+    let client = Arc::new(client);
+    (client.clone(), Some(Pages { client, takes_offset }))
 }
 
 /// An object in a store, with its size.
@@ -362,64 +351,84 @@ pub(crate) struct Listed {
 impl Store {
     /// Opens a store. The first request shows whether the store exists.
     pub(crate) fn open(location: Location, credentials: &Credentials) -> Result<Self, StoreError> {
-        Self::open_with_client(location, credentials, reqwest::Client::builder)
+        let trusting = match location.provider {
+            Provider::S3 | Provider::Azure => {
+                Connector::from_credentials(credentials, reqwest::Client::builder)?
+            }
+            Provider::Google | Provider::Directory => None,
+        };
+        match trusting {
+            Some(connector) => Self::open_with(location, credentials, connector),
+            None => Self::open_with(location, credentials, ReqwestConnector::default()),
+        }
     }
 
-    /// Opens a store. If the credentials have a `trustedCaCert`, the HTTP clients start from
-    /// `new_client`.
-    fn open_with_client(
+    /// Opens a store, with HTTP clients from `connector`.
+    fn open_with(
         location: Location,
         credentials: &Credentials,
-        new_client: NewClient,
+        connector: impl HttpConnector,
     ) -> Result<Self, StoreError> {
         let setup = |cause| StoreError::Setup { location: location.to_string(), cause };
         let endpoint = location.endpoint.as_deref();
         let retry = RetryConfig { max_retries: 5, ..RetryConfig::default() };
         let container = location.container.as_str();
+        let pace = Arc::new(Pace::new());
+        let connector = AnswerConnector {
+            inner: Arc::new(connector),
+            pace: Arc::clone(&pace),
+            keys: credentials.keys(),
+        };
 
-        let objects: Arc<dyn ObjectStore> = match location.provider {
+        let (objects, pages) = match location.provider {
             Provider::S3 => {
-                let builder = s3(credentials, container, endpoint, new_client)?;
-                Arc::new(
-                    builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?,
-                )
+                let builder = s3(credentials, container, endpoint)?.with_bucket_name(container);
+                let builder = builder.with_retry(retry).with_http_connector(connector);
+                let express = builder.get_config_value(&AmazonS3ConfigKey::S3Express);
+                let takes_offset = express.is_none_or(|value| value == "false");
+                with_pages(builder.build().map_err(setup)?, takes_offset)
             }
             Provider::Azure => {
-                let builder = azure(credentials, endpoint, new_client)?;
-                Arc::new(
-                    builder
-                        .with_container_name(container)
-                        .with_retry(retry)
-                        .build()
-                        .map_err(setup)?,
-                )
+                let builder = azure(credentials, endpoint)?.with_container_name(container);
+                let builder = builder.with_retry(retry).with_http_connector(connector);
+                with_pages(builder.build().map_err(setup)?, /* takes_offset */ true)
             }
             Provider::Google => {
-                let builder = google(credentials, endpoint)?;
-                Arc::new(
-                    builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?,
-                )
+                let builder = google(credentials, endpoint)?.with_bucket_name(container);
+                let builder = builder.with_retry(retry).with_http_connector(connector);
+                with_pages(builder.build().map_err(setup)?, /* takes_offset */ true)
             }
             Provider::Directory => {
                 let path = PathBuf::from(container);
                 if !path.is_dir() {
                     return Err(StoreError::Gone(container.to_owned()));
                 }
-                Arc::new(LocalFileSystem::new_with_prefix(path).map_err(setup)?.with_fsync(true))
+                let files = LocalFileSystem::new_with_prefix(path).map_err(setup)?;
+                (Arc::new(files.with_fsync(true)) as Arc<dyn ObjectStore>, None)
             }
         };
 
-        let keys = credentials.encryption_keys.clone();
-        Ok(Self { objects, location, keys, rejects_conditions: Arc::default() })
+        Ok(Self {
+            objects,
+            pages,
+            prefix: Arc::new(Prefix::new(&location.prefix)),
+            location,
+            keys: credentials.encryption_keys.clone(),
+            pace,
+            patience: PATIENCE,
+            rejects_conditions: Arc::default(),
+        })
+    }
+
+    /// Makes listings and downloads fail within seconds if the store throttles or fails, instead of
+    /// minutes. For a caller that reports the fault, and tries again by itself.
+    pub(crate) fn impatient(self) -> Self {
+        Self { patience: Duration::ZERO, ..self }
     }
 
     /// Returns the store's location.
     pub(crate) fn location(&self) -> &Location {
         &self.location
-    }
-
-    fn path(&self, name: &str) -> ObjectPath {
-        ObjectPath::from(format!("{}/{name}", self.location.prefix))
     }
 
     /// Fails if a directory is gone. The client would create the directory again, for example in
@@ -433,53 +442,9 @@ impl Store {
         Err(StoreError::Gone(self.location.container.clone()))
     }
 
-    fn failed(&self, action: String) -> impl FnOnce(object_store::Error) -> StoreError {
+    fn failed(&self, action: String) -> impl FnOnce(Cause) -> StoreError + use<> {
         let location = self.location.to_string();
         move |cause| StoreError::Request { location, action, cause }
-    }
-
-    /// Lists the objects of a directory whose names come after `name`.
-    pub(crate) async fn list_after(
-        &self,
-        directory: &str,
-        name: &str,
-    ) -> Result<Vec<Listed>, StoreError> {
-        let mut found = Vec::new();
-        let add = |name: &str, size| {
-            found.extend(Object::parse(name).map(|object| Listed { object, size }));
-        };
-        self.visit(directory, Some(name), add).await?;
-        Ok(found)
-    }
-
-    /// Calls `visit` with the name and the size of each object in a directory. With `after`, skips
-    /// the objects up to that name.
-    pub(super) async fn visit(
-        &self,
-        directory: &str,
-        after: Option<&str>,
-        mut visit: impl FnMut(&str, u64),
-    ) -> Result<(), StoreError> {
-        self.must_exist()?;
-        let mut found = match after {
-            Some(name) => {
-                self.objects.list_with_offset(Some(&self.path(directory)), &self.path(name))
-            }
-            None => self.objects.list(Some(&self.path(directory))),
-        };
-        let prefix = format!("{}/", self.path(""));
-        let prefix = prefix.trim_start_matches('/');
-
-        loop {
-            match within(SILENCE, found.try_next()).await {
-                Ok(Some(object)) => {
-                    let name = object.location.as_ref();
-                    visit(name.strip_prefix(prefix).unwrap_or(name), object.size);
-                }
-                Ok(None) => return Ok(()),
-                Err(error) => return Err(self.failed("list its objects".to_owned())(error)),
-            }
-        }
     }
 
     fn cipher(&self, name: &str) -> impl Fn(CipherError) -> StoreError + use<> {
@@ -487,37 +452,21 @@ impl Store {
         let name = name.to_owned();
         move |cause| StoreError::Cipher { location: location.clone(), name: name.clone(), cause }
     }
-
-    /// Deletes objects, in this order. An object that doesn't exist any more is no error.
-    pub(crate) async fn delete(&self, names: Vec<String>) -> Result<(), StoreError> {
-        let paths: Vec<_> = names.iter().map(|name| Ok(self.path(name))).collect();
-        let mut deleted = self.objects.delete_stream(stream::iter(paths).boxed());
-        loop {
-            match within(SILENCE, deleted.try_next()).await {
-                Ok(Some(_)) | Err(object_store::Error::NotFound { .. }) => {}
-                Ok(None) => return Ok(()),
-                Err(error) => return Err(self.failed("delete expired backups".to_owned())(error)),
-            }
-        }
-    }
 }
 
 /// Waits for a request for at most `time`.
 async fn within<T>(
     time: Duration,
     request: impl Future<Output = object_store::Result<T>>,
-) -> object_store::Result<T> {
-    let late = |_| Err(generic(format!("no answer within {} s", time.as_secs())));
-    tokio::time::timeout(time, request).await.unwrap_or_else(late)
-}
-
-fn generic(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> object_store::Error {
-    object_store::Error::Generic { store: "store", source: cause.into() }
+) -> Result<T, Cause> {
+    let done = tokio::time::timeout(time, request).await;
+    Ok(done.map_err(|_| Cause::Silence(time))??)
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use futures_util::TryStreamExt as _;
 
     use super::upload::CHUNK;
     use super::*;
@@ -585,6 +534,8 @@ mod tests {
             "file://",
             "s3://b?x=y",
             "s3://user@b/x",
+            "s3://user:pass/word@b/x",
+            "s3://b/x?region=y",
         ] {
             assert_eq!(text.parse::<Location>(), Err(NoLocation), "{text}");
         }

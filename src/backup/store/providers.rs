@@ -11,7 +11,6 @@ use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use object_store::{Certificate, ClientOptions, StaticCredentialProvider};
 use url::Url;
 
-use super::trust::{Connector, NewClient};
 use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
 
 /// Key of a Google store's URL in a Secret.
@@ -159,7 +158,6 @@ pub(super) fn s3(
     credentials: &Credentials,
     bucket: &str,
     endpoint: Option<&str>,
-    new_client: NewClient,
 ) -> Result<AmazonS3Builder, StoreError> {
     let has_identity = credentials.has_only(S3_SETTINGS);
     let variable = |name: &str| if has_identity { std::env::var(name).ok() } else { None };
@@ -193,6 +191,18 @@ pub(super) fn s3(
     }
 
     let mut endpoint = endpoint.map(str::to_owned);
+    // The client knows only the domain of the other regions.
+    if let Some(region) = builder.get_config_value(&AmazonS3ConfigKey::Region)
+        && region.starts_with("cn-")
+        && endpoint.is_none()
+    {
+        let url = |service| format!("https://{service}.{region}.amazonaws.com.cn");
+        endpoint = Some(url("s3"));
+        if builder.get_config_value(&AmazonS3ConfigKey::StsEndpoint).is_none() {
+            builder = builder.with_config(AmazonS3ConfigKey::StsEndpoint, url("sts"));
+        }
+    }
+
     if is_virtual_hosted(credentials, bucket, endpoint.as_deref()) {
         builder = builder.with_virtual_hosted_style_request(true);
         endpoint = endpoint.map(|endpoint| {
@@ -215,17 +225,13 @@ pub(super) fn s3(
     if let Some(key) = credentials.get("sseCustomerKey") {
         builder = builder.with_ssec_encryption(customer_key(key)?);
     }
-    if let Some(connector) = Connector::from_credentials(credentials, new_client)? {
-        builder = builder.with_http_connector(connector);
-    }
 
-    Ok(builder.with_client_options(options))
+    Ok(builder.with_disable_bulk_delete(true).with_client_options(options))
 }
 
 pub(super) fn azure(
     credentials: &Credentials,
     endpoint: Option<&str>,
-    new_client: NewClient,
 ) -> Result<MicrosoftAzureBuilder, StoreError> {
     let options = client_options(credentials, endpoint)?;
     let has_identity = credentials.has_only(AZURE_SETTINGS);
@@ -233,9 +239,6 @@ pub(super) fn azure(
         if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
     let mut builder = builder.with_client_options(options);
 
-    if let Some(connector) = Connector::from_credentials(credentials, new_client)? {
-        builder = builder.with_http_connector(connector);
-    }
     // AKS ends the URL with a slash, and the client adds another.
     if let Some(host) = builder.get_config_value(&AzureConfigKey::AuthorityHost) {
         builder = builder.with_authority_host(host.trim_end_matches('/'));
@@ -357,14 +360,26 @@ mod tests {
 
     #[test]
     fn misspelt_key_is_not_replaced_by_an_identity() {
-        let error = s3(
-            &secret(&[("region", "r"), ("accessKeyId", "me")]),
-            "b",
-            None,
-            reqwest::Client::builder,
-        )
-        .unwrap_err();
+        let error = s3(&secret(&[("region", "r"), ("accessKeyId", "me")]), "b", None).unwrap_err();
         assert_eq!(error.to_string(), "the credentials have no accessKeyID");
+    }
+
+    #[test]
+    fn regions_in_china_have_their_own_domain() {
+        let keys = [("accessKeyID", "me"), ("secretAccessKey", "made-up")];
+        let urls = |region, endpoint| {
+            let credentials = secret(&[&keys[..], &[("region", region)]].concat());
+            let builder = s3(&credentials, "b", endpoint).unwrap();
+            [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::StsEndpoint]
+                .map(|key| builder.get_config_value(&key).unwrap_or_default())
+        };
+
+        assert_eq!(
+            urls("cn-north-1", None),
+            ["https://s3.cn-north-1.amazonaws.com.cn", "https://sts.cn-north-1.amazonaws.com.cn"]
+        );
+        assert_eq!(urls("cn-hangzhou", Some("http://127.0.0.1:1")), ["http://127.0.0.1:1", ""]);
+        assert_eq!(urls("eu-west-1", None), ["", ""]);
     }
 
     #[test]

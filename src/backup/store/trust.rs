@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the builder that an HTTP client starts from. The builder decides which proxies the
 /// client uses: `reqwest::Client::builder` takes them from the environment.
-pub(super) type NewClient = fn() -> reqwest::ClientBuilder;
+type NewClient = fn() -> reqwest::ClientBuilder;
 
 /// Creates HTTP clients that trust the CA certificates of a Secret, and the CA certificates of the
 /// system.
@@ -154,9 +154,9 @@ mod tests {
 
         let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
         let without_proxy = || reqwest::Client::builder().no_proxy();
-        let store =
-            Store::open_with_client(location, &credentials_trusting(trusted), without_proxy)
-                .unwrap();
+        let credentials = credentials_trusting(trusted);
+        let connector = Connector::from_credentials(&credentials, without_proxy).unwrap().unwrap();
+        let store = Store::open_with(location, &credentials, connector).unwrap();
         let listed = store.list_after(OWN, "").await;
         task.abort();
         listed.err().map(|error| causes(&error))

@@ -4,13 +4,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use object_store::{Error, ObjectStoreExt as _, PutMode, WriteMultipart};
+use hyper::StatusCode;
+use object_store::{ObjectStoreExt as _, PutMode, WriteMultipart};
 use rustix::io::Errno;
 use tokio::time::sleep;
 
-use super::{Provider, SILENCE, Store, StoreError, within};
+use super::error::Cause;
+use super::{SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Sealer;
-use crate::base::text::causes;
 
 /// Size of an upload's parts, in bytes. S3 accepts 10,000 parts, which is enough for 80 GB.
 pub(super) const CHUNK: usize = 8 * 1024 * 1024;
@@ -48,9 +49,8 @@ impl Store {
     /// Returns whether the object is new.
     async fn put(&self, name: &str, content: Bytes) -> Result<bool, StoreError> {
         self.must_exist()?;
-        let path = self.path(name);
+        let path = self.prefix.path(name);
         let time = time_to_send(content.len());
-        let is_directory = self.location.provider == Provider::Directory;
 
         let mut conflicts = 0;
         let error = loop {
@@ -60,25 +60,26 @@ impl Store {
                 .await
             {
                 Ok(_) => return Ok(true),
-                // S3 also answers 409 to a write that must be repeated, and the client reports both
-                // cases alike.
-                Err(error @ (Error::AlreadyExists { .. } | Error::Precondition { .. })) => {
+                // S3 also answers 409 to a write that must be repeated.
+                Err(error)
+                    if matches!(
+                        error.status(),
+                        Some(StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED)
+                    ) =>
+                {
                     match within(SILENCE, self.objects.head(&path)).await {
                         Ok(_) => return Ok(false),
-                        Err(Error::NotFound { .. }) if conflicts < CONFLICT_RETRIES => {
+                        Err(cause)
+                            if cause.status() == Some(StatusCode::NOT_FOUND)
+                                && conflicts < CONFLICT_RETRIES =>
+                        {
                             conflicts += 1;
                         }
                         Err(_) => break error,
                     }
                     sleep(CONFLICT_DELAY).await;
                 }
-                // Backblaze B2 and Alibaba OSS have no conditional writes. The client's error has
-                // the status only as text.
-                Err(error)
-                    if is_conditional
-                        && (is_not_implemented(&causes(&error))
-                            || (is_directory && lacks_hard_links(&error))) =>
-                {
+                Err(error) if is_conditional && lacks_conditions(&error) => {
                     self.rejects_conditions.store(true, Ordering::Relaxed);
                 }
                 Err(error) => break error,
@@ -101,18 +102,17 @@ impl Store {
     }
 }
 
-fn is_not_implemented(error: &str) -> bool {
-    ["501 Not Implemented", "<Code>NotImplemented<"].iter().any(|text| error.contains(text))
-}
-
-/// In a directory, a conditional write is a hard link, which SMB shares and many FUSE file systems
-/// lack.
-fn lacks_hard_links(error: &(dyn std::error::Error + 'static)) -> bool {
-    let mut causes = std::iter::successors(Some(error), |error| error.source());
-    let number = causes.find_map(|cause| Errno::from_io_error(cause.downcast_ref()?));
-    number.is_some_and(|number| {
-        [Errno::PERM, Errno::NOTSUP, Errno::OPNOTSUPP, Errno::NOSYS, Errno::MLINK].contains(&number)
-    })
+/// Backblaze B2 and Alibaba OSS have no conditional writes. In a directory, such a write is a hard
+/// link, which SMB shares and many FUSE file systems lack.
+fn lacks_conditions(cause: &Cause) -> bool {
+    match cause {
+        Cause::Answer(answer) => answer.is_not_implemented(),
+        Cause::Io { number: Some(number), .. } => {
+            [Errno::PERM, Errno::NOTSUP, Errno::OPNOTSUPP, Errno::NOSYS, Errno::MLINK]
+                .contains(number)
+        }
+        _ => false,
+    }
 }
 
 /// An object that is being uploaded. A small object takes a single request.
@@ -152,9 +152,11 @@ impl Upload {
         self.small.extend_from_slice(bytes);
         if self.small.len() >= CHUNK {
             self.store.must_exist()?;
-            let upload =
-                within(SILENCE, self.store.objects.put_multipart(&self.store.path(&self.name)))
-                    .await;
+            let upload = within(
+                SILENCE,
+                self.store.objects.put_multipart(&self.store.prefix.path(&self.name)),
+            )
+            .await;
             let upload = upload.map_err(self.store.failed(format!("create {}", self.name)))?;
             let large = self.large.insert(WriteMultipart::new_with_chunk_size(upload, CHUNK));
             large.put(self.small.split().freeze());
@@ -167,7 +169,10 @@ impl Upload {
     /// content, as far as the store shows.
     pub(crate) async fn finish_if_new(mut self) -> Result<bool, StoreError> {
         // An upload in parts has no condition.
-        if within(SILENCE, self.store.objects.head(&self.store.path(&self.name))).await.is_ok() {
+        if within(SILENCE, self.store.objects.head(&self.store.prefix.find(&self.name)))
+            .await
+            .is_ok()
+        {
             self.abort().await;
             return Ok(false);
         }

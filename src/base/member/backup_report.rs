@@ -28,6 +28,9 @@ pub struct BackupReport {
     /// Whether the backup goes on despite the fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fault_is_notice: bool,
+    /// Why expired backups stay in the store. The backup goes on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expiry_fault: Option<String>,
     /// The result of the last snapshot that was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested: Option<TaskResult>,

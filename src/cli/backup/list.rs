@@ -42,7 +42,8 @@ pub(super) async fn list(args: Args) -> Result<(), Failure> {
 
 /// Describes the store in `findings`. Fails if the newest state can't be recovered, or is too old.
 async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), Failure> {
-    let catalog = Catalog::read(&args.store.open_existing().await?).await.map_err(failed)?;
+    let store = args.store.open_existing().await?.impatient();
+    let catalog = Catalog::read(&store).await.map_err(failed)?;
     *findings = describe_all(&catalog);
 
     let planned = plan(&catalog, LATEST, /* of_druid */ false).or_else(|refusal| match refusal {

@@ -5,32 +5,44 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
+use url::Url;
 use zeroize::Zeroizing;
 
 use super::{ETCD, StoreAccess, failed};
 use crate::backup::data_dir::owner::PodName;
 use crate::backup::data_dir::wal;
+use crate::backup::object::OWN;
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
 use crate::backup::ship::{Backup, FullsDue, Session, ShipError, State};
-use crate::backup::store::{Location, Mounted, StoreError};
+use crate::backup::store::{Location, Mounted, Store, StoreError};
 use crate::backup::supervisor::earlier_fault;
+use crate::base::member::MemberId;
 use crate::base::member::security::without_line_end;
 use crate::base::text::file::FileText;
 use crate::base::util::signals::Signals;
+use crate::cli::etcd_access::with_default_scheme;
 use crate::cli::logs::LogArgs;
 use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done, usage};
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, ServerTrust};
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, Fault, Kind, ServerTrust};
 
 /// Help heading of the flags about what is kept.
 const KEPT: &str = "When, and what to keep";
 /// Help heading of the flags for the controller.
 const POD: &str = "Pod";
+/// The command ends after this many rejections in a row. A member that exits during a TLS handshake
+/// seems to reject the certificate, too.
+const REJECTIONS_MAX: u32 = 3;
+/// Time between two checks of the member.
+const CHECK_DELAY: Duration = Duration::from_secs(1);
+/// How long the check of the store may delay the start.
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The flags of `backup run`.
 #[derive(Debug, clap::Args)]
@@ -57,7 +69,7 @@ pub(super) struct Args {
     /// Directory of its WAL, if etcd runs with this flag
     #[arg(long, value_name = "DIRECTORY", help_heading = ETCD)]
     wal_dir: Option<PathBuf>,
-    /// Client URL of the same member
+    /// Client URL of the same member. Without a scheme, a flag for TLS selects https
     #[arg(long, value_name = "URL", help_heading = ETCD, default_value = "http://127.0.0.1:2379")]
     endpoint: String,
     /// Name that the member's certificate is for [default: the host in the URL]
@@ -200,12 +212,28 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     let connect = || args.backup(&state);
 
     let pod = args.pod.own();
+    // Outside a pod, wrong flags fail the command at once. In a pod, the fault is only reported,
+    // since a container that exits would take the member out of service.
+    let mut unchecked = None;
     if pod.is_none() {
-        // Outside a pod, wrong flags fail the command at once. In a pod, the fault is only
-        // reported, since a container that exits would take the member out of service.
         args.location().map_err(usage)?;
-        args.check_member(&connect().map_err(failed)?).await?;
+        args.check_endpoint()?;
+        let backup = connect().map_err(failed)?;
+        let (silence, ()) = tokio::try_join!(check_member(&backup), check_store(&backup.store))?;
+        if let Some(fault) = silence {
+            tracing::warn!("the member doesn't answer: {fault}");
+            unchecked = Some(backup);
+        }
     }
+
+    let late_check = async {
+        if let Some(backup) = unchecked {
+            while check_member(&backup).await?.is_some() {
+                sleep(CHECK_DELAY).await;
+            }
+        }
+        std::future::pending().await
+    };
 
     let mut session = Session::default();
     let reports = async {
@@ -218,6 +246,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     tokio::select! {
         () = Box::pin(session.run(connect, &state, &stop)) => Ok(()),
         () = reports => Ok(()),
+        failure = Box::pin(late_check) => failure,
         number = signals.end(|| stop.cancel()) => Err(Failure::Signal(number)),
     }
 }
@@ -248,7 +277,7 @@ impl Args {
             endpoint: self.connect()?,
             data: self.data_dir.clone(),
             wal: self.wal_dir.clone().unwrap_or_else(|| wal::directory(&self.data_dir)),
-            store: self.access.open(&self.location()?)?,
+            store: self.access.open(&self.location()?)?.impatient(),
             period: Some(self.kept.period).filter(|period| !period.is_zero()),
             fulls: self.kept.full_schedule.map_or(every, FullsDue::At),
             retention: (!self.kept.keep_all).then_some(retention),
@@ -268,7 +297,7 @@ impl Args {
             None => ServerTrust::None,
         };
         Ok(ClientFactory::new(self.pod.token_key.clone(), self.user()?).connect(
-            &self.endpoint,
+            &self.url(),
             trust,
             /* shares_key */ true,
         )?)
@@ -279,35 +308,34 @@ impl Args {
         Ok(Some(EtcdUser::with_password(name, &read_password(path)?)))
     }
 
-    /// Fails if the flags don't fit the member. A member that doesn't answer may still be starting,
-    /// and only causes a warning.
-    async fn check_member(&self, backup: &Backup) -> Result<(), Failure> {
-        let has_tls = self.endpoint.starts_with("https:");
+    /// Returns the member's URL, with its scheme.
+    fn url(&self) -> String {
+        let has_tls = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
+        let scheme = if has_tls { "https" } else { "http" };
+        with_default_scheme(self.endpoint.trim().trim_end_matches('/'), scheme)
+    }
+
+    /// Fails if the flags can't reach any member.
+    fn check_endpoint(&self) -> Result<(), Failure> {
+        let url = self.url();
+        let has_tls = url.starts_with("https://");
+        let is_origin = Url::parse(&url).is_ok_and(|parsed| {
+            parsed.as_str() == format!("{}/", parsed.origin().ascii_serialization())
+                && parsed.port() != Some(0)
+        });
+        if !(is_origin && (has_tls || url.starts_with("http://"))) || url.contains(',') {
+            return Err(usage(
+                "--endpoint isn't the client URL of one member: write such as 127.0.0.1:2379 or \
+                 https://127.0.0.1:2379",
+            ));
+        }
+
         if has_tls && self.cacert.is_none() && !self.insecure_skip_tls_verify {
             return Err(usage(
                 "for a member with TLS, give --cacert, and --cert and --key if it demands a client \
                  certificate",
             ));
         }
-
-        if let Err(fault) = backup.endpoint.status().await {
-            let tls = if has_tls {
-                ""
-            } else {
-                ". If it has TLS, give an --endpoint with https://, and --cacert, --cert and --key"
-            };
-            tracing::warn!("the member doesn't answer: {fault}{tls}");
-            return Ok(());
-        }
-
-        if backup.period.is_some() && wal::read_in(&backup.wal).map_err(failed)?.is_none() {
-            return Err(Failure::Usage(format!(
-                "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has \
-                 one",
-                backup.wal.display()
-            )));
-        }
-
         Ok(())
     }
 
@@ -326,6 +354,80 @@ impl Args {
             certificate: read_pem(self.cert.as_ref())?,
             key: Zeroizing::new(read_pem(self.key.as_ref())?),
         })
+    }
+}
+
+/// Fails if the store rejects the bucket or the credentials. A store that is down may come back.
+async fn check_store(store: &Store) -> Result<(), Failure> {
+    // This directory is empty, however large the store is.
+    match timeout(STORE_TIMEOUT, store.list_after(&format!("{OWN}/none"), "")).await {
+        Ok(Err(error)) if error.is_rejection() => Err(failed(error)),
+        _ => Ok(()),
+    }
+}
+
+/// Fails if the flags don't fit the member. Returns the fault of a member that doesn't answer, and
+/// so may still be starting.
+async fn check_member(backup: &Backup) -> Result<Option<Fault>, Failure> {
+    let endpoint = &backup.endpoint;
+    let mut rejections = 0;
+    let status = loop {
+        let fault = match endpoint.status().await {
+            Ok(status) => break status,
+            Err(fault) => fault,
+        };
+
+        let failure = if is_rejected(&fault) {
+            failed(fault)
+        } else if expects_tls(endpoint.url()).await {
+            usage(
+                "the member has TLS: give an --endpoint with https://, and --cacert, --cert and --key",
+            )
+        } else {
+            return Ok(Some(fault));
+        };
+
+        rejections += 1;
+        if rejections == REJECTIONS_MAX {
+            return Err(failure);
+        }
+        sleep(CHECK_DELAY).await;
+    };
+
+    if backup.period.is_none() {
+        return Ok(None);
+    }
+    let Some((holds, _)) = wal::read_in(&backup.wal).map_err(failed)? else {
+        return Err(Failure::Usage(format!(
+            "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has one",
+            backup.wal.display()
+        )));
+    };
+
+    let answers = MemberId(status.header.unwrap_or_default().member_id);
+    if answers != holds {
+        return Err(usage(ShipError::OtherMember {
+            url: endpoint.url().to_owned(),
+            answers: answers.to_string(),
+            data: backup.wal.display().to_string(),
+            holds: holds.to_string(),
+        }));
+    }
+    Ok(None)
+}
+
+fn is_rejected(fault: &Fault) -> bool {
+    fault.is(Kind::Certificate) || fault.is(Kind::Authentication)
+}
+
+/// Whether a server with TLS answers at a URL without TLS. Sends no credentials.
+async fn expects_tls(url: &str) -> bool {
+    let Some(address) = url.strip_prefix("http://") else { return false };
+    let clients = ClientFactory::new(None, None);
+    let url = format!("https://{address}");
+    match clients.connect(&url, ServerTrust::Any, /* shares_key */ false) {
+        Ok(endpoint) => endpoint.status().await.err().is_none_or(|fault| is_rejected(&fault)),
+        Err(_) => false,
     }
 }
 
@@ -348,6 +450,38 @@ mod tests {
 
     use super::*;
     use crate::base::text::testing::saved_by_powershell;
+
+    #[test]
+    fn endpoint_is_completed_or_rejected() {
+        #[derive(clap::Parser)]
+        struct Flags {
+            #[command(flatten)]
+            args: Args,
+        }
+
+        for (flags, expected) in [
+            ("--period=1s", Some("http://127.0.0.1:2379")),
+            ("--endpoint=db:2379 --insecure-skip-tls-verify", Some("https://db:2379")),
+            ("--endpoint=localhost:2379/", Some("http://localhost:2379")),
+            ("--endpoint=[::1]:2379 --cacert=ca --cert=c --key=k", Some("https://[::1]:2379")),
+            ("--endpoint=http://db:80 --cacert=ca", Some("http://db:80")),
+            ("--endpoint=db:2379 --cert=c --key=k", None),
+            ("--endpoint=https://db:2379", None),
+            ("--endpoint=a:2379,b:2379", None),
+            ("--endpoint=a,b", None),
+            ("--endpoint=htp://db:2379", None),
+            ("--endpoint=unix:///run/etcd", None),
+            ("--endpoint=db:99999", None),
+            ("--endpoint=db:0", None),
+            ("--endpoint=db:2379/v3", None),
+            ("--endpoint=", None),
+        ] {
+            let line = format!("run ./backups --data-dir=data {flags}");
+            let Flags { args } = clap::Parser::try_parse_from(line.split(' ')).unwrap();
+            let url = args.check_endpoint().ok().map(|()| args.url());
+            assert_eq!(url.as_deref(), expected, "{flags}");
+        }
+    }
 
     #[test]
     fn password_is_read_exactly_or_not_at_all() {

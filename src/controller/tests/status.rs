@@ -350,6 +350,10 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     let span = "from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z";
     world.assert_condition("BackupReady", "True", span);
 
+    world.pods[1].backup.as_mut().unwrap().expiry_fault = text("403 AccessDenied");
+    world.assert_condition("BackupReady", "True", "can't expire: 403 AccessDenied");
+    assert_eq!(world.condition("BackupReady").reason, "ExpiryFailed");
+
     // It fails, too, right after an upload.
     world.pods[1].backup.as_mut().unwrap().fault = text("the store's endpoint is invalid");
     let ConditionState { status, message, .. } = world.condition("BackupReady");

@@ -125,6 +125,9 @@ reasons! {
         "The fields in the message have no effect. Correct or remove them.";
     BackupSucceeded: True, [BackupReady], "",
         "A member's backup works, and is at most 15 minutes behind.";
+    ExpiryFailed: True, [BackupReady], "backup-stores.md#locks-and-retention-policies",
+        "Backups work, but expired ones can't be deleted. A locked object is deleted once its lock \
+         ends. Otherwise, allow the credentials to delete.";
     BackupFailed: False, [BackupReady], BACKUP_PAGE,
         "The backups of all members fail, or the newest backup is over 15 minutes late. Later \
          writes can't be restored.";

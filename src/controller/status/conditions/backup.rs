@@ -82,7 +82,13 @@ fn check_reports(observed: &Observed) -> Assessment {
         )
     } else {
         let message = format!("every second from {from} to {until:.0} can be recovered, at least");
-        finding(Reason::BackupSucceeded, message)
+        match reports().find_map(|report| report.expiry_fault.as_ref()) {
+            Some(fault) => {
+                let message = format!("{message}, but old backups can't expire: {fault}");
+                finding(Reason::ExpiryFailed, message)
+            }
+            None => finding(Reason::BackupSucceeded, message),
+        }
     }
 }
 

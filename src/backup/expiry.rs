@@ -1,0 +1,188 @@
+//! Deletes expired objects, in an order in which the deletion may stop at any time.
+//!
+//! A store may refuse any object, such as a locked one. That holds back only the objects that the
+//! refused one needs.
+
+use std::collections::BTreeMap;
+
+use super::label::Label;
+use super::object::Object;
+use super::store::{Remaining, Store, StoreError};
+use crate::base::member::ClusterId;
+
+/// Expired objects that are still in the store.
+#[derive(Debug, thiserror::Error)]
+#[error("{cause}; expired objects that stay: {count}")]
+pub(crate) struct ExpiryError {
+    count: usize,
+    /// Why the first of them stays.
+    cause: StoreError,
+}
+
+/// The kinds of objects, in the order of their deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Descriptions,
+    Snapshots,
+    Parts,
+    Notes,
+    Labels,
+    /// This label lets the other objects of its timeline expire.
+    Replaced,
+}
+
+impl Stage {
+    fn from_name(name: &str) -> Self {
+        match (Object::parse(name), Label::parse(name)) {
+            (Some(Object::Full(..)), _) => Self::Descriptions,
+            (Some(Object::Part(..)), _) => Self::Parts,
+            (Some(Object::Note(..)), _) => Self::Notes,
+            (None, Some((_, Label::Replaced(_)))) => Self::Replaced,
+            (None, Some(_)) => Self::Labels,
+            (None, None) => Self::Snapshots,
+        }
+    }
+}
+
+/// The expired objects and labels that stay.
+struct Staying {
+    objects: Vec<Object>,
+    labels: Vec<(ClusterId, Label)>,
+}
+
+impl Staying {
+    fn from_names(names: &[String]) -> Self {
+        Self {
+            objects: names.iter().filter_map(|name| Object::parse(name)).collect(),
+            labels: names.iter().filter_map(|name| Label::parse(name)).collect(),
+        }
+    }
+
+    /// Whether something that stays would be misread without this object.
+    fn needs(&self, name: &str) -> bool {
+        let mut objects = self.objects.iter();
+        let Some((id, label)) = Label::parse(name) else {
+            return Stage::from_name(name) == Stage::Snapshots
+                && objects.any(|object| describes(object, name));
+        };
+
+        match label {
+            Label::Hash(_) => false,
+            Label::Unmarked(unmarked) => objects.any(|object| {
+                matches!(object, Object::Part(of, part) if *of == id && part.first <= unmarked.after)
+            }),
+            _ => {
+                self.labels.iter().any(|(of, _)| *of == id)
+                    || objects.any(|object| {
+                        let (Object::Full(of, _) | Object::Part(of, _) | Object::Note(of, _)) = object;
+                        *of == id
+                    })
+            }
+        }
+    }
+}
+
+fn describes(object: &Object, snapshot: &str) -> bool {
+    matches!(object, Object::Full(_, full) if full.snapshot_name() == snapshot)
+}
+
+/// Deletes as many of these objects as the store allows.
+pub(super) async fn delete_expired(store: &Store, names: Vec<String>) -> Result<(), ExpiryError> {
+    let mut stages = BTreeMap::<Stage, Vec<String>>::new();
+    for name in names {
+        stages.entry(Stage::from_name(&name)).or_default().push(name);
+    }
+
+    let mut descriptions = Vec::new();
+    for name in stages.get(&Stage::Descriptions).into_iter().flatten() {
+        if let (Some(object), Ok(content)) = (Object::parse(name), store.read(name).await) {
+            descriptions.push((name.clone(), object, content));
+        }
+    }
+
+    let mut all = Remaining::default();
+    for (stage, names) in stages {
+        let staying = Staying::from_names(&all.names);
+        let (needed, free): (Vec<_>, _) = names.into_iter().partition(|name| staying.needs(name));
+        let Remaining { names: refused, error } = store.delete_many(free).await;
+
+        // Without its description, a snapshot would count as etcd-druid's, and never expire.
+        if stage == Stage::Snapshots {
+            for (name, object, content) in descriptions.drain(..) {
+                if refused.iter().any(|snapshot| describes(&object, snapshot))
+                    && store.create(&name, content).await.is_ok()
+                {
+                    all.names.push(name);
+                }
+            }
+        }
+
+        all.names.extend(needed.into_iter().chain(refused));
+        all.error = all.error.or(error);
+    }
+
+    all.error.map_or(Ok(()), |cause| Err(ExpiryError { count: all.names.len(), cause }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::store::mock::{Mock, error, key};
+
+    const DESCRIPTION: &str = "warden/7/full/1-1-1-100.json";
+    const SNAPSHOT: &str = "v2/Full-00000000-00000001-100.gz";
+    const EARLY: &str = "warden/7/log/0000000000000002-0000000000000010-200000.gz";
+    const LATE: &str = "warden/7/log/0000000000000011-0000000000000020-300000.gz";
+    const UNMARKED: &str = "warden/7/unmarked/3-8-110000-190000";
+    const HASH: &str = "warden/7/hash/5-4-0-77";
+    const TIMELINE: &str = "warden/7/note/timeline-of-5";
+    const REPLACED: &str = "warden/7/note/replaced-400";
+    const OTHER: &str = "warden/9/note/replaced-400";
+
+    #[tokio::test(start_paused = true)]
+    async fn locked_object_keeps_only_what_it_needs() {
+        let all = [EARLY, LATE, DESCRIPTION, SNAPSHOT, UNMARKED, HASH, TIMELINE, REPLACED, OTHER];
+        for (locked, needed) in [
+            (EARLY, &[UNMARKED, TIMELINE, REPLACED][..]),
+            (LATE, &[TIMELINE, REPLACED]),
+            (DESCRIPTION, &[SNAPSHOT, TIMELINE, REPLACED]),
+            (SNAPSHOT, &[DESCRIPTION, TIMELINE, REPLACED]),
+            (HASH, &[REPLACED]),
+            (REPLACED, &[]),
+        ] {
+            let mock = Mock::with_keys(all);
+            mock.set_rule(move |request| {
+                let is_locked =
+                    request.method() == "DELETE" && key(request).as_deref() == Some(locked);
+                is_locked.then(|| error(403, "RetentionPolicyNotMet"))
+            });
+            let store = mock.open("gs://b");
+            let error = delete_expired(&store, mock.keys()).await.unwrap_err();
+
+            let mut expected = [needed, &[locked]].concat();
+            expected.sort_unstable();
+            assert_eq!(mock.keys(), expected, "{locked}");
+            assert_eq!(error.count, expected.len(), "{locked}");
+            assert!(error.to_string().contains(&format!("can't delete {locked}")), "{error}");
+
+            mock.set_rule(|_| None);
+            delete_expired(&store, mock.keys()).await.unwrap();
+            assert_eq!(mock.keys(), [""; 0]);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn many_locks_are_passed_but_not_many_denials() {
+        for (code, expected) in [("RetentionPolicyNotMet", 1100), ("AccessDenied", 1200)] {
+            let name = |index| format!("warden/7/log/{index:016}-{index:016}-1000.gz");
+            let mock = Mock::with_keys((1..=1200).map(name));
+            let last = format!("/b/{}", name(1100));
+            mock.set_rule(move |request| {
+                (*request.uri().path() <= *last).then(|| error(403, code))
+            });
+
+            delete_expired(&mock.open("s3://b"), mock.keys()).await.unwrap_err();
+            assert_eq!(mock.keys().len(), expected, "{code}");
+        }
+    }
+}

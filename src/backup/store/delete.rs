@@ -1,0 +1,87 @@
+//! Deletes objects, each with a request of its own: many stores lack S3's bulk deletion.
+
+use std::time::Duration;
+
+use futures_util::stream::{self, StreamExt as _};
+use hyper::StatusCode;
+use object_store::ObjectStoreExt as _;
+
+use super::error::Cause;
+use super::{Store, StoreError};
+
+/// Number of objects that are deleted at the same time.
+const CONCURRENT_DELETIONS: usize = 16;
+/// For how long a deletion is repeated while the store throttles or fails.
+const PATIENCE: Duration = Duration::from_mins(1);
+/// After this many refusals in a row that name no lock, the credentials probably can't delete at
+/// all. Then the number of expired objects grows without limit.
+const REFUSALS_MAX: usize = 1000;
+
+/// The objects that a deletion has left in the store.
+#[derive(Debug, Default)]
+pub(crate) struct Remaining {
+    pub names: Vec<String>,
+    /// Why the first of them stays.
+    pub error: Option<StoreError>,
+}
+
+impl Store {
+    /// Deletes objects, in any order. An object that doesn't exist any more is no error.
+    pub(crate) async fn delete(&self, names: Vec<String>) -> Result<(), StoreError> {
+        self.delete_each(names, Duration::ZERO).await.error.map_or(Ok(()), Err)
+    }
+
+    /// Deletes many objects, in any order. Goes on after an object that the store refuses.
+    pub(crate) async fn delete_many(&self, names: Vec<String>) -> Remaining {
+        self.delete_each(names, PATIENCE).await
+    }
+
+    async fn delete_each(&self, names: Vec<String>, patience: Duration) -> Remaining {
+        let deletions = stream::iter(names.clone()).map(|name| self.delete_one(name, patience));
+        let mut deletions = deletions.buffered(CONCURRENT_DELETIONS);
+        let mut names = names.into_iter();
+        let mut remaining = Remaining::default();
+        let mut refusals = 0;
+
+        while let Some(deleted) = deletions.next().await
+            && let Some(name) = names.next()
+        {
+            let Err(cause) = deleted else {
+                refusals = 0;
+                continue;
+            };
+
+            let is_store_down = match &cause {
+                Cause::Answer(answer) => answer.is_transient(),
+                Cause::Io { .. } => false,
+                Cause::Silence(_) | Cause::Other(_) => true,
+            };
+            if !matches!(&cause, Cause::Answer(answer) if answer.is_locked()) {
+                refusals += 1;
+            }
+
+            remaining.error.get_or_insert_with(|| self.failed(format!("delete {name}"))(cause));
+            remaining.names.push(name);
+            if is_store_down || refusals >= REFUSALS_MAX {
+                break;
+            }
+        }
+
+        remaining.names.extend(names);
+        remaining
+    }
+
+    async fn delete_one(&self, name: String, patience: Duration) -> Result<(), Cause> {
+        for path in
+            [Some(self.prefix.path(&name)), self.prefix.encoded_path(&name)].iter().flatten()
+        {
+            match self.patiently(patience, || self.objects.delete(path)).await {
+                Err(cause) if cause.status() == Some(StatusCode::NOT_FOUND) => {}
+                deleted => deleted?,
+            }
+        }
+
+        self.prefix.encoded_names().remove(&name);
+        Ok(())
+    }
+}

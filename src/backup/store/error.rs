@@ -1,0 +1,146 @@
+//! Why a store can't be used.
+
+use std::error::Error;
+use std::io;
+use std::time::Duration;
+
+use hyper::StatusCode;
+use object_store::client::{HttpError, HttpErrorKind};
+use rustix::io::Errno;
+
+use super::answer::Answer;
+use crate::backup::cipher::CipherError;
+use crate::base::text::{causes, escaped, shortened};
+
+/// Maximum length of a store's URL in a request's error, in characters. A condition cuts the middle
+/// out of a long message, and the status and the code must stay.
+const LOCATION_MAX: usize = 100;
+
+/// Why a store can't be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StoreError {
+    /// The credentials can't be read, or a required key is missing.
+    #[error("{0}")]
+    Credentials(String),
+    /// The settings are wrong.
+    #[error("can't use {location}: {cause}")]
+    Setup {
+        /// The store.
+        location: String,
+        /// The client's error.
+        cause: object_store::Error,
+    },
+    /// An object can't be encrypted or decrypted.
+    #[error("{name} in {location}: {cause}")]
+    Cipher {
+        /// The store.
+        location: String,
+        /// The object.
+        name: String,
+        /// What is wrong.
+        cause: CipherError,
+    },
+    /// A directory doesn't exist, or is gone.
+    #[error(
+        "there is no directory {0}: create it, mount its volume, or write a URL such as \
+         s3://bucket/path"
+    )]
+    Gone(String),
+    /// A request failed.
+    #[error("{}: {cause}: can't {action}{}", shortened(.location, LOCATION_MAX), .cause.hint())]
+    Request {
+        /// The store.
+        location: String,
+        /// What was tried.
+        action: String,
+        /// What went wrong.
+        cause: Cause,
+    },
+}
+
+impl StoreError {
+    /// Whether an object doesn't exist.
+    pub(crate) fn is_not_found(&self) -> bool {
+        matches!(self, Self::Request { cause, .. } if cause.status() == Some(StatusCode::NOT_FOUND))
+    }
+
+    /// Whether one object is gone or unreadable, while the store works.
+    pub(crate) fn is_about_object(&self) -> bool {
+        self.is_not_found() || matches!(self, Self::Cipher { .. })
+    }
+
+    /// Whether the store has rejected a request, and will do so again.
+    pub(crate) fn is_rejection(&self) -> bool {
+        matches!(self, Self::Request { cause: Cause::Answer(answer), .. } if !answer.is_transient())
+    }
+}
+
+/// Why a request has failed. Has nothing of a response but an [`Answer`].
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum Cause {
+    /// The store has answered with an error.
+    #[error("{0}")]
+    Answer(Answer),
+    /// The store hasn't answered in this time.
+    #[error("no answer within {} s", .0.as_secs())]
+    Silence(Duration),
+    /// A directory's file can't be used.
+    #[error("{message}")]
+    Io { kind: io::ErrorKind, number: Option<Errno>, message: String },
+    /// The connection has failed, or the client has.
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Cause {
+    /// Returns the response's status, or what a file system's error corresponds to.
+    pub(super) const fn status(&self) -> Option<StatusCode> {
+        match self {
+            Self::Answer(answer) => Some(answer.status),
+            Self::Io { kind: io::ErrorKind::NotFound, .. } => Some(StatusCode::NOT_FOUND),
+            Self::Io { kind: io::ErrorKind::AlreadyExists, .. } => Some(StatusCode::CONFLICT),
+            _ => None,
+        }
+    }
+
+    fn hint(&self) -> String {
+        let Self::Answer(answer) = self else { return String::new() };
+        answer.hint().map(|hint| format!(" ({hint})")).unwrap_or_default()
+    }
+}
+
+impl From<object_store::Error> for Cause {
+    fn from(error: object_store::Error) -> Self {
+        if let Some(answer) = find::<Answer>(&error) {
+            return Self::Answer(answer.clone());
+        }
+        if let Some(cause) = find::<Self>(&error) {
+            return cause.clone();
+        }
+        if let Some(http) = find::<HttpError>(&error)
+            && http.kind() != HttpErrorKind::Decode
+        {
+            return Self::Other(escaped(&causes(http)));
+        }
+
+        let file = find::<io::Error>(&error);
+        let kind = match &error {
+            object_store::Error::NotFound { .. } => Some(io::ErrorKind::NotFound),
+            object_store::Error::AlreadyExists { .. } => Some(io::ErrorKind::AlreadyExists),
+            _ => file.map(io::Error::kind),
+        };
+        if let Some(kind) = kind {
+            let number = file.and_then(Errno::from_io_error);
+            return Self::Io { kind, number, message: escaped(&causes(&error)) };
+        }
+
+        // The client's other errors name a step, and after a colon they may quote a response.
+        let text = error.source().unwrap_or(&error).to_string();
+        Self::Other(escaped(text.split(": ").next().unwrap_or_default()))
+    }
+}
+
+/// Returns the first cause of a type.
+fn find<'a, T: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a T> {
+    std::iter::successors(Some(error), |&error| error.source()).find_map(<dyn Error>::downcast_ref)
+}
