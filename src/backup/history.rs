@@ -28,8 +28,6 @@ pub(crate) struct History {
     pub(super) labels: Vec<Label>,
     /// The size of each part, in bytes.
     pub(crate) sizes: BTreeMap<Part, u64>,
-    /// The highest revision that the timeline can have. `None` unless the last part was read.
-    pub(super) last_revision: Option<i64>,
     runs: Runs,
 }
 
@@ -61,7 +59,7 @@ impl History {
         });
 
         let runs = Runs::from_parts(&timeline.parts);
-        Self { id, timeline, unusable, labels, sizes: BTreeMap::new(), last_revision: None, runs }
+        Self { id, timeline, unusable, labels, sizes: BTreeMap::new(), runs }
     }
 
     /// Returns the id in the names of the timeline's objects.
@@ -96,6 +94,15 @@ impl History {
         let parts =
             self.timeline.parts.iter().map(|part| (part.first.saturating_sub(1), part.last));
         fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+    }
+
+    /// Returns a revision that the timeline's backups don't exceed. An entry adds one at most.
+    pub(super) fn highest_revision(&self) -> i64 {
+        let last = self.indices().map_or(0, |(_, last)| last);
+        let highest = |full: &Full| {
+            full.revision.saturating_add_unsigned(last.max(full.at_most) - full.at_least)
+        };
+        self.described().map(highest).max().unwrap_or_default()
     }
 
     /// Returns the time of the newest snapshot or part, even if that time can't be recovered.

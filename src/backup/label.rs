@@ -16,6 +16,13 @@ pub(crate) enum Label {
     TimelineOf(ClusterId),
     /// Another timeline replaced the timeline at this time, in seconds.
     Replaced(Timestamp),
+    /// The timeline's cluster has run since this time, in seconds.
+    Began(Timestamp),
+    /// Another cluster, which has run since this time, asks whether the timeline is still backed
+    /// up.
+    Asked(Timestamp),
+    /// The answer: the timeline was still backed up at this time, in seconds.
+    Alive(Timestamp),
     /// The timeline consists of a snapshot file, and its id is no cluster's id.
     Imported,
     /// The timeline's entries of this time have no marks.
@@ -30,6 +37,9 @@ impl Label {
         match self {
             Self::TimelineOf(cluster) => format!("{}/timeline-of-{cluster}", Note::directory(id)),
             Self::Replaced(at) => format!("{}/replaced-{}", Note::directory(id), at.as_second()),
+            Self::Began(at) => format!("{}/began-{}", Note::directory(id), at.as_second()),
+            Self::Asked(at) => format!("{}/asked-{}", Note::directory(id), at.as_second()),
+            Self::Alive(at) => format!("{}/alive-{}", Note::directory(id), at.as_second()),
             Self::Imported => format!("{}/imported", Note::directory(id)),
             Self::Unmarked(Unmarked { from, until, before, after }) => {
                 let from = from.as_millisecond();
@@ -47,10 +57,17 @@ impl Label {
     pub(super) fn parse(name: &str) -> Option<(ClusterId, Self)> {
         let (id, path) = name.strip_prefix(OWN)?.strip_prefix('/')?.split_once('/')?;
         let signed = |number: u64| i64::try_from(number).ok();
+        let second = |text: &str| Timestamp::from_second(text.parse().ok()?).ok();
         let label = if let Some(cluster) = path.strip_prefix("note/timeline-of-") {
             Self::TimelineOf(cluster.parse().ok()?)
         } else if let Some(at) = path.strip_prefix("note/replaced-") {
-            Self::Replaced(Timestamp::from_second(at.parse().ok()?).ok()?)
+            Self::Replaced(second(at)?)
+        } else if let Some(at) = path.strip_prefix("note/began-") {
+            Self::Began(second(at)?)
+        } else if let Some(at) = path.strip_prefix("note/asked-") {
+            Self::Asked(second(at)?)
+        } else if let Some(at) = path.strip_prefix("note/alive-") {
+            Self::Alive(second(at)?)
         } else if path == "note/imported" {
             Self::Imported
         } else if let Some(file) = path.strip_prefix("unmarked/") {
@@ -83,6 +100,9 @@ mod tests {
         for (label, name) in [
             (Label::TimelineOf(ClusterId(0xcdf6)), "warden/cdf8/note/timeline-of-cdf6"),
             (Label::Replaced(at_second(7)), "warden/cdf8/note/replaced-7"),
+            (Label::Began(at_second(7)), "warden/cdf8/note/began-7"),
+            (Label::Asked(at_second(7)), "warden/cdf8/note/asked-7"),
+            (Label::Alive(at_second(7)), "warden/cdf8/note/alive-7"),
             (Label::Imported, "warden/cdf8/note/imported"),
             (Label::Unmarked(unmarked), "warden/cdf8/unmarked/5-70-1000-9000"),
             (Label::Hash(Check { index: 812, hash }), "warden/cdf8/hash/812-640-600-77"),

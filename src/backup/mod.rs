@@ -29,6 +29,7 @@ pub(crate) mod marks;
 mod memory;
 pub(crate) mod object;
 pub(crate) mod on_demand;
+mod ownership;
 pub(crate) mod part;
 pub(crate) mod pending;
 pub(crate) mod plan;

@@ -13,7 +13,7 @@ use super::error::RecoveryError;
 use super::history::History;
 use super::marks::{index_at, time_of};
 use super::object::{Full, Part};
-use super::plan::{RecoveryPlan, Refusal, has_deltas, outside, plan};
+use super::plan::{RecoveryPlan, Refusal, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, read_part};
 use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Reach;
@@ -77,26 +77,8 @@ impl Prepared {
         moment: Moment,
         of_druid: bool,
     ) -> Result<Self, RecoveryError> {
-        let mut catalog = Catalog::read(store).await?;
+        let catalog = Catalog::read(store).await?;
         let target = moment.target;
-        if matches!(target, Target::Revision(_))
-            && (catalog.histories.len() > 1 || has_deltas(&catalog))
-        {
-            for history in &mut catalog.histories {
-                let last = history.indices().map(|(_, last)| last);
-                let newest = history
-                    .timeline
-                    .fulls
-                    .last()
-                    .filter(|full| Some(history.reach(full).last) == last);
-                // If the end of the WAL is cut off or can't be read, the timeline may have any
-                // revision.
-                if let Some(newest) = newest {
-                    history.last_revision = read_last_revision(store, history, newest).await.ok();
-                }
-            }
-        }
-
         let source = match plan(&catalog, moment, of_druid)? {
             RecoveryPlan::Wal { history, mut fulls } => {
                 let best = fulls.first().ok_or(Refusal::NoSnapshot(history.id))?;
@@ -368,12 +350,7 @@ async fn read_last_revision(
 
 /// Returns a revision that no backup in a store exceeds.
 fn highest_revision(catalog: &Catalog) -> i64 {
-    let own = catalog.histories.iter().flat_map(|history| {
-        let last = history.indices().map_or(0, |(_, last)| last);
-        history
-            .described()
-            .map(move |full| full.revision.saturating_add_unsigned(last - full.at_least))
-    });
+    let own = catalog.histories.iter().map(History::highest_revision);
     let foreign =
         catalog.snapshots.keys().filter_map(|name| Some(druid::Snapshot::parse(name)?.revision));
     own.chain(foreign).max().unwrap_or_default()

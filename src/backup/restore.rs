@@ -28,6 +28,16 @@ pub(crate) fn next_revision(highest: i64, now: Timestamp) -> i64 {
     }
 }
 
+/// Returns the time that the revision of a recovered cluster stands for. Each write adds a
+/// microsecond. Returns `None` for a revision that writes or a bump by hand can have reached.
+pub(super) fn time_of_revision(revision: i64) -> Option<Timestamp> {
+    const COUNTED_MAX: i64 = 1_000_000_000_000;
+    if revision <= COUNTED_MAX {
+        return None;
+    }
+    Timestamp::from_microsecond(revision.checked_add(EPOCH_MICROSECONDS)?).ok()
+}
+
 impl Outcome {
     /// Returns the revision that a new cluster starts with, and the matching value for etcdutl's
     /// `--bump-revision`.

@@ -126,13 +126,13 @@ impl Retention {
         current: ClusterId,
         now: Timestamp,
     ) -> Vec<String> {
-        if catalog.find(current).is_none_or(|history| history.timeline.fulls.is_empty()) {
+        let Some(own) = catalog.find(current).filter(|own| !own.timeline.fulls.is_empty()) else {
             return Vec::new();
-        }
+        };
 
         let mut objects = Vec::new();
         let mut labels = Vec::new();
-        for history in &catalog.histories {
+        for history in catalog.histories.iter().filter(|other| !own.is_rival_of(other)) {
             let id = history.directory();
             let replaced = if id == current { None } else { history.replaced() };
             let (its_objects, its_labels) = match replaced {
@@ -179,7 +179,8 @@ impl Retention {
             Label::Unmarked(unmarked) => unmarked.after < last_deleted,
             Label::Hash(check) => check.index <= last_deleted,
             Label::Replaced(at) => Some(*at) < history.end(),
-            Label::TimelineOf(_) | Label::Imported => false,
+            Label::Asked(at) | Label::Alive(at) => Some(*at) < history.end(),
+            Label::TimelineOf(_) | Label::Began(_) | Label::Imported => false,
         });
         (objects, labels.copied().collect())
     }

@@ -79,22 +79,8 @@ impl Timeline {
         times.max().filter(|ended| self.newest().is_none_or(|newest| newest <= *ended))
     }
 
-    /// Returns another cluster that is backed up to the same place, was there first, and is still
-    /// being backed up. `others` are all clusters in the store.
-    pub(crate) fn rival<'t>(&self, others: &'t [Self], now: Timestamp) -> Option<&'t Self> {
-        let first = |timeline: &Self| timeline.fulls.first().map(|full| full.taken);
-        let was_first = |other: &&Self| {
-            first(self).is_none_or(|own| first(other).is_some_and(|first| first < own))
-        };
-        others
-            .iter()
-            .filter(|other| other.cluster != self.cluster)
-            .filter(was_first)
-            .find(|other| other.is_active(now))
-    }
-
     /// Whether a backup process still uploads to this timeline.
-    fn is_active(&self, now: Timestamp) -> bool {
+    pub(super) fn is_active(&self, now: Timestamp) -> bool {
         self.ended().is_none()
             && self.newest().is_some_and(|newest| now.duration_since(newest) < SILENCE_MAX)
     }
@@ -316,29 +302,15 @@ mod tests {
     }
 
     #[test]
-    fn cluster_that_was_there_first_and_goes_on_is_a_rival() {
-        let of = |cluster, first, newest, notes: &[Note]| {
-            let full = |taken| full_at(1, 1, taken);
-            let cluster = ClusterId(cluster);
-            Timeline {
-                fulls: vec![full(first), full(newest)],
-                notes: notes.to_vec(),
-                ..Timeline::empty(cluster)
-            }
+    fn timeline_is_active_until_it_ends_or_is_silent() {
+        let is_active = |newest, notes: &[Note]| {
+            let fulls = vec![full_at(1, 1, newest)];
+            Timeline { fulls, notes: notes.to_vec(), ..Timeline::empty(CLUSTER) }
+                .is_active(at_second(1000))
         };
-
-        let new = Timeline::empty(ClusterId(2));
-        let rival = |own: &Timeline, other: Timeline| {
-            own.rival(&[other, own.clone()], at_second(1000)).is_some()
-        };
-        assert!(rival(&new, of(1, 10, 900, &[])));
-        assert!(rival(&of(2, 20, 990, &[]), of(1, 10, 900, &[])));
-        assert!(!rival(&of(2, 5, 990, &[]), of(1, 10, 900, &[])), "it came later");
-        assert!(!rival(&new, of(1, 10, 600, &[])), "it is silent");
-        assert!(!rival(&new, of(1, 10, 900, &[Note::Ended(at_second(900))])), "it has ended");
-        assert!(
-            rival(&new, of(1, 10, 900, &[Note::Ended(at_second(800))])),
-            "another member goes on"
-        );
+        assert!(is_active(900, &[]));
+        assert!(!is_active(600, &[]), "it is silent");
+        assert!(!is_active(900, &[Note::Ended(at_second(900))]), "it has ended");
+        assert!(is_active(900, &[Note::Ended(at_second(800))]), "another member goes on");
     }
 }

@@ -410,9 +410,12 @@ async fn two_clusters_never_share_a_place() {
     };
 
     assert_eq!(clusters(), 1);
-    // It takes the place of one that has ended.
+    // Only a cluster that starts later takes the place of one that has ended.
     backup.stop();
-    until("the second one begins", || clusters() == 2);
+    drop(other);
+    let second = Cluster::start("3.6", 1);
+    let other = Backup::start(&second, 0, &text, &[]);
+    until("the later one begins", || clusters() == 2);
 
     // A lost node notes no end. The member that is recovered has set the data of that cluster
     // aside.

@@ -497,13 +497,13 @@ fn undo_takes_no_unreadable_key_for_deleted_or_created() {
             .iter()
             .any(|step| step["notes"][0].as_str().is_some_and(|it| it.contains("may be outdated")))
     );
-    assert_fails(&undo("--salvage"), "has only what could be read");
+    assert_fails(&undo("--salvage --earlier-values"), "has only what could be read");
 
     delete(&mut client, b"/lost", b"");
-    let said = String::from_utf8(undo("--salvage --dry-run").stdout).unwrap();
+    let said = String::from_utf8(undo("--salvage --earlier-values --dry-run").stdout).unwrap();
     assert!(said.contains("/lost\n  is in a lost part"), "{said}");
     assert!(said.contains("/new\n  was created after"), "{said}");
-    assert_fails(&undo("--salvage --last-values --prefix /lost"), "has only what could be read");
+    assert_fails(&undo("--salvage --prefix /lost"), "has only what could be read");
     assert!(contents(&mut client) == expected);
 
     // Without its end, a file can't show that a key is new, or that a value is its last one.

@@ -43,6 +43,8 @@ mod listener;
 #[cfg(test)]
 mod members;
 #[cfg(test)]
+mod owners;
+#[cfg(test)]
 #[path = "../support/pem.rs"]
 #[allow(dead_code, reason = "each test program uses its part of what is shared")]
 mod pem;

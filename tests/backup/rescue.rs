@@ -166,7 +166,10 @@ fn undo_into_a_full_database_says_how_to_make_room() {
         etcdctl(&cluster, &line.split(' ').collect::<Vec<_>>());
     }
 
-    assert!(undo().status.success());
+    assert_fails(&undo(), "Nothing was written");
+    let source = advice.split_once("again with ").unwrap().1.split_once(" as its").unwrap().0;
+    let line = format!("backup undo {source} -y --prefix /k/ --endpoints {}", cluster.url(0));
+    assert!(alone(directory, &line).status.success());
     assert_eq!(contents(&mut client), expected);
 }
 

@@ -69,6 +69,30 @@ async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
     assert!(!get(&cluster, "abandoned-0"));
 }
 
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn revision_that_only_the_abandoned_timeline_has_is_refused() {
+    let mut cluster = Cluster::start("3.6", 1);
+    let (_, text) = store_in(&cluster);
+    let saved = cluster.directory().join("saved.db");
+    let backup = start_backup(&cluster, &text, &[]);
+    put(&cluster);
+    etcdctl(&cluster, &["snapshot", "save", saved.to_str().unwrap()]);
+    let abandoned = put(&cluster);
+    backup.stop();
+
+    cluster.rewind(&saved);
+    (0..5).for_each(|number| bad_luck::put(&cluster, &format!("new-{number}")));
+    let backup = start_backup(&cluster, &text, &[]);
+    let newest = (0..20).map(|_| put(&cluster)).max().unwrap();
+    backup.stop();
+
+    let revision = format!("--revision={abandoned}");
+    let error = export(&cluster, &text, &[&revision]).unwrap_err();
+    assert!(error.contains("--timeline 1") && error.contains("--timeline 2"), "{error}");
+    assert_eq!(recovered_revision(&cluster, &text, &[&format!("--revision={newest}")]), newest);
+}
+
 /// The rewound cluster has the same id, and passes its former index before the backup looks at it
 /// again.
 #[test]

@@ -4,6 +4,7 @@
 use serde_json::{Value, json};
 
 use super::bad_luck::store_in;
+use super::client::Client;
 use super::cluster::Cluster;
 use super::dice::Dice;
 use super::druid::etcdctl;
@@ -41,8 +42,10 @@ fn last_values_are_what_the_client_wrote_last() {
         delete(&mut client, b"/", b"0");
 
         let line = format!("{text} --from revision:{from} --output=json");
-        let plan: Value =
-            serde_json::from_slice(&undo(&cluster, &format!("{line} --dry-run")).stdout).unwrap();
+        let plan: Value = serde_json::from_slice(
+            &undo(&cluster, &format!("{line} --earlier-values --dry-run")).stdout,
+        )
+        .unwrap();
         assert_eq!(plan["historyComplete"], true);
         for (key, last) in &pairs {
             let find = |list: &str| {
@@ -51,15 +54,56 @@ fn last_values_are_what_the_client_wrote_last() {
             let is_named = find("omitted").is_some() || find("keys").unwrap()["notes"] != json!([]);
             assert_eq!(is_named, earlier.get(key) != Some(last), "{key:?}");
         }
-        assert!(undo(&cluster, &format!("{line} --last-values")).status.success());
+        assert!(undo(&cluster, &line).status.success());
         let now = contents(&mut client);
         assert!(pairs.iter().all(|(key, value)| now.get(key) == Some(value)), "{minor}");
-        assert!(
-            items(&undo(&cluster, &format!("{line} --last-values")))
-                .iter()
-                .all(|item| item["written"] == false)
-        );
+        assert!(items(&undo(&cluster, &line)).iter().all(|item| item["written"] == false));
     }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn default_restores_the_last_values_or_stops() {
+    let cluster = Cluster::start("3.6", 1);
+    let mut client = Client::new(cluster.client(0));
+    put(&mut client, b"/orders/1", b"open");
+    save(&cluster, "s.db");
+    put(&mut client, b"/orders/1", b"paid");
+    put(&mut client, b"/orders/2", b"paid");
+    let expected = contents(&mut client);
+    delete(&mut client, b"/orders/", b"/orders0");
+    assert!(undo(&cluster, "s.db --prefix /orders/").status.success());
+    assert_eq!(contents(&mut client), expected);
+
+    // The only trace of a key that is younger than the snapshot is compacted.
+    delete(&mut client, b"/orders/2", b"");
+    etcdctl(&cluster, &["compact", &put(&mut client, b"other", b"").to_string()]);
+    assert_fails(&undo(&cluster, "s.db --prefix /orders/"), "add --earlier-if-unknown");
+
+    // A compaction before the mistake hides nothing.
+    delete(&mut client, b"/orders/1", b"");
+    assert!(undo(&cluster, "s.db --prefix /orders/").status.success());
+    assert_eq!(contents(&mut client)[&b"/orders/1"[..]], b"paid");
+
+    delete(&mut client, b"/orders/1", b"");
+    assert!(undo(&cluster, "s.db --prefix /orders/ --earlier-values").status.success());
+    assert_eq!(contents(&mut client)[&b"/orders/1"[..]], b"open");
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn deletion_before_a_gap_proves_no_last_value() {
+    let cluster = Cluster::start("3.6", 1);
+    let mut client = Client::new(cluster.client(0));
+    let from = put(&mut client, b"key", b"first");
+    delete(&mut client, b"key", b"");
+    save(&cluster, "s.db");
+    put(&mut client, b"key", b"second");
+    delete(&mut client, b"key", b"");
+    etcdctl(&cluster, &["compact", &put(&mut client, b"other", b"").to_string()]);
+
+    assert_fails(&undo(&cluster, &format!("s.db --from revision:{from}")), "such as key");
+    assert!(!contents(&mut client).contains_key(&b"key"[..]));
 }
 
 #[test]
@@ -89,13 +133,16 @@ fn compacted_history_is_named_and_the_rest_is_used() {
     }
 
     assert_fails(
-        &undo(&cluster, "file.db --user l:l --prefix l --unchecked --last-values"),
+        &undo(&cluster, "file.db --user l:l --prefix l --unchecked"),
         "a user who may read all keys",
     );
-    assert!(undo(&cluster, "file.db --user l:l --prefix l --unchecked --dry-run").status.success());
+    let limited = "file.db --user l:l --prefix l --unchecked --earlier-values --dry-run";
+    assert!(undo(&cluster, limited).status.success());
 
     etcdctl(&cluster, &["auth", "disable", "--user=root:r"]);
-    let said = String::from_utf8(undo(&cluster, "file.db --last-values").stdout).unwrap();
+    assert_fails(&undo(&cluster, "file.db"), "for 1 key, such as early. Nothing was written");
+    assert_eq!(contents(&mut client).len(), 1);
+    let said = String::from_utf8(undo(&cluster, "file.db --earlier-if-unknown").stdout).unwrap();
     assert!(said.contains("may have been written since: 1 key."), "{said}");
     assert!(contents(&mut client).into_values().eq([b"100", b"250", b"100"]));
 }
@@ -129,7 +176,7 @@ fn cluster_with_the_same_id_and_another_history_is_refused() {
     etcdctl(&cluster, &["compact", &delete(&mut client, b"\0", b"\0").to_string()]);
     assert_refused("nothing shows that this is the cluster");
     assert!(contents(&mut client).is_empty());
-    assert!(undo(&cluster, "file.db --unchecked").status.success());
+    assert!(undo(&cluster, "file.db --unchecked --earlier-values").status.success());
     assert_eq!(contents(&mut client).len(), 20);
 }
 
@@ -147,7 +194,7 @@ fn emptied_cluster_is_recognized_by_its_history() {
     let mistyped = undo(&cluster, "before.db --prefix /oders/");
     assert!(!String::from_utf8_lossy(&mistyped.stderr).contains("--unchecked"), "{mistyped:?}");
     assert!(contents(&mut client).is_empty());
-    let undone = undo(&cluster, &format!("after.db --from revision:{blank} --last-values"));
+    let undone = undo(&cluster, &format!("after.db --from revision:{blank}"));
     assert!(contents(&mut client).into_values().eq([b"paid"]), "{undone:?}");
 }
 

@@ -64,7 +64,7 @@ impl Commands<'_> {
 
         json!({
             "diff": format!("etcd-warden backup diff {store} --from before:{index} {timeline}"),
-            "undo": format!("etcd-warden backup undo {store} --from before:{index} --last-values {timeline}"),
+            "undo": format!("etcd-warden backup undo {store} --from before:{index} {timeline}"),
             "restore": format!("etcd-warden {restore} --before {index} {timeline}"),
         })
     }

@@ -160,7 +160,8 @@ pub(crate) enum KeysError {
     #[error("the snapshot doesn't have revision {wanted}: choose one from {} to {}", .has.compacted.max(1), .has.last)]
     Revision { wanted: i64, has: Revisions },
     #[error(
-        "can't watch the cluster's history: {0}. --last-values needs a user who may read all keys"
+        "can't watch the cluster's history: {0}. The last values need a user who may read all \
+         keys. For the values of the backup, add --earlier-values"
     )]
     NoWatch(String),
     #[error("etcd doesn't stop writing to the database")]

@@ -19,6 +19,8 @@ pub(crate) struct Trail {
     pub(crate) end: State,
     /// The last version of each key whose deletion was seen.
     pub(crate) deleted: Keys,
+    /// The keys in `deleted` that a later gap may have created and deleted again.
+    before_gap: HashSet<Vec<u8>>,
     /// The objects whose successor of the same name was deleted, too. A successor is mostly an
     /// empty object that a controller has created.
     pub(super) replaced: HashSet<Vec<u8>>,
@@ -26,6 +28,8 @@ pub(crate) struct Trail {
     originals: HashMap<Vec<u8>, (Option<String>, i64)>,
     /// Whether some revisions couldn't be read.
     pub(crate) has_gap: bool,
+    /// The revision after which the history has no gap.
+    pub(crate) complete_since: i64,
     /// What the file of the moment has lost.
     pub(super) loss: Arc<Loss>,
     /// The revision of the moment.
@@ -50,6 +54,7 @@ impl Trail {
             originals,
             has_gap,
             loss,
+            complete_since: from.revision,
             start: from.revision,
             ..Self::default()
         }
@@ -105,7 +110,14 @@ impl Trail {
         if revision > self.end.revision {
             self.end = State { revision, ..State::default() };
             self.has_gap = true;
+            self.complete_since = revision;
+            self.before_gap.extend(self.deleted.keys().cloned());
         }
+    }
+
+    /// Whether `deleted` has a key's last value for certain.
+    pub(super) fn knows_last_value(&self, key: &[u8]) -> bool {
+        self.deleted.contains_key(key) && !self.before_gap.contains(key)
     }
 
     /// Forgets the version of a key, if a lost write may have replaced that version before a
@@ -156,7 +168,10 @@ impl Trail {
 
         match last.filter(|last| !last.restorable().is_ending()) {
             _ if is_successor => _ = self.replaced.insert(key),
-            Some(last) => _ = self.deleted.insert(key, last),
+            Some(last) => {
+                self.before_gap.remove(&key);
+                self.deleted.insert(key, last);
+            }
             None => _ = self.deleted.remove(&key),
         }
     }

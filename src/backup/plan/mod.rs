@@ -12,7 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 pub(crate) use self::refusal::Refusal;
 use super::catalog::Catalog;
 use super::druid::{self, Shortfall};
-use super::history::History;
+use super::history::{History, TimelineId};
 use super::object::Full;
 use super::timeline::Reach;
 use super::timeline::{Period, Target};
@@ -61,23 +61,32 @@ pub(crate) fn plan(
             let until = other.end().unwrap_or_default();
             return Err(Refusal::Overshadowed { newest: newest.id, other: other.id, until });
         }
-        Target::Latest if cluster.is_none() => find_successor(&histories, newest),
-        _ => choose_timeline(&histories, newest, target),
+        Target::Time(time) => find_timeline_at(&histories, time),
+        _ if cluster.is_none() => find_successor(&histories, newest),
+        // The timelines of a cluster are numbered in their order.
+        _ => Ok(histories.iter().copied().max_by_key(|own| own.directory()).unwrap_or(newest)),
     };
 
     let own = chosen.and_then(|history| {
+        if cluster.is_none() {
+            refuse_rivals(catalog, history, target)?;
+        }
+        refuse_earlier_numbers(&histories, history, target)?;
         Ok(RecoveryPlan::Wal { history, fulls: choose_fulls(history, target)? })
     });
     // A prefix has both kinds of backups after a takeover from etcd-druid, or after a hand-back.
     let foreign = if cluster.is_none() { newest_foreign(catalog) } else { None };
+    let is_newer =
+        |foreign: &druid::Snapshot| newest.end() < foreign.taken.checked_sub(SECOND).ok();
     match (own, foreign, target) {
         (Err(refusal @ Refusal::NoSuccessor { .. }), ..) if !has_deltas(catalog) => Err(refusal),
-        (_, Some(foreign), Target::Latest)
-            if newest.end() < foreign.taken.checked_sub(SECOND).ok() =>
+        (_, Some(foreign), Target::Latest) if is_newer(&foreign) => plan_druid(catalog, target),
+        (Err(refusal @ (Refusal::Ambiguous { .. } | Refusal::Rivals { .. })), ..) => Err(refusal),
+        (Ok(own), Some(foreign), Target::Revision(_))
+            if is_newer(&foreign) && has_deltas(catalog) =>
         {
-            plan_druid(catalog, target)
+            Ok(plan_druid(catalog, target).unwrap_or(own))
         }
-        (Err(refusal @ Refusal::Ambiguous { .. }), ..) => Err(refusal),
         (Err(refusal), Some(_), Target::Time(_) | Target::Revision(_)) if has_deltas(catalog) => {
             plan_druid(catalog, target).map_err(|_| refusal)
         }
@@ -121,62 +130,79 @@ fn find_successor<'c>(
     successor.ok_or(Refusal::NoSuccessor { id: newest.id, at })
 }
 
-/// Returns the one timeline that a moment belongs to.
-fn choose_timeline<'c>(
+/// Returns the one timeline that has a time.
+fn find_timeline_at<'c>(
     histories: &[&'c History],
-    newest: &'c History,
-    target: Target,
+    time: Timestamp,
 ) -> Result<&'c History, Refusal> {
-    let matching = |has: &dyn Fn(&History) -> bool| -> Vec<&'c History> {
-        histories.iter().copied().filter(|history| has(history)).collect()
-    };
-    let (found, wanted) = match target {
-        Target::Latest => return Ok(newest),
-        Target::Time(time) => {
-            (matching(&|history| choose_fulls(history, target).is_ok()), format!("{time:.0}"))
-        }
-        // A timeline counts even if the entry lies in a gap, since the person may mean that
-        // timeline.
-        Target::Before(index) => {
-            let has = |(first, last): (u64, u64)| first < index && index <= last.saturating_add(1);
-            (matching(&|history| history.indices().is_some_and(has)), format!("entry {index}"))
-        }
-        Target::Revision(wanted) => (
-            matching(&|history| may_have_revision(history, newest, wanted)),
-            format!("revision {wanted}"),
-        ),
-    };
+    let mut found = histories.to_vec();
+    found.retain(|history| choose_fulls(history, Target::Time(time)).is_ok());
 
-    match (found.as_slice(), target) {
-        ([history], _) => Ok(history),
-        ([], Target::Time(time)) => {
+    match found.as_slice() {
+        [history] => Ok(history),
+        [] => {
             // A cluster that was replaced and came back has a gap that spans the other cluster's
             // whole backup.
-            let gap = |history: &History| history.unmarked().find(|gap| gap.contains(time));
+            let gap = |history: &&History| history.unmarked().find(|gap| gap.contains(time));
             let periods = histories.iter().flat_map(|history| history.periods());
-            let nearest = matching(&|history| gap(history).is_some())
-                .into_iter()
-                .max_by_key(|history| gap(history));
-            nearest.ok_or_else(|| outside(time, periods.collect()))
+            let with_gap = histories.iter().copied().filter(|history| gap(history).is_some());
+            with_gap.max_by_key(gap).ok_or_else(|| outside(time, periods.collect()))
         }
-        ([], Target::Revision(wanted)) => {
-            let earlier =
-                matching(&|history| history.described().any(|full| full.revision <= wanted)).pop();
-            Ok(earlier.or_else(|| histories.first().copied()).unwrap_or(newest))
-        }
-        ([], _) => Ok(newest),
-        (several, _) => {
-            let choices = several.iter().map(|history| (history.id, span(&history.periods())));
-            Err(Refusal::Ambiguous { wanted, choices: choices.collect() })
+        several => {
+            Err(Refusal::Ambiguous { wanted: format!("{time:.0}"), choices: list_choices(several) })
         }
     }
 }
 
-fn may_have_revision(history: &History, newest: &History, wanted: i64) -> bool {
-    // Clients know revisions of the running cluster that aren't uploaded yet.
-    let is_open = history.id == newest.id;
-    history.described().any(|full| full.revision <= wanted)
-        && (is_open || history.last_revision.is_none_or(|last| wanted <= last))
+/// Fails if another cluster ran next to the chosen one, and had begun by the wanted moment.
+fn refuse_rivals(catalog: &Catalog, chosen: &History, target: Target) -> Result<(), Refusal> {
+    let mut rivals = catalog.rivals_of(chosen);
+    if let Target::Time(time) = target {
+        rivals.retain(|rival| rival.since() <= Some(time));
+    }
+    if rivals.is_empty() {
+        return Ok(());
+    }
+
+    rivals.push(chosen);
+    rivals.sort_by_key(|rival| rival.since());
+    Err(Refusal::Rivals { choices: list_choices(&rivals) })
+}
+
+/// Fails if an index or a revision, which means the newest timeline, may have been taken from an
+/// earlier one.
+fn refuse_earlier_numbers(
+    histories: &[&History],
+    newest: &History,
+    target: Target,
+) -> Result<(), Refusal> {
+    let mut choices = histories.to_vec();
+    choices.retain(|history| history.id != newest.id);
+    let wanted = match target {
+        Target::Latest | Target::Time(_) => return Ok(()),
+        Target::Before(index) => {
+            let has = |(first, last): (u64, u64)| first < index && index <= last.saturating_add(1);
+            choices.retain(|history| history.indices().is_some_and(has));
+            format!("entry {index}")
+        }
+        Target::Revision(wanted) => {
+            choices.retain(|history| {
+                history.described().any(|full| full.revision <= wanted)
+                    && wanted <= history.highest_revision()
+            });
+            format!("revision {wanted}")
+        }
+    };
+    if choices.is_empty() {
+        return Ok(());
+    }
+
+    choices.push(newest);
+    Err(Refusal::Ambiguous { wanted, choices: list_choices(&choices) })
+}
+
+fn list_choices(histories: &[&History]) -> Vec<(TimelineId, Option<Period>)> {
+    histories.iter().map(|history| (history.id, span(&history.periods()))).collect()
 }
 
 fn span(periods: &[Period]) -> Option<Period> {
@@ -233,13 +259,8 @@ pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full
             })
         }
         // The names of parts don't say which revisions the parts lead to.
-        Target::Revision(wanted) => {
-            if let Some(last) = history.last_revision.filter(|last| wanted > *last) {
-                return Err(Refusal::LateRevision { wanted, last });
-            }
-            matching(&|full| full.revision <= wanted)
-                .ok_or(Refusal::EarlyRevision { wanted, first: oldest.revision })
-        }
+        Target::Revision(wanted) => matching(&|full| full.revision <= wanted)
+            .ok_or(Refusal::EarlyRevision { wanted, first: oldest.revision }),
     }
 }
 

@@ -78,6 +78,13 @@ pub(crate) enum Refusal {
     /// Several timelines have the moment, or may have the moment.
     #[error("{wanted} can be in several timelines. Choose one:{}", show_choices(.choices))]
     Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
+    /// Clusters that ran at the same time have backups in the store. The earliest comes first.
+    #[error(
+        "the store has backups of clusters that ran at the same time, so one may be a copy. Choose \
+         one, or write \"MOMENT of ID\" in an annotation:{}",
+        show_choices(.choices)
+    )]
+    Rivals { choices: Vec<(TimelineId, Option<Period>)> },
     /// An index was given for backups without indices.
     #[error(
         "etcd-druid's backups contain no requests: choose a time or a revision. If etcd-warden has \

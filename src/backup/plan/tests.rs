@@ -120,12 +120,13 @@ fn time_without_marks_offers_indices() {
 }
 
 #[test]
-fn moment_is_looked_for_in_all_clusters() {
+fn time_is_looked_for_in_all_clusters() {
     let names = [full(FIRST, 10, 10), recovered(1, 30)];
     let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
     assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
     assert_eq!(chosen(Target::Time(at_second(10)), None), Ok(FIRST));
-    assert_eq!(chosen(Target::Revision(20), None), Ok(FIRST));
+    assert_eq!(chosen(Target::Revision(1 << 40), None), Ok(RECOVERED));
+    refuses(&names, Target::Revision(10), &FIRST.flags());
     assert_eq!(chosen(Target::Latest, Some(FIRST.cluster)), Ok(FIRST));
 
     refuses(&names, Target::Time(at_second(20)), "What can be: ");
@@ -149,7 +150,7 @@ fn number_in_several_timelines_must_be_chosen() {
     assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
     assert_eq!(chosen(Target::Latest, Some(FIRST.cluster)), Ok(REWOUND));
     assert_eq!(chosen(Target::Time(at_second(150)), None), Ok(FIRST));
-    assert_eq!(chosen(Target::Before(70), None), Ok(FIRST));
+    refuses(&names, Target::Before(70), &FIRST.flags());
     assert_eq!(chosen(Target::Before(20), Some(FIRST.selector())), Ok(FIRST));
     assert_eq!(chosen(Target::Before(20), Some(RECOVERED.cluster)), Ok(RECOVERED));
 
@@ -162,14 +163,23 @@ fn number_in_several_timelines_must_be_chosen() {
 }
 
 #[test]
-fn revision_that_the_newest_timeline_may_reach_must_be_chosen() {
-    let mut catalog = Catalog::of_names(
-        [full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(REWOUND, 5, 300)].concat(),
-    );
-    (catalog.histories[0].last_revision, catalog.histories[1].last_revision) = (Some(90), Some(5));
-    let refusal =
-        plan(&catalog, Moment { target: Target::Revision(20), cluster: None }, false).unwrap_err();
-    assert!(matches!(refusal, Refusal::Ambiguous { .. }), "{refusal}");
+fn number_never_means_an_abandoned_timeline() {
+    let names = [
+        full(FIRST, 2, 100),
+        part(FIRST, 3, 9, 200),
+        full(REWOUND, 6, 300),
+        part(REWOUND, 7, 50, 400),
+    ];
+    for cluster in [None, Some(FIRST.cluster)] {
+        for target in [Target::Revision(4), Target::Before(4), Target::Revision(8)] {
+            let refusal = planned(&names, target, cluster).unwrap_err();
+            assert!(refusal.contains(&FIRST.flags()), "{refusal}");
+            assert!(refusal.contains(&REWOUND.flags()), "{refusal}");
+        }
+        for target in [Target::Revision(20), Target::Before(20)] {
+            assert_eq!(planned(&names, target, cluster), Ok((Some(REWOUND), vec![6])));
+        }
+    }
 }
 
 #[test]

@@ -14,7 +14,6 @@ use super::{BETWEEN_FULLS, Link, Session, ShipError, UploadPlace};
 use crate::backup::base::read_description;
 use crate::backup::catalog::Catalog;
 use crate::backup::data_dir::follower::FollowError;
-use crate::backup::data_dir::former_name;
 use crate::backup::data_dir::wal::{self, WalError};
 use crate::backup::history::{History, TimelineId};
 use crate::backup::label::Label;
@@ -22,7 +21,7 @@ use crate::backup::object::{Full, Note, Part};
 use crate::backup::plan::choose_fulls;
 use crate::backup::prepared::mark_of;
 use crate::backup::snapshot::now_in_seconds;
-use crate::backup::timeline::{Target, Timeline};
+use crate::backup::timeline::Target;
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::pb::backuppb::{Header, Mark};
 
@@ -131,6 +130,10 @@ impl Session {
                 }
             };
 
+            if timeline != current {
+                link.label(timeline, Label::Began(now_in_seconds())).await?;
+            }
+
             let place = UploadPlace { timeline, ..start.place };
             let full = link.take_full(place, stop).await?;
             if matches!(decided, Some(AttachStep::StartOver { .. })) {
@@ -169,7 +172,7 @@ impl Session {
         let timeline = catalog.current(cluster);
         let history = catalog.find(timeline.directory());
         link.report(&catalog, timeline.directory());
-        link.check_rival(&catalog, cluster)?;
+        link.claim_prefix(&catalog, timeline, look.applied()).await?;
 
         let is_working = link.backup.state.borrow().is_working;
         let place = UploadPlace { timeline, era: look.era };
@@ -294,38 +297,6 @@ impl Link {
             etcd,
             ..Header::default()
         })
-    }
-
-    fn check_rival(&self, catalog: &Catalog, cluster: ClusterId) -> Result<(), ShipError> {
-        let own = catalog.select(Some(cluster));
-        let is_other = |history: &&History| own.iter().all(|own| own.id != history.id);
-
-        // A cluster that has lost its nodes notes no end in the store.
-        let is_former = |history: &History| self.has_succeeded(history.id.cluster);
-        let others = catalog.histories.iter().filter(is_other).filter(|history| {
-            history.replaced().is_none() && !history.is_imported() && !is_former(history)
-        });
-
-        let others: Vec<Timeline> = others.map(|history| history.timeline.clone()).collect();
-        let empty = Timeline::empty(cluster);
-        let Some(rival) =
-            own.first().map_or(&empty, |own| &own.timeline).rival(&others, Timestamp::now())
-        else {
-            return Ok(());
-        };
-
-        let rival = catalog.find(rival.cluster).map_or(rival.cluster, |history| history.id.cluster);
-        Err(ShipError::Shared { store: self.store().location().to_string(), cluster, rival })
-    }
-
-    /// Whether this member's cluster is the successor of `cluster`. A copied volume also has the
-    /// data that its original has set aside, although the original still runs.
-    fn has_succeeded(&self, cluster: ClusterId) -> bool {
-        let former = self.backup.data.with_file_name(former_name(cluster));
-        match &self.backup.pod {
-            Some(pod) => pod.has_written(&former),
-            None => former.exists(),
-        }
     }
 
     /// Whether no other member can have been backed up meanwhile. Another member's backup has marks

@@ -76,6 +76,8 @@ pub(super) struct Chores {
     attached: Timestamp,
     /// The time of the last leader's request for a takeover that this member has followed.
     handed_over: Timestamp,
+    /// Whether the last listing has shown that the prefix belongs to another cluster.
+    has_lost_prefix: bool,
     /// Why the last snapshot has failed.
     snapshot_fault: Option<String>,
     /// Why the last request to the store has failed.
@@ -112,6 +114,7 @@ impl Chores {
             led: 0,
             attached: Timestamp::now(),
             handed_over: Timestamp::now(),
+            has_lost_prefix: false,
             snapshot_fault: None,
             store_fault: None,
         }
@@ -132,13 +135,10 @@ impl Chores {
         }
 
         let done = async {
-            let turn = if are_notes_due {
-                self.read_notes(look.leads(), is_working).await?
-            } else {
-                Turn::Keep
-            };
+            let turn =
+                if are_notes_due { self.read_notes(look, is_working).await? } else { Turn::Keep };
             self.finish_full().await;
-            if !self.check_store(is_working, stored).await? {
+            if !self.check_store(is_working, stored).await? || self.has_lost_prefix {
                 return Ok(Turn::Detach);
             }
 
@@ -217,7 +217,7 @@ impl Chores {
             }
 
             self.list().await?;
-            if !self.is_due(is_working) {
+            if !self.is_due(is_working) || self.has_lost_prefix {
                 return Ok(());
             }
         }
@@ -250,6 +250,7 @@ impl Chores {
         self.listed_next +=
             LISTING_DELAY_PER_PART.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
 
+        self.has_lost_prefix = self.link.has_lost_prefix(&catalog, self.place.timeline);
         let history = catalog.find(self.place.timeline.directory());
         self.link.report(&catalog, self.place.timeline.directory());
         let fulls = history.map(|history| choose_fulls(history, Target::Latest));
@@ -315,8 +316,8 @@ impl Chores {
     }
 
     /// Reads the notes in the store: whether a full snapshot is wanted, whether the backup was
-    /// verified, and who uploads.
-    async fn read_notes(&mut self, leads: bool, is_working: bool) -> Result<Turn, ShipError> {
+    /// verified, who uploads, and whether another cluster asks for a sign of life.
+    async fn read_notes(&mut self, look: &Look, is_working: bool) -> Result<Turn, ShipError> {
         self.noted = Instant::now();
         let store = self.link.store();
         let directory = self.place.timeline.directory();
@@ -346,11 +347,17 @@ impl Chores {
             is_newer
         });
 
+        if look.confirmed().is_ok()
+            && history.is_some_and(|history| history.owes_answer(Timestamp::now()))
+        {
+            self.link.label(self.place.timeline, Label::Alive(now_in_seconds())).await?;
+        }
+
         let is_replaced = |label: &Label| matches!(label, Label::Replaced(at) if *at > self.attached && *at < Timestamp::now());
         if history.is_some_and(|history| history.labels.iter().any(is_replaced)) {
             return Ok(Turn::Detach);
         }
-        self.hand_over(leads, is_working, notes).await
+        self.hand_over(look.leads(), is_working, notes).await
     }
 
     /// Has a follower upload while this member works and leads the cluster: the leader has most to

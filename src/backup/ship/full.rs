@@ -74,7 +74,9 @@ impl Link {
             let is_earlier =
                 other.id.cluster == timeline.cluster && other.id.number < timeline.number;
             // Only a timeline that was replaced ever expires.
-            let is_kept = catalog.find(directory).is_none_or(|own| own.overshadows(other));
+            let is_kept = catalog
+                .find(directory)
+                .is_none_or(|own| own.overshadows(other) || own.is_rival_of(other));
             if !is_kept
                 && other.replaced().is_none()
                 && (is_earlier || other.end() <= Some(full.taken))

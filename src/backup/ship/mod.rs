@@ -4,6 +4,7 @@
 
 mod attach;
 mod chores;
+mod claim;
 mod full;
 mod observer;
 mod proof;
@@ -157,11 +158,24 @@ pub(crate) enum ShipError {
     /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
-    /// Another cluster is backed up to the same place.
+    /// The prefix belongs to another cluster.
     #[error(
-        "{store} has recent backups of cluster {rival}. If that has stopped, this backup begins \
-         six minutes after its last upload. If it goes on, give cluster {cluster} a prefix of its \
-         own, or a recovery could take one cluster for the other"
+        "{store} belongs to cluster {owner}, which was backed up there while cluster {cluster} \
+         ran. Give cluster {cluster} a prefix of its own, in an Etcd with spec.backup.store.prefix"
+    )]
+    Owned {
+        /// The store.
+        store: String,
+        /// This cluster.
+        cluster: ClusterId,
+        /// The other cluster, which was there first.
+        owner: ClusterId,
+    },
+    /// Another cluster may still be backed up to the same place.
+    #[error(
+        "{store} has recent backups of cluster {rival}. If that is lost, this backup begins six \
+         minutes after its last upload. If it still runs, give cluster {cluster} a prefix of its \
+         own"
     )]
     Shared {
         /// The store.

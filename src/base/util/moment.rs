@@ -29,7 +29,7 @@ pub(crate) enum Target {
 pub(crate) struct Moment {
     /// The moment.
     pub target: Target,
-    /// The cluster. If `None`, the newest cluster whose backups contain the moment.
+    /// The cluster. If `None`, the newest cluster, or for a time the cluster that has the time.
     pub cluster: Option<ClusterId>,
 }
 

@@ -46,17 +46,16 @@ async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), 
     let catalog = Catalog::read(&store).await.map_err(failed)?;
     *findings = describe_all(&catalog);
 
-    let planned = plan(&catalog, LATEST, /* of_druid */ false).or_else(|refusal| match refusal {
-        // The backup of the present cluster works.
-        Refusal::Overshadowed { newest, .. } => {
-            findings.text = format!("{}Warning: {refusal}.\n", findings.text);
-            plan(
-                &catalog,
-                Moment { cluster: Some(newest.selector()), ..LATEST },
-                /* of_druid */ false,
-            )
-        }
-        other => Err(other),
+    let planned = plan(&catalog, LATEST, /* of_druid */ false).or_else(|refusal| {
+        // The age is that of the cluster whose backup goes on.
+        let present = match &refusal {
+            Refusal::Overshadowed { newest, .. } => *newest,
+            Refusal::Rivals { choices } if let Some((owner, _)) = choices.first() => *owner,
+            _ => return Err(refusal),
+        };
+        findings.text = format!("{}Warning: {refusal}\n", findings.text);
+        let moment = Moment { cluster: Some(present.selector()), ..LATEST };
+        plan(&catalog, moment, /* of_druid */ false)
     });
 
     let newest = match planned.map_err(failed)? {

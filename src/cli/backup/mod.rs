@@ -55,8 +55,8 @@ Examples:
   etcd-warden backup run s3://backups/main --data-dir /var/lib/etcd
   etcd-warden backup list main -n shop
   etcd-warden backup log main -n shop --around 14:05 --key /registry/secrets/
-  etcd-warden backup undo main -n shop --from 14:05 --last-values --prefix /orders/
-  etcd-warden backup undo snapshot.db --last-values --in-namespace shop
+  etcd-warden backup undo main -n shop --from 14:05 --prefix /orders/
+  etcd-warden backup undo snapshot.db --in-namespace shop
   etcd-warden backup restore s3://backups/main /var/lib/etcd-new --at 14:05
 
 `etcd-warden explain docs/recover.md` prints the whole procedure.")]

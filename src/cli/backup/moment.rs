@@ -12,7 +12,7 @@ pub(super) const MOMENT: &str = "Moment";
 /// The flags that name one of the clusters in a store.
 #[derive(Debug, clap::Args)]
 pub(super) struct TimelineArgs {
-    /// Cluster, if the store has several [default: the one that has the moment]
+    /// Cluster, if the store has several [default: the newest, or the one that has the time]
     #[arg(long, value_name = "ID", help_heading = STORE)]
     pub(super) cluster: Option<ClusterId>,
     /// Timeline of that cluster, if it was rewound. `backup list` shows them

@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Output;
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Tally;
 use super::record::Record;
@@ -39,6 +40,9 @@ pub struct World {
     keys: Vec<String>,
     /// A snapshot that etcdctl has saved.
     saved: Option<PathBuf>,
+    minor: String,
+    /// A staging copy with the same prefix, and its backup.
+    copy: Option<(Backup, Cluster)>,
     pub s3: S3,
     pub cluster: Cluster,
 }
@@ -58,6 +62,8 @@ impl World {
             backups: (0..cluster.count()).map(|_| None).collect(),
             keys: Vec::new(),
             saved: None,
+            minor: minor.to_owned(),
+            copy: None,
             s3: S3::start(Mode::Sound),
             cluster,
             dice,
@@ -90,23 +96,28 @@ impl World {
     }
 
     fn start_backup(&mut self, member: usize) {
+        let mut dice = Dice(self.dice.below(1 << 30) as u64);
+        self.backups[member] = Some(self.back_up(&self.cluster, member, &mut dice));
+    }
+
+    fn back_up(&self, cluster: &Cluster, member: usize, dice: &mut Dice) -> Backup {
         let (password, key) = (self.path("password"), self.path("key"));
         let mut flags = self.s3.flags();
         flags.extend(["--user", "root", "--password-file", &password, "--hash-every", "2s"]);
         flags.extend([
             "--full-every",
-            ["6s", "1h"][self.dice.below(2)],
+            ["6s", "1h"][dice.below(2)],
             "--period",
-            ["1s", "3s"][self.dice.below(2)],
+            ["1s", "3s"][dice.below(2)],
         ]);
 
-        if self.dice.one_in(4) {
+        if dice.one_in(4) {
             flags.extend(["--keep", "2", "--keep-log", "8s"]);
         }
         if !self.keys.is_empty() {
             flags.extend(["--encryption-key", &key]);
         }
-        self.backups[member] = Some(Backup::start(&self.cluster, member, URL, &flags));
+        Backup::start(cluster, member, URL, &flags)
     }
 
     pub fn note(&mut self, event: &str) {
@@ -143,7 +154,7 @@ impl World {
 
     pub fn run_phase(&mut self) {
         let (has_peers, tenths) = (self.cluster.count() > 1, 15 + self.dice.below(45));
-        let (name, fault): (&str, fn(&mut Self, usize)) = match self.dice.below(16) {
+        let (name, fault): (&str, fn(&mut Self, usize)) = match self.dice.below(21) {
             0 => ("pause", |_, tenths| {
                 std::thread::sleep(Duration::from_millis(tenths as u64 * 100));
             }),
@@ -163,7 +174,9 @@ impl World {
                 ("new cluster forced", |world, tenths| world.cut_off(tenths, true))
             }
             8..=10 => ("leader killed", |world, _| world.kill_leader()),
-            11 => ("rewind", |world, _| world.rewind()),
+            16 | 17 => ("undo", |world, _| world.undo()),
+            18 | 19 if self.copy.is_none() => ("copy", |world, _| world.start_copy()),
+            11 | 18..=20 => ("rewind", |world, _| world.rewind()),
             12 => ("recovery", |world, _| (0..=world.dice.below(2)).for_each(|_| world.recover())),
             13 if !self.keys.is_empty() => ("key rotated", |world, _| {
                 let keeps_former = world.dice.one_in(2);
@@ -293,6 +306,111 @@ impl World {
         self.write(12);
     }
 
+    /// Runs a command with the store's directory and its keys.
+    fn run_with_store(&self, name: &str, arguments: &[&str]) -> Output {
+        let (store, keys) = (self.s3.directory(), self.key_flags());
+        let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
+        run(&self.cluster, &[&[name, store.to_str().unwrap()], arguments, &keys].concat())
+    }
+
+    /// Writes until something holds, for 20 seconds at most. Returns whether it holds.
+    fn write_until(&mut self, holds: impl Fn(&Self) -> bool) -> bool {
+        let deadline = Instant::now() + Duration::from_secs(20);
+        while !holds(self) && Instant::now() < deadline {
+            self.write_for(8);
+        }
+        holds(self)
+    }
+
+    /// Restores the newest state as a second cluster, which gets a key of its own and the same
+    /// prefix. The first cluster is backed up at that time.
+    fn start_copy(&mut self) {
+        let since = Timestamp::now() + Duration::from_secs(1);
+        let is_backed_up = |world: &Self| {
+            let listed = world.run_with_store("list", &["--output=json"]).stdout;
+            let listed: Value = serde_json::from_slice(&listed).unwrap_or_default();
+            listed["newest"].as_str().is_some_and(|newest| newest.parse().ok() > Some(since))
+        };
+        if !self.write_until(is_backed_up) {
+            return;
+        }
+
+        let mut copy = Cluster::start_with(&self.minor, 1, &ETCD_FLAGS);
+        let data = copy.directory().join("restored");
+        let peer = format!("--initial-advertise-peer-urls={}", copy.peer_url(0));
+        let restored =
+            self.run_with_store("restore", &[data.to_str().unwrap(), "--name=m0", &peer]);
+        if !restored.status.success() {
+            return;
+        }
+
+        copy.recover_in_place(&data);
+        Client::new(copy.client(0)).insist("/v3/kv/put", &json!({"key": STANDARD.encode("copy")}));
+        self.copy = Some((self.back_up(&copy, 0, &mut Dice(0)), copy));
+        self.tally.count("copy: runs with the same prefix");
+        self.write_for(30);
+    }
+
+    /// Gives the copy its chance, now that the first cluster is silent.
+    fn end_copy(&mut self) {
+        let Some((backup, copy)) = self.copy.take() else { return };
+        drop(backup);
+        let backup = self.back_up(&copy, 0, &mut Dice(0));
+        until("the copy has tried", || {
+            ["uploads the log", "interrupted"].iter().any(|line| backup.log().contains(line))
+        });
+        if backup.log().contains("uploads the log") {
+            self.tally.wrong.push("the copy has taken the prefix".to_owned());
+        }
+    }
+
+    /// Deletes some keys, and undoes that with default flags, from a snapshot or from the store.
+    fn undo(&mut self) {
+        self.write(12);
+        let before = self.record.last().clone();
+        self.record.delete_folder(2);
+        if self.dice.one_in(3) {
+            let revision = self.record.last().state.revision;
+            let _ = self.record.client.ask("/v3/kv/compaction", &json!({"revision": revision}));
+        }
+
+        let branch: Vec<_> =
+            self.record.steps.iter().filter(|step| step.branch == before.branch).cloned().collect();
+        let from = format!("--from=revision:{}", self.dice.pick(&branch).unwrap().state.revision);
+        let (url, user) = (self.cluster.url(0), format!("--user=root:{PASSWORD}"));
+        let scratch = format!("--scratch-dir={}", self.path(""));
+        let mut flags = vec!["--prefix=/2/", "--yes", "--endpoints", &url, &scratch];
+        flags.extend(before.state.users.contains("root").then_some(user.as_str()));
+
+        let (since, takes_file) = (Timestamp::now(), self.dice.one_in(2));
+        let output = match &self.saved {
+            Some(file) if takes_file => {
+                run(&self.cluster, &[&["undo", file.to_str().unwrap()], &flags[..]].concat())
+            }
+            _ => self.run_with_store("undo", &[&flags[..], &[&from]].concat()),
+        };
+        self.record.catch_up(since);
+
+        let now = &self.record.last().state.keys;
+        let is_selected = |key: &&String| STANDARD.decode(key).unwrap().starts_with(b"/2/");
+        let last = |key: &String| branch.iter().rev().find_map(|step| step.state.keys.get(key));
+        let is_outdated = |key: &&String| last(key).is_some_and(|last| last.0 != now[*key].0);
+        // A key with a lease is skipped.
+        let is_missing = |key: &&String| before.state.keys[*key].1 == 0 && !now.contains_key(*key);
+        let mut wrong: Vec<_> = now.keys().filter(is_selected).filter(is_outdated).collect();
+        if output.status.success() {
+            wrong.extend(before.state.keys.keys().filter(is_selected).filter(is_missing));
+        }
+
+        let has_stopped = String::from_utf8_lossy(&output.stderr).contains("--earlier-if-unknown");
+        match (wrong.is_empty(), output.status.success(), has_stopped) {
+            (false, ..) => self.tally.wrong.push(format!("WRONG KEYS {wrong:?}: {output:?}")),
+            (_, true, _) => self.tally.count("undo: exact"),
+            (.., true) => self.tally.count("undo: stopped, since a last value is unknown"),
+            _ => self.tally.count("undo: refused for another reason"),
+        }
+    }
+
     fn rotate_key(&mut self, keeps_former: bool) {
         self.keys.insert(0, STANDARD.encode([u8::try_from(self.keys.len()).unwrap(); 32]));
         for (name, count) in
@@ -353,6 +471,7 @@ impl World {
         }
 
         self.backups.clear();
+        self.end_copy();
         (0..self.cluster.count()).for_each(|member| self.cluster.kill(member));
         if self.dice.one_in(4) {
             self.damage();

@@ -15,8 +15,12 @@ use crate::s3::URL;
 const EXACT: SignedDuration = SignedDuration::from_secs(3);
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
+/// What a refusal says about rivals. No copy gets a backup here, so only damage can cause it.
+const RIVALS: &str = "ran at the same time";
+
 /// What a refusal may say, and the cause that this names.
-const CAUSES: [(&str, &str); 12] = [
+const CAUSES: [(&str, &str); 13] = [
+    (RIVALS, "an object is missing"),
     ("in several timelines", "several timelines have the moment"),
     ("the backup has no times", "no marks at that time"),
     ("is missing in the store", "an object is missing"),
@@ -45,6 +49,8 @@ enum Wanted {
 struct Found {
     printed: (Timestamp, Timestamp),
     state: State,
+    /// Whether flags have named the timeline, or the recovery has called it the newest.
+    is_newest_or_named: bool,
 }
 
 fn parse_time(text: &str) -> Timestamp {
@@ -96,6 +102,11 @@ impl World {
     /// Returns the flags of the former and of the newest cluster, if a refusal has a reason to ask
     /// which one is meant.
     fn clusters_to_choose(&self, refusal: &str) -> Option<[Vec<String>; 2]> {
+        if refusal.contains(RIVALS) && self.is_damaged {
+            let mut choices = refusal.lines().skip(1).filter_map(|line| line.split('(').next());
+            return Some([choices.next()?, choices.last()?].map(words));
+        }
+
         let (_, choices) =
             refusal.split_once("may have begun empty").filter(|_| self.is_rewound_as_other)?;
         let (former, newest) = choices.split_once(": give ")?.1.split_once(" for those, or ")?;
@@ -223,7 +234,8 @@ impl World {
         }
 
         if let Err(refusal) = &result
-            && refusal.contains("in several timelines")
+            && (refusal.contains("in several timelines")
+                || refusal.contains(RIVALS) && self.is_damaged)
         {
             // A person takes the choice whose period has the time that they mean.
             let meant = match *wanted {
@@ -295,18 +307,23 @@ impl World {
             }
         };
 
-        let is_of_other_branch = match *wanted {
+        // A number means the newest timeline. The clients' own may be an earlier one.
+        let is_of_later_branch = match *wanted {
             Wanted::Index(place, _) | Wanted::Revision(place) => {
-                steps.iter().any(|step| step.branch != steps[place].branch && step.state == *state)
+                steps.iter().any(|step| step.branch > steps[place].branch && step.state == *state)
             }
             Wanted::Latest | Wanted::Time(_) => false,
         };
 
         match (is_wanted, is_of_printed_time) {
+            _ if !found.is_newest_or_named
+                && !matches!(wanted, Wanted::Time(_) | Wanted::Latest) =>
+            {
+                Err("a number was taken from an abandoned timeline".to_owned())
+            }
             (true, true) => Ok("exact"),
-            // The store has this number only in another history, and the printed time shows which.
-            (false, true) if is_of_other_branch && !is_offered => {
-                Ok("exact for the only timeline that has the number")
+            (false, true) if is_of_later_branch && !is_offered => {
+                Ok("exact for the newest timeline, which alone has the number")
             }
             _ if steps.iter().any(is_unknown) && steps.iter().all(|step| step.state != *state) => {
                 Ok("unknown to the clients")
@@ -352,6 +369,11 @@ impl World {
         let state = Client::new(self.cluster.client(0)).read();
         self.cluster.kill(0);
         let _ = fs::remove_dir_all(data);
-        Ok(Found { printed, state })
+        let is_named = flags.iter().any(|flag| flag == "--cluster");
+        Ok(Found {
+            printed,
+            state,
+            is_newest_or_named: is_named || !said.contains("not the newest"),
+        })
     }
 }

@@ -64,6 +64,25 @@ impl Record {
         self.read(since, self.last().branch + 1, false);
     }
 
+    /// Reads the cluster after another client's writes, which began at `since`.
+    pub fn catch_up(&mut self, since: Timestamp) {
+        self.read(since, self.last().branch, true);
+    }
+
+    /// Deletes the keys that begin with `/DIGIT/`.
+    pub fn delete_folder(&mut self, digit: u8) {
+        let prefix = format!("/{digit}/");
+        let range = json!({
+            "key": STANDARD.encode(&prefix),
+            "range_end": STANDARD.encode(format!("/{digit}0"))
+        });
+        self.write("/v3/kv/deleterange", &range, |state, _| {
+            state
+                .keys
+                .retain(|key, _| !STANDARD.decode(key).unwrap().starts_with(prefix.as_bytes()));
+        });
+    }
+
     /// Notes the index of the present state.
     pub fn note_index(&mut self) {
         let index = number(&self.client.status()["raftAppliedIndex"]);
@@ -159,13 +178,7 @@ impl Record {
             (12..14, _) => self.write("/v3/kv/deleterange", &json!({"key": key}), |state, _| {
                 drop(state.keys.remove(&key));
             }),
-            (14, _) => {
-                let range =
-                    json!({"key": STANDARD.encode("/1/"), "range_end": STANDARD.encode("/10")});
-                self.write("/v3/kv/deleterange", &range, |state, _| {
-                    state.keys.retain(|key, _| !STANDARD.decode(key).unwrap().starts_with(b"/1/"));
-                });
-            }
+            (14, _) => self.delete_folder(1),
             (15, Some(lease)) => {
                 self.write("/v3/lease/revoke", &json!({"ID": lease}), |state, _| {
                     state.leases.remove(&lease);

@@ -305,10 +305,10 @@ fn recovered_copy_leaves_the_originals_backups_alone() {
     copy.until("DataVolumesReady", "False", "is a copy from the namespace");
 
     recover_copy(&staging);
-    let original = format!("has recent backups of cluster {:x}", main.members(0).0);
+    let original = format!("belongs to cluster {:x}", main.members(0).0);
     copy.until("BackupReady", "False", &original);
-    let timelines = shop.exec("s3", &["ls", "/data/backups/shop/main/warden"]).ok();
-    assert_eq!(timelines.trim(), format!("{:x}", main.members(0).0));
+    let directory = format!("/data/backups/shop/main/warden/{:x}", copy.members(0).0);
+    assert_eq!(shop.exec("s3", &["ls", &directory]).ok().trim(), "note");
     main.until("BackupReady", "True", "every second from ");
 }
 

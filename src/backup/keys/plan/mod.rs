@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::harm::TooLate;
 use self::needs::{Cluster, DERIVED, companions, is_replaceable};
 pub(super) use self::needs::{Prerequisite, Role};
-pub(crate) use self::values::{Later, choose_values};
+pub(crate) use self::values::{Later, RestoredValues, UnknownValues, choose_values};
 use super::details::Details;
 use super::filter::{ChangedKey, Filter};
 use super::names::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, SERVICES, VOLUMES};
@@ -31,8 +31,7 @@ pub(crate) struct Options {
     pub(crate) created: bool,
     /// Whether keys are written that expire, or that a controller creates again.
     pub(crate) transient: bool,
-    /// Whether a deleted key gets its last value, rather than the value of the earlier moment.
-    pub(crate) last_values: bool,
+    pub(crate) values: RestoredValues,
     /// Whether kube-controller-manager has restarted since the deletion, or is stopped.
     pub(crate) controllers_restarted: bool,
     /// Names of encryption keys that the API server has, although no stored value uses these keys.
@@ -230,10 +229,9 @@ impl<'k> UndoStep<'k> {
         }
 
         let written = match self.later {
-            Later::Written(revision) if self.is_outdated() => Some(format!(
-                "was written at revision {revision}, before its deletion: --last-values restores \
-                 that value"
-            )),
+            Later::Written(revision) if self.is_outdated() => {
+                Some(format!("returns without its write of revision {revision}"))
+            }
             _ => None,
         };
 
@@ -355,7 +353,7 @@ impl<'k> UndoPlan<'k> {
             (
                 objects().any(|object| object.uid.is_none()),
                 "An encrypted object doesn't show its owners or a pending deletion: check that it \
-                 stays. One with a finalizer may stay only without --last-values.",
+                 stays. One with a finalizer may stay only with --earlier-values.",
             ),
         ];
         limits.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()

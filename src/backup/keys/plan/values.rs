@@ -1,8 +1,56 @@
 //! Decides which version of a deleted key is restored.
 
-use super::Options;
-use crate::backup::keys::filter::ChangedKey;
+use super::needs::is_replaceable;
+use super::{Options, UndoPlan, UndoStep};
+use crate::backup::keys::filter::{ChangedKey, Filter};
 use crate::backup::keys::state::{Keys, Version};
+use crate::backup::keys::trail::Trail;
+
+/// Which value a deleted key gets.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum RestoredValues {
+    /// The last value before the deletion. If one is unknown, nothing is written.
+    #[default]
+    Last,
+    /// The last value if that is known, and otherwise the value of the earlier moment.
+    LastOrEarlier,
+    /// The value of the earlier moment.
+    Earlier,
+}
+
+/// Why a plan may not restore the last values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum UnknownValues<'k> {
+    /// The last values of these keys are compacted, lost or encrypted.
+    Keys(Vec<&'k [u8]>),
+    /// The known history has no deletion of a selected key, so the mistake may be in its gap.
+    History,
+}
+
+impl<'k> UndoPlan<'k> {
+    /// Returns what keeps the plan from restoring every last value.
+    pub(crate) fn find_unknown_values(
+        &self,
+        trail: &Trail,
+        filter: &Filter,
+    ) -> Option<UnknownValues<'k>> {
+        let is_unknown = |step: &&UndoStep<'k>| {
+            step.change.was_deleted()
+                && !step.object().is_some_and(is_replaceable)
+                && (step.later == Later::Hidden || !trail.knows_last_value(step.change.key))
+        };
+        let written = self.writes().filter(is_unknown).map(|step| step.change.key);
+        let keys: Vec<_> = written.chain(self.omitted.iter().copied()).collect();
+        if !keys.is_empty() {
+            return Some(UnknownValues::Keys(keys));
+        }
+
+        let mut deleted = trail.deleted.iter();
+        let has_deletion =
+            deleted.any(|(key, last)| trail.knows_last_value(key) && filter.takes(key, last));
+        (trail.has_gap && !has_deletion).then_some(UnknownValues::History)
+    }
+}
 
 /// What happened to a key between the restored version and the key's deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +86,7 @@ pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) 
     for (key, last) in deleted {
         let old = from.get(key);
         let last = last.restorable();
-        let is_wanted = (options.last_values && !may_hide_deletion(last))
+        let is_wanted = (options.values != RestoredValues::Earlier && !may_hide_deletion(last))
             || old.is_some_and(|old| old.has_intent_of(last));
 
         // A version that is being deleted shows that the moment is too late, and must stay for that

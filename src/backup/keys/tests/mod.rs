@@ -286,11 +286,7 @@ fn last_value_is_no_successor_and_no_hidden_deletion() {
     }
 
     let mut chosen = keys.clone();
-    choose_values(
-        &mut chosen,
-        &trail.deleted,
-        &Options { last_values: true, ..Options::default() },
-    );
+    choose_values(&mut chosen, &trail.deleted, &Options::default());
     assert_eq!(chosen, keys);
 }
 
@@ -312,7 +308,7 @@ fn last_value_of_a_replica_set_is_from_before_the_deletion_of_its_namespace() {
         trail.delete(key.clone());
     }
 
-    choose_values(&mut keys, &trail.deleted, &Options { last_values: true, ..Options::default() });
+    choose_values(&mut keys, &trail.deleted, &Options::default());
     assert_eq!(keys, Keys::from([scaled(KEYS[0], 4), scaled(KEYS[1], 8), scaled(KEYS[2], 8)]));
 }
 

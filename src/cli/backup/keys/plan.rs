@@ -11,10 +11,8 @@ use crate::cli::Failure;
 use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
 
-const OMITTED_REASON: &str =
-    "was created after that moment, and then deleted: --last-values or a later moment restores it";
-const UNREADABLE_REASON: &str =
-    "is in a lost part of the file, and was deleted since: --last-values restores it";
+const OMITTED_REASON: &str = "was created after that moment, and then deleted";
+const UNREADABLE_REASON: &str = "is in a lost part of the file, and was deleted since";
 
 /// Returns the action for a key, and the reason.
 fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
@@ -113,8 +111,7 @@ pub(super) fn print_plan(
     let outdated = writes.iter().filter(|step| step.is_outdated()).count() + created;
     if outdated > 0 {
         print_line(&format!(
-            "Written between that moment and their deletion: {}. Add --last-values to keep those \
-             writes.",
+            "Written between that moment and their deletion: {}. Those writes aren't restored.",
             count_keys(outdated)
         ))?;
     }
@@ -129,7 +126,7 @@ pub(super) fn print_plan(
 
     if read.trail.has_gap && unknown > 0 {
         print_line(&format!(
-            "Restored as of revision {}, although they may have been written since: {}.",
+            "Known only as of revision {}, although they may have been written since: {}.",
             read.earlier.state.revision,
             count_keys(unknown)
         ))?;

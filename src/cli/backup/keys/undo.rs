@@ -12,7 +12,9 @@ use super::{KeyArgs, OpenedSource, RunningArgs};
 use crate::backup::error::RecoveryError;
 use crate::backup::keys::continuity::{Discontinuity, complete};
 use crate::backup::keys::live::Running;
-use crate::backup::keys::plan::{KeyVerdict, Options, States, UndoPlan, choose_values, plan};
+use crate::backup::keys::plan::{
+    KeyVerdict, Options, RestoredValues, States, UndoPlan, UnknownValues, choose_values, plan,
+};
 use crate::backup::keys::state::{KeysError, Reader, State};
 use crate::backup::keys::undo::Undo;
 use crate::backup::plan::Refusal;
@@ -45,13 +47,14 @@ const FROM_REVISION_FLAG: &str = "--from revision:";
                                     or now for the running cluster [default: now]")),
     after_help = "\
 Examples:
-  etcd-warden backup undo main -n shop --from 14:05 --last-values --prefix /orders/
-  etcd-warden backup undo snapshot.db --last-values --in-namespace shop \\
+  etcd-warden backup undo main -n shop --from 14:05 --prefix /orders/
+  etcd-warden backup undo snapshot.db --in-namespace shop \\
     --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key
 
-It never overwrites a write made after --to, and can run again. It exits with status 1
-if a key is in conflict or refused. With --to now, --changed and --created revert every
-selected write since --from."
+A deleted key gets its last value. If one is unknown, nothing is written. It never
+overwrites a write made after --to, and can run again. It exits with status 1 if a key
+is in conflict or refused. With --to now, --changed and --created revert every selected
+write since --from."
 )]
 #[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct Args {
@@ -59,13 +62,17 @@ pub(crate) struct Args {
     common: KeyArgs,
     #[command(flatten)]
     interval: IntervalArgs,
-    /// Gives each deleted key its last value, and also restores keys that were created after --from
-    #[arg(long, conflicts_with = "created", help_heading = WHAT)]
-    last_values: bool,
-    /// Also gives changed keys their earlier values
+    /// Gives deleted keys the values of --from or of the snapshot, instead of their last values.
+    /// Keys that were created later stay deleted
+    #[arg(long, help_heading = WHAT)]
+    earlier_values: bool,
+    /// Does so only for the keys whose last value is unknown, instead of stopping
+    #[arg(long, conflicts_with_all = ["earlier_values", "created"], help_heading = WHAT)]
+    earlier_if_unknown: bool,
+    /// Also gives changed keys their earlier values. Implies --earlier-values
     #[arg(long, requires = "to", help_heading = WHAT)]
     changed: bool,
-    /// Also deletes created keys, except Kubernetes objects
+    /// Also deletes created keys, except Kubernetes objects. Implies --earlier-values
     #[arg(long, requires = "to", help_heading = WHAT)]
     created: bool,
     /// Also Events, Leases, Pods and Jobs that a controller replaces, and keys that had a lease.
@@ -151,8 +158,13 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
         }
     }
 
+    let unknown = match options.values {
+        RestoredValues::Last => plan.find_unknown_values(&read.trail, &filter),
+        RestoredValues::LastOrEarlier | RestoredValues::Earlier => None,
+    };
+
     let mut stopped = Ok(());
-    if planned.contains(&KeyVerdict::Write) && !args.dry_run {
+    if planned.contains(&KeyVerdict::Write) && !args.dry_run && unknown.is_none() {
         if !args.yes {
             let confirmed =
                 tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
@@ -174,7 +186,14 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
         print_plan_json(args.common.output, &plan, &planned, &read)?;
     }
 
-    stopped.map_err(|error| args.describe_stop(&error, revision))?;
+    if let Some(unknown) = unknown {
+        return Err(describe_unknown(&unknown, &read.earlier));
+    }
+
+    stopped.map_err(|error| {
+        let needs_cluster = opened.source.file().is_some() && read.later.is_none();
+        args.describe_stop(&error, revision, needs_cluster.then_some(read.trail.complete_since))
+    })?;
     match plan.steps.iter().filter(|step| step.has_failed()).count() {
         0 => conclude(opened.source.file()),
         count => Err(Failure::Failed(format!(
@@ -182,6 +201,26 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
             count_keys(count)
         ))),
     }
+}
+
+/// Says why nothing is written, and names the flag for the values of the `earlier` moment.
+fn describe_unknown(unknown: &UnknownValues<'_>, earlier: &MomentKeys) -> Failure {
+    let why = match unknown {
+        UnknownValues::Keys(keys) => format!(
+            "the last value is compacted, lost or encrypted for {}, such as {}",
+            count_keys(keys.len()),
+            printable(keys.first().copied().unwrap_or_default())
+        ),
+        UnknownValues::History => {
+            "the selected keys may have been written and deleted in revisions that are compacted \
+             or lost"
+                .to_owned()
+        }
+    };
+    Failure::Failed(format!(
+        "{why}. Nothing was written. Use a later backup, or add --earlier-if-unknown: a key whose \
+         last value is unknown then gets an earlier one, such as that of {earlier}"
+    ))
 }
 
 /// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list
@@ -197,8 +236,9 @@ fn check_values(plan: &UndoPlan<'_>, opened: &OpenedSource) -> Result<(), Failur
 }
 
 impl Args {
-    /// Says how to go on after a failed write. The cluster has reached `revision`.
-    fn describe_stop(&self, error: &KeysError, revision: i64) -> Failure {
+    /// Says how to go on after a failed write. The cluster has reached `revision`. If the last
+    /// values come from the cluster's history, `history` is the revision at which that begins.
+    fn describe_stop(&self, error: &KeysError, revision: i64, history: Option<i64>) -> Failure {
         if !matches!(error, KeysError::Etcd(fault) if fault.is(Kind::NoSpace)) {
             return Failure::Failed(escaped(&format!(
                 "{error}; run the same command again to continue"
@@ -226,20 +266,39 @@ impl Args {
             ),
         };
 
+        let again = match (history, self.values()) {
+            (None, _) | (_, RestoredValues::Earlier) => "the same command again".to_owned(),
+            (Some(since), values) => format!(
+                "the command again with full.db {FROM_REVISION_FLAG}{since} as its source, which \
+                 keeps the last values that the compaction removes{}",
+                if values == RestoredValues::Last { "" } else { ", and then as it was" }
+            ),
+        };
+
         Failure::Failed(escaped(&format!(
             "{error}. First make room: run {remedy}. If that frees too little, raise the quota. \
-             Then run the same command again. The compaction removes the last values of deleted \
-             keys, which full.db keeps"
+             Then run {again}"
         )))
     }
 
+    const fn values(&self) -> RestoredValues {
+        if self.earlier_if_unknown {
+            RestoredValues::LastOrEarlier
+        } else if self.earlier_values || self.changed || self.created {
+            // Where writes are the mistake, a key's last value may be a part of the mistake.
+            RestoredValues::Earlier
+        } else {
+            RestoredValues::Last
+        }
+    }
+
     fn options(&self) -> Options {
-        let Self { changed, created, transient, last_values, controllers_restarted, .. } = *self;
+        let Self { changed, created, transient, controllers_restarted, .. } = *self;
         Options {
             changed,
             created,
             transient,
-            last_values,
+            values: self.values(),
             controllers_restarted,
             encryption_keys: self.api_server_key.clone(),
             api_versions: self.api_server_version.clone(),
@@ -291,7 +350,9 @@ impl Args {
         let moment = Moment { target, cluster: self.interval.cluster()? };
         let prepared = match Prepared::read(store, moment, /* of_druid */ false).await {
             Ok(prepared) => prepared,
-            Err(RecoveryError::Refused(Refusal::Ambiguous { .. })) if moment.cluster.is_none() => {
+            Err(RecoveryError::Refused(Refusal::Ambiguous { .. } | Refusal::Rivals { .. }))
+                if moment.cluster.is_none() =>
+            {
                 prepare(store, Moment { target, cluster: Some(running.cluster) }).await?
             }
             Err(error) => return Err(unprepared(error, target)),
@@ -342,7 +403,7 @@ impl Args {
 
         if read.later.is_none() {
             match running.follow(&mut read.trail, reader, live.revision).await {
-                Err(KeysError::NoWatch(_)) if !self.last_values => {
+                Err(KeysError::NoWatch(_)) if self.values() != RestoredValues::Last => {
                     read.trail.skip_to(live.revision);
                 }
                 followed => followed.map_err(failed)?,

@@ -61,12 +61,10 @@ impl Undo {
             _ => (format!("./store --from revision:{from}"), from),
         };
 
-        let options = [
-            ("--last-values", 2),
-            ("--changed --to now", if mistake.contains("changes") { 1 } else { 3 }),
-        ];
-        let options = options.map(|(option, odds)| if dice.one_in(odds) { option } else { "" });
-        let line = format!("backup undo {source} {} --yes --output=json", options.join(" "));
+        let values = if dice.one_in(2) { "--earlier-if-unknown" } else { "--earlier-values" };
+        let odds = if mistake.contains("changes") { 1 } else { 3 };
+        let changed = if dice.one_in(odds) { "--changed --to now" } else { "" };
+        let line = format!("backup undo {source} {values} {changed} --yes --output=json");
         Self { line, keys: plane.keys(from), resources: None, is_in_namespace: false }
     }
 
