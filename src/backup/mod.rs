@@ -25,6 +25,7 @@ pub(crate) mod import;
 pub(crate) mod interval;
 pub(crate) mod keys;
 mod label;
+pub(crate) mod listing;
 pub(crate) mod marks;
 mod memory;
 pub(crate) mod object;

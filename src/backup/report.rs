@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::ship::{FAULT_MAX, State};
 use crate::base::kubernetes::{Cluster, Target};
-use crate::base::member::{BACKUP_REPORT, BackupReport, format};
+use crate::base::member::{BACKUP_REPORT, BackupReport, StoreListing, format};
 use crate::base::text::{escaped, shortened};
 
 /// How much newer a backup must be for another report. A report makes the controller write the
@@ -86,6 +86,12 @@ fn matters(reported: &State, state: &State) -> bool {
             != state.fault.as_deref().map(without_digits)
         || expiry(reported) != expiry(state)
         || reported.requested != state.requested
+        || match (&reported.listing, &state.listing) {
+            (Some(StoreListing::Failed(before)), Some(StoreListing::Failed(now))) => {
+                without_digits(before) != without_digits(now)
+            }
+            (before, now) => before != now,
+        }
 }
 
 /// Removes the digits from a fault, whose times and object names differ at each attempt.
@@ -108,6 +114,7 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
         fault_is_notice: state.fault_is_notice,
         expiry_fault: state.expiry_fault.as_ref().map(|fault| shown(&fault.message)),
         requested: state.requested.clone(),
+        listing: state.listing.clone(),
     };
     let annotations = json!({ BACKUP_REPORT: format::encode(&report) });
     let patch = Patch::Merge(json!({"metadata": {"uid": pod.uid, "annotations": annotations}}));
@@ -140,5 +147,11 @@ mod tests {
 
         let fault = ExpiryFault { after: Timestamp::UNIX_EPOCH, message: "locked".to_owned() };
         assert!(matters(&state, &State { expiry_fault: Some(fault), ..state.clone() }));
+        let listed = |listing| State { listing: Some(listing), ..State::default() };
+        let failed = |why: &str| listed(StoreListing::Failed(why.to_owned()));
+        assert!(matters(&State::default(), &listed(StoreListing::Empty)));
+        assert!(matters(&listed(StoreListing::Empty), &State::default()));
+        assert!(matters(&failed("no answer in 3 s"), &failed("access denied")));
+        assert!(!matters(&failed("no answer in 3 s"), &failed("no answer in 4 s")));
     }
 }

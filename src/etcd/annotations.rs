@@ -9,10 +9,13 @@ use super::{
     is_key,
 };
 use crate::base::text::typos::is_similar;
-use crate::base::util::moment::Moment;
+use crate::base::util::moment::{Moment, NoMoment};
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";
+/// The value of [`RESTORE`] for the newest state if there is a backup, and otherwise for an empty
+/// cluster.
+pub(crate) const LATEST_OR_EMPTY: &str = "latest-or-empty";
 /// Annotation with the number of members of a cluster that etcd-druid has hibernated. The status
 /// loses that number.
 pub(crate) const HIBERNATED_REPLICAS: &str = "etcd-warden.dev/hibernated-replicas";
@@ -169,13 +172,14 @@ pub const ANNOTATIONS: &[Annotation] = &[
     },
     Annotation {
         name: RESTORE,
-        values: "\"latest\", a time, or a revision or an index with its cluster",
+        values: "\"latest\", \"latest-or-empty\", a time, or a revision or an index with its \
+                 cluster",
         effect: "A new cluster is [restored from this moment of its backup](restore-new.md).",
         needs_controller: true,
         // The rule `restore` checks the value.
         accepts: |_| true,
         lifts_safeguard: |_| false,
-        content: Content::IfValid(|value| !value.contains('[') && value.parse::<Moment>().is_ok()),
+        content: Content::IfValid(|value| !value.contains('[') && restored_moment(value).is_ok()),
     },
     Annotation {
         name: RESTORE_PREFIX,
@@ -257,3 +261,8 @@ pub const ANNOTATIONS: &[Annotation] = &[
         content: content::ANY,
     },
 ];
+
+/// Returns the moment that a value of [`RESTORE`] asks for, if there is a backup.
+pub(crate) fn restored_moment(value: &str) -> Result<Moment, NoMoment> {
+    if value == LATEST_OR_EMPTY { "latest" } else { value }.parse()
+}

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::incidents::FINALIZER;
 use super::pod::Pod;
 use crate::base::member::{
-    BackupReport, ClusterId, ClusterRecord, Report, SeenStarts, Starts, Usage,
+    BackupReport, ClusterId, ClusterRecord, Report, SeenStarts, Starts, StoreListing, Usage, Volume,
 };
 use crate::controller::observe::HeldPermit;
 use crate::controller::observe::LiveObject;
@@ -24,6 +24,8 @@ use crate::controller::secret::Secret;
 use crate::controller::status::stall::Hindrance;
 use crate::controller::way_out::Stall;
 use crate::controller::{Etcd, Kind, ReportState};
+use crate::etcd::desired::BACKUP_CONTAINER;
+use crate::etcd::raw::items_of;
 
 /// Everything that an API server stores for one Etcd.
 #[derive(Clone, Default)]
@@ -63,6 +65,8 @@ pub(super) struct Kubernetes {
     pub(super) quota: Option<u64>,
     /// Whether that quota is no object of the namespace, as a `ClusterResourceQuota`.
     pub(super) has_hidden_quota: bool,
+    /// What the stores had before the run, by their URLs. All other stores are empty.
+    pub(super) stores: BTreeMap<String, StoreListing>,
     /// What each member uses.
     pub(super) usage: Usage,
     pub(super) job: Option<Rc<Value>>,
@@ -358,6 +362,19 @@ impl Kubernetes {
         (!is_gone).then(|| Claim { is_deleted, ..self.volumes[volume].clone() })
     }
 
+    /// Adds the listing of the pod's store, while the pod has no data.
+    fn read_backup_report(&self, pod: &Pod) -> Option<BackupReport> {
+        let is_empty = pod.report.as_ref().is_some_and(|(_, it)| it.volume == Volume::Empty);
+        let mut containers = items_of(&pod.template["spec"]["containers"]).iter();
+        let container = containers.find(|it| is_empty && it["name"] == BACKUP_CONTAINER);
+        let Some(url) = container.and_then(|it| items_of(&it["args"]).last()?.as_str()) else {
+            return pod.backup.clone();
+        };
+
+        let listing = self.stores.get(url).cloned().unwrap_or(StoreListing::Empty);
+        Some(BackupReport { listing: Some(listing), ..pod.backup.clone().unwrap_or_default() })
+    }
+
     /// Returns the pods as the controller reads them.
     pub(super) fn read_pods(&self) -> Vec<observe::Pod> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name);
@@ -391,7 +408,7 @@ impl Kubernetes {
                     ReportState::Current(Box::new(self.complete_report(*ordinal, report)))
                 }
             },
-            backup: pod.backup.clone(),
+            backup: self.read_backup_report(pod),
             node: Some(format!("node-of-{}", pod.claim)),
             placement: pod.placement,
             ready_since: pod.ready.then_some(pod.ready_since),

@@ -12,7 +12,7 @@ use crate::base::member::MemberId;
 use crate::controller::observe::node::Placement;
 use crate::controller::way_out::{Action, Cause, Command, Edit, ObjectChange, Stall};
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
-use crate::etcd::{ALLOW_QUORUM_LOSS, OwnedStatus};
+use crate::etcd::{ALLOW_QUORUM_LOSS, OwnedStatus, RESTORE, RESTORE_PREFIX};
 
 impl Run {
     /// Checks that each member that isn't ready reports why.
@@ -68,6 +68,9 @@ impl Run {
         let mut world = self.world.borrow_mut();
         world.deliver_to_server();
         let is_admitted = match edit {
+            Edit::Correct("spec.backup.store") => {
+                world.update(at, |etcd| etcd["spec"]["backup"]["store"]["provider"] = json!("aws"))
+            }
             // Only an obstacle knows the right value.
             Edit::Correct(_) => return false,
             Edit::Recreate | Edit::StartEmpty(_) | Edit::JoinAgain(_) if world.must_complete() => {
@@ -81,7 +84,10 @@ impl Run {
                 world.upkeep.wakes.remove(&at);
                 world.scale(at, *replicas)
             }
-            Edit::AllowQuorumLoss | Edit::AllowSourceRemoval(_) => {
+            Edit::AllowQuorumLoss
+            | Edit::AllowSourceRemoval(_)
+            | Edit::Restore(_)
+            | Edit::MoveBackups(_) => {
                 world.update(at, |manifest| json_patch::merge(manifest, &patch_of(edit).unwrap()))
             }
             Edit::Recreate | Edit::RecreateWithoutSource | Edit::StartEmpty(_) | Edit::Rename => {
@@ -146,6 +152,12 @@ pub(super) fn patch_of(edit: &Edit) -> Option<Value> {
         Edit::Scale(replicas) => Some(json!({"spec": {"replicas": replicas}})),
         Edit::AllowQuorumLoss => Some(annotate(ALLOW_QUORUM_LOSS, "true")),
         Edit::AllowSourceRemoval(names) => Some(annotate(ALLOW_SOURCE_REMOVAL, &names.join(","))),
+        Edit::Restore(moment) => {
+            Some(json!({"metadata": {"annotations": {RESTORE: moment, RESTORE_PREFIX: null}}}))
+        }
+        Edit::MoveBackups(prefix) => {
+            Some(json!({"spec": {"backup": {"store": {"prefix": prefix}}}}))
+        }
         Edit::Correct(_)
         | Edit::Recreate
         | Edit::RecreateWithoutSource

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
+use super::changes::from;
 use super::obstacles::Obstacle;
 use super::pairs::{conclude, settle, until, until_quiet};
 use super::run::Run;
@@ -9,6 +12,7 @@ use super::searches::one;
 use super::surroundings::begin;
 use super::world::{SOURCE, World};
 use crate::controller::way_out::{Action, Cause, Command, Edit, ObjectChange};
+use crate::etcd::{RESTORE, RESTORE_PREFIX};
 
 /// Forms a cluster with so many source members and own members, and lets something happen.
 fn after(sources: u64, members: u32, happen: impl FnOnce(&mut Run)) -> Run {
@@ -145,4 +149,67 @@ fn lost_quorum_ends_by_a_recovery() {
         take_each(|| after(0, 3, lose), World::is_complete),
         [Action::Run(Command::Recover)]
     );
+}
+
+/// Applies a manifest again, after an earlier restore has replaced cluster 1f.
+fn apply_next_to_backups(provider: &str, annotations: &[(&str, &str)]) -> Run {
+    let run = begin(&one(0, 3, None), "");
+    let mut world = run.world.borrow_mut();
+    let site = &mut world.sites[0];
+    site.etcd.spec.backup.store =
+        from(json!({"provider": provider, "container": "backups", "prefix": "main"}));
+    for (name, value) in annotations {
+        site.etcd.annotations.insert((*name).to_owned(), (*value).to_owned());
+    }
+
+    let [first, restored, last] = [10, 20, 29].map(|day| format!("2026-11-{day}T00:00:00Z"));
+    let timelines = json!([
+        {"cluster": "1f", "number": 1, "from": first, "until": restored},
+        {"cluster": "2e0000000", "number": 1, "from": restored, "until": last},
+    ]);
+    let listing = from(json!({"backups": {"until": last, "timelines": timelines}}));
+    site.stores.insert("s3://backups/main".to_owned(), listing);
+    drop(world);
+    run
+}
+
+#[test]
+fn manifest_next_to_backups_starts_by_each_way_out() {
+    let restore = |moment: &str| Action::Edit(Edit::Restore(moment.to_owned()));
+    let move_backups = Action::Edit(Edit::MoveBackups("main-main-in-".to_owned()));
+    let cases: [(&[(&str, &str)], Action); 3] = [
+        (&[], move_backups.clone()),
+        (&[(RESTORE, "latest"), (RESTORE_PREFIX, "old")], move_backups),
+        (&[(RESTORE, "2026-11-19T14:05:00Z")], restore("2026-11-19T14:05:00Z of 1f, timeline 1")),
+    ];
+
+    for (annotations, second) in cases {
+        let taken = take_each(|| apply_next_to_backups("aws", annotations), World::is_complete);
+        assert_eq!(taken, [restore("latest"), second]);
+    }
+}
+
+#[test]
+fn manifest_for_both_days_needs_no_person() {
+    for has_backups in [false, true] {
+        let mut run = apply_next_to_backups("aws", &[(RESTORE, "latest-or-empty")]);
+        run.world.borrow_mut().sites[0].stores.retain(|_, _| has_backups);
+        assert!(until(&mut run, World::is_complete));
+        conclude(&run, "latest-or-empty").unwrap_or_else(|found| panic!("{found}"));
+
+        // One member restores a backup, and all begin an empty cluster.
+        let founders = run.world.borrow().sites[0].etcd.status.bootstrap_volumes.len();
+        assert_eq!(founders, if has_backups { 1 } else { 3 });
+    }
+}
+
+#[test]
+fn store_that_no_member_can_list_is_corrected() {
+    let prepare = || {
+        let run = apply_next_to_backups("Swift", &[]);
+        run.world.borrow_mut().sites[0].stores.clear();
+        run
+    };
+    let taken = take_each(prepare, World::is_complete);
+    assert_eq!(taken, [Action::Edit(Edit::Correct("spec.backup.store"))]);
 }

@@ -186,6 +186,7 @@ mod tests {
             fault_is_notice: false,
             expiry_fault: None,
             requested: None,
+            listing: None,
         }
     }
 

@@ -34,7 +34,7 @@ use super::store::{Mounted, Store, StoreError};
 use crate::backup::data_dir::follower::{Bookmark, FollowError};
 use crate::backup::data_dir::owner::PodName;
 use crate::base::kubernetes::Backoff;
-use crate::base::member::{BackupReport, ClusterId, TaskResult};
+use crate::base::member::{BackupReport, ClusterId, StoreListing, TaskResult};
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
 
@@ -82,6 +82,8 @@ pub(crate) struct State {
     pub requested: Option<TaskResult>,
     /// Whether this member was the last to upload. Such a member continues after an interruption.
     pub is_working: bool,
+    /// What the store has, while the member has no data.
+    pub listing: Option<StoreListing>,
 }
 
 /// Why expired backups have stayed after a snapshot.

@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::base::member::format::decode;
+use crate::base::member::format::{decode, known};
 use crate::base::member::stored_sentences::{self, OVERSHADOWS};
-use crate::base::member::{ClusterId, TaskResult};
+use crate::base::member::{ClusterId, StoreListing, TaskResult};
 
 /// How far the backup of a cluster is, according to one member's backup process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +34,9 @@ pub struct BackupReport {
     /// The result of the last snapshot that was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested: Option<TaskResult>,
+    /// What the store has, while the member has no data. Releases up to 0.7.0 don't list it.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "known")]
+    pub listing: Option<StoreListing>,
 }
 
 impl BackupReport {

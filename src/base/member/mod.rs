@@ -28,6 +28,7 @@ mod config;
 mod first_annotations;
 pub(crate) mod format;
 mod id;
+mod listing;
 mod report;
 mod requests;
 pub(crate) mod security;
@@ -46,6 +47,7 @@ pub use config::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, TlsFile
 pub(crate) use first_annotations::{find_annotation, former_annotation};
 pub(crate) use id::Identity;
 pub use id::{ClusterId, MemberId};
+pub use listing::{FoundBackups, FoundTimeline, StoreListing};
 pub use report::{
     Alarm, Eviction, Listed, Progress, Report, Role, TaskResult, Volume, WaitReason, Waiting,
 };

@@ -14,6 +14,7 @@ use super::{ETCD, StoreAccess, failed};
 use crate::backup::data_dir::owner::PodName;
 use crate::backup::data_dir::wal;
 use crate::backup::object::OWN;
+use crate::backup::listing::list_while_without_data;
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
 use crate::backup::ship::{Backup, FullsDue, Session, ShipError, State};
@@ -237,9 +238,11 @@ async fn back_up(args: Args) -> Result<(), Failure> {
 
     let mut session = Session::default();
     let reports = async {
-        match pod {
-            Some(pod) => report::report_changes(pod, state.subscribe()).await,
-            None => std::future::pending().await,
+        let Some(pod) = pod else { return std::future::pending().await };
+        let wal = args.wal();
+        tokio::select! {
+            () = report::report_changes(pod, state.subscribe()) => {}
+            never = list_while_without_data(&wal, || args.open_store(), &state) => match never {},
         }
     };
 
@@ -276,8 +279,8 @@ impl Args {
             credentials: Some(Mounted::of_paths(secrets.into_iter().flatten().cloned().collect())),
             endpoint: self.connect()?,
             data: self.data_dir.clone(),
-            wal: self.wal_dir.clone().unwrap_or_else(|| wal::directory(&self.data_dir)),
-            store: self.access.open(&self.location()?)?.impatient(),
+            wal: self.wal(),
+            store: self.open_store()?,
             period: Some(self.kept.period).filter(|period| !period.is_zero()),
             fulls: self.kept.full_schedule.map_or(every, FullsDue::At),
             retention: (!self.kept.keep_all).then_some(retention),
@@ -287,6 +290,14 @@ impl Args {
             requests: self.pod.requests.clone(),
             state: state.clone(),
         })
+    }
+
+    fn open_store(&self) -> Result<Store, StoreError> {
+        Ok(self.access.open(&self.location()?)?.impatient())
+    }
+
+    fn wal(&self) -> PathBuf {
+        self.wal_dir.clone().unwrap_or_else(|| wal::directory(&self.data_dir))
     }
 
     fn connect(&self) -> Result<Endpoint, ShipError> {

@@ -9,16 +9,15 @@
 
 use jiff::SignedDuration;
 
-use super::first_volumes;
 use super::record::record_write;
 use super::size::earlier_claims;
+use super::{first_data, first_volumes};
 use crate::base::member::{
     BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum,
 };
 
 use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
 use crate::controller::plan::{Need, Plan, Progress, Write};
-use crate::controller::render::restore_request;
 use crate::controller::way_out::{Cause, Edit, KeptVolumes, ObjectChange, Stall, WayOut};
 
 /// How long the other members may take to start after the first member.
@@ -31,6 +30,8 @@ enum BootstrapPlan<'a> {
     NotNeeded,
     /// The bootstrap can't begin yet. The messages say who waits for what.
     Waits(Vec<String>),
+    /// The bootstrap needs a person.
+    Stalled(Stall),
     /// The status must record an attempt and its volumes before the permit is granted.
     RecordAttempt(u32, Vec<String>),
     /// Permits of earlier attempts are to be revoked.
@@ -44,7 +45,7 @@ enum BootstrapPlan<'a> {
 /// Grants permits, and records the cluster. The bootstrap is done once a quorum, or the complete
 /// join, is proved.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let message = advance_permits(observed, plan);
+    let progress = advance_permits(observed, plan);
     if let Some(write) = record_write(observed)
         && !awaits_founder(observed)
     {
@@ -66,29 +67,31 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     } else if observed.security.is_pending {
         Progress::Waits("no cluster is formed before its Secrets are issued".to_owned())
     } else {
-        Progress::Working(message)
+        progress
     }
 }
 
 /// Records an attempt, or grants or revokes its permits. Returns how far the bootstrap is.
-fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
+fn advance_permits(observed: &Observed, plan: &mut Plan) -> Progress {
     const NOT_FORMED: &str = "no cluster is formed yet";
+    let not_formed = || Progress::Working(NOT_FORMED.to_owned());
 
-    let Some(config) = observed.next_config() else { return NOT_FORMED.to_owned() };
+    let Some(config) = observed.next_config() else { return not_formed() };
     // The first start of a member changes the ConfigMap. That change must not delay the other
     // members' permits.
     let needs =
         Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
     if plan.unmet(&needs.collect::<Vec<_>>()).is_some() {
-        return NOT_FORMED.to_owned();
+        return not_formed();
     }
 
     match decide(observed, &config) {
-        BootstrapPlan::NotNeeded => return "no member has an id yet".to_owned(),
-        BootstrapPlan::Granted => return describe_start(observed),
+        BootstrapPlan::NotNeeded => return Progress::Working("no member has an id yet".to_owned()),
+        BootstrapPlan::Granted => return Progress::Working(describe_start(observed)),
+        BootstrapPlan::Stalled(stall) => return stall.into(),
         BootstrapPlan::Waits(mut waits) => {
             waits.insert(0, NOT_FORMED.to_owned());
-            return waits.join("; ");
+            return Progress::Working(waits.join("; "));
         }
         BootstrapPlan::RecordAttempt(attempt, volumes) => {
             plan.status.bootstrap_attempt = Some(attempt);
@@ -105,7 +108,7 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> String {
         }
     }
 
-    NOT_FORMED.to_owned()
+    not_formed()
 }
 
 fn describe_start(observed: &Observed) -> String {
@@ -137,19 +140,16 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         return grant_to_late_members(observed, config);
     }
 
-    let restore = match restore_request(&observed.etcd) {
-        Ok(Some(_)) if let Some(why) = &observed.target.refused_store => {
-            return BootstrapPlan::Waits(vec![why.clone()]);
-        }
-        Ok(restore) => restore,
-        Err(why) => return BootstrapPlan::Waits(vec![why.to_string()]),
-    };
-
     let mut waits = explain_unready_members(observed);
     waits.extend(explain_earlier_claims(observed).map(String::from));
     if !waits.is_empty() {
         return BootstrapPlan::Waits(waits);
     }
+
+    let restore = match first_data::choose(observed) {
+        Ok(restore) => restore,
+        Err(wait) => return withhold_permits(observed, wait),
+    };
 
     let mut pods: Vec<&Pod> =
         observed.pods.iter().filter(|pod| pod.ordinal < observed.target.pods).collect();
@@ -188,6 +188,16 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         BootstrapPlan::Grant(permit, without)
     } else {
         BootstrapPlan::Granted
+    }
+}
+
+/// Waits, and first revokes the permits that were granted for another spec or another listing.
+fn withhold_permits(observed: &Observed, wait: Progress) -> BootstrapPlan<'_> {
+    let held: Vec<&Pod> = observed.pods.iter().filter(|pod| pod.permit.is_some()).collect();
+    match wait {
+        _ if !held.is_empty() => BootstrapPlan::Revoke(held),
+        Progress::Stalled(stall) => BootstrapPlan::Stalled(stall),
+        wait => BootstrapPlan::Waits(wait.message().map(str::to_owned).into_iter().collect()),
     }
 }
 
@@ -230,7 +240,11 @@ fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit
     let permit = if let Some(permit) = held {
         permit.clone()
     } else {
-        let restore = restore_request(&observed.etcd).ok()?;
+        // Only an empty cluster begins with several members. While one of them is left, the others
+        // complete that cluster, whatever it has uploaded since.
+        let is_completed = observed.etcd.status.bootstrap_volumes.len() > 1
+            && observed.reports().flat_map(clusters).next().is_some();
+        let restore = if is_completed { None } else { first_data::choose(observed).ok()? };
         let initial_cluster = config.initial_cluster_of(initial_members(config, restore.as_ref()));
         BootstrapPermit { token, initial_cluster, restore }
     };

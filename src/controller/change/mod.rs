@@ -9,6 +9,7 @@ mod client_ca;
 mod comparison;
 pub(super) mod deletion;
 mod departure;
+mod first_data;
 mod first_volumes;
 pub(super) mod growth;
 mod hibernation;

@@ -24,6 +24,7 @@ use crate::controller::render::names::{template, volume_name};
 use crate::controller::render::tls::MountedSecret;
 use crate::controller::render::user_fields::{ContainerDraft, ListEntry, join_entries};
 use crate::controller::render::{Render, platform};
+use crate::etcd::annotations::{LATEST_OR_EMPTY, restored_moment};
 use crate::etcd::desired::{self, BACKUP_CONTAINER, Certificates};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
@@ -160,6 +161,8 @@ fn store_with_prefix(
 pub(crate) enum RestoreError {
     #[error("its annotation {RESTORE} is {moment:?}: {cause}")]
     InvalidMoment { moment: String, cause: <Moment as std::str::FromStr>::Err },
+    #[error("its annotation {RESTORE} is {LATEST_OR_EMPTY}: with {RESTORE_PREFIX}, write latest")]
+    OptionalCopy,
     #[error(transparent)]
     NoStore(#[from] NoSupportedStore),
 }
@@ -167,12 +170,18 @@ pub(crate) enum RestoreError {
 /// Returns the request to restore a new cluster, if the Etcd has the annotation for that.
 pub(crate) fn restore_request(etcd: &Etcd) -> Result<Option<RestoreRequest>, RestoreError> {
     let Some(moment) = etcd.annotations.get(RESTORE) else { return Ok(None) };
-    if let Err(cause) = moment.parse::<Moment>() {
+    if let Err(cause) = restored_moment(moment) {
         return Err(RestoreError::InvalidMoment { moment: moment.clone(), cause });
     }
 
     let store = store_with_prefix(etcd, restored_prefix)?;
-    Ok(Some(store.request(moment)))
+    if moment != LATEST_OR_EMPTY {
+        Ok(Some(store.request(moment)))
+    } else if etcd.annotations.contains_key(RESTORE_PREFIX) {
+        Err(RestoreError::OptionalCopy)
+    } else {
+        Ok(Some(store.request("latest")))
+    }
 }
 
 impl BackupStore {

@@ -104,7 +104,8 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "The member prepares the data of a new cluster, and the message shows how far it is."),
         WaitReason::RestoreFailed => ("restore-new.md",
             "The backup can't be restored. Correct the credentials, the store, or the moment in \
-             the annotation `etcd-warden.dev/restore`. The member tries again every 10 s."),
+             the annotation `etcd-warden.dev/restore`. If there is no backup yet, write \
+             `latest-or-empty`. The member tries again every 10 s."),
         WaitReason::Terminating => ("",
             "The Etcd is being deleted or scaled in, so this pod doesn't join any more."),
         WaitReason::AwaitingBootstrap => ("operate.md#create-a-cluster",

@@ -338,6 +338,7 @@ fn restoring(moment: &str, store: &Value) -> World {
     let mut world = World::new(&json!({"replicas": 3, "backup": {"store": store}}));
     world.etcd.annotations.insert(crate::etcd::RESTORE.to_owned(), moment.to_owned());
     world.make();
+    first_data::report_listing(&mut world.pods[0], crate::base::member::StoreListing::Empty);
     world
 }
 

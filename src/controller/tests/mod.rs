@@ -9,6 +9,7 @@ mod deadlines;
 mod deletion;
 mod departure;
 pub(crate) mod effects;
+mod first_data;
 mod first_volumes;
 mod gate;
 mod hibernation;

@@ -11,7 +11,7 @@ fn upgraded(before: Change) -> World {
     world
 }
 
-fn restarts(world: &mut World) -> bool {
+pub(super) fn restarts(world: &mut World) -> bool {
     let Reconciled { status, writes, .. } = world.decide();
     world.etcd.status = status;
     if writes.iter().any(|write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. })) {

@@ -20,6 +20,10 @@ pub(crate) enum Edit {
     AllowQuorumLoss,
     /// These source members may leave without a comparison. Each keeps its data.
     AllowSourceRemoval(Vec<String>),
+    /// A new cluster is restored from this moment of the Etcd's own backups.
+    Restore(String),
+    /// The Etcd is backed up to this prefix. The backups in the present one stay.
+    MoveBackups(String),
     /// This field gets a value that only the person knows.
     Correct(&'static str),
     /// The Etcd is deleted, and created again on its PVCs.

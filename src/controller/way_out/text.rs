@@ -1,5 +1,7 @@
 //! Renders an action: an instruction, and the command that carries it out.
 
+use serde_json::json;
+
 use super::action::{Action, Cause, Command, Edit, KeptVolumes, ObjectChange};
 use crate::base::text::in_shell;
 use crate::controller::etcd::Etcd;
@@ -8,7 +10,7 @@ use crate::controller::observe::source_set::REPLACED_BY;
 use crate::controller::render::{claim_name, selector};
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
 use crate::etcd::desired::CONTAINER;
-use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION};
+use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION, RESTORE, RESTORE_PREFIX};
 
 const RETAIN: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
 const REMOVE_OWNERS: &str = r#"{"metadata":{"ownerReferences":null}}"#;
@@ -44,6 +46,23 @@ impl Edit {
                     members.join(",")
                 ),
             ),
+            Self::Restore(moment) => {
+                let mut annotations = format!("{RESTORE}={}", in_shell(moment));
+                if etcd.annotations.contains_key(RESTORE_PREFIX) {
+                    annotations = format!("{annotations} {RESTORE_PREFIX}-");
+                }
+                with_command(
+                    "Restore the backup",
+                    format!("kubectl annotate {object} --overwrite {annotations}"),
+                )
+            }
+            Self::MoveBackups(prefix) => {
+                let patch = json!({"spec": {"backup": {"store": {"prefix": prefix}}}}).to_string();
+                with_command(
+                    "Back up to another prefix",
+                    format!("kubectl patch {object} --type=merge -p {}", in_shell(&patch)),
+                )
+            }
             Self::Correct(field) => (format!("Correct {field}"), None),
             Self::Recreate => {
                 with_command("Delete the Etcd, which keeps its PVCs, and create it again", delete)

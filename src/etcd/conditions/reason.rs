@@ -131,7 +131,7 @@ reasons! {
     BackupFailed: False, [BackupReady], BACKUP_PAGE,
         "The backups of all members fail, or the newest backup is over 15 minutes late. Later \
          writes can't be restored.";
-    OtherBackupsFound: False, [BackupReady], "restore-new.md",
+    OtherBackupsFound: False, [BackupReady], "back-up.md#retention",
         "This cluster began empty, and its prefix has the backups of another cluster. Restore \
          those, or back up to another prefix.";
     NotSupported: False, [BackupReady], "backup-stores.md",

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::backups::{backed_up, without_proxy};
@@ -116,11 +117,86 @@ fn an_empty_cluster_over_the_backups_of_a_restored_one_is_never_green() {
     .ok();
     main.until("BackupReady", "True", "");
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
+    let backup = std::mem::replace(&mut wanted["backup"], json!({}));
     create_again(&main, &wanted);
+    main.until_ready();
+    main.change(&json!({"backup": backup}));
 
     eventually(ROLLOUTS, "the other backups are named", || {
         let (status, message) = main.condition("BackupReady");
         assert_ne!(status, "True", "{message}");
         message.contains("this cluster began empty")
     });
+}
+
+/// Loses the Etcd with its volume, and applies a manifest with this value of the annotation.
+fn apply_after_disaster(main: &Etcd<'_>, spec: &Value, restore: Option<&str>) {
+    main.delete();
+    main.until_gone();
+    main.shop.kubectl(&["delete", "pvc", &main.claim(0)]).ok();
+
+    let annotations = restore.map(|value| json!({"etcd-warden.dev/restore": value}));
+    let manifest = json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "kind": "Etcd",
+        "metadata": {"name": "main", "annotations": annotations},
+        "spec": spec,
+    });
+    main.shop.apply(&manifest.to_string());
+}
+
+/// Waits for a stall with this cause, and runs the command of the way out at this position.
+fn take_way_out(main: &Etcd<'_>, cause: &str, position: usize) {
+    let message = eventually(ROLLOUTS, cause, || {
+        assert_ne!(main.condition("Ready").0, "True", "a cluster has started");
+        let (status, message) = main.condition("Stalled");
+        (status == "True" && message.contains(cause)).then_some(message)
+    });
+
+    let command = message.split(": kubectl ").nth(position + 1).unwrap();
+    let words = shlex::split(command.split(". To ").next().unwrap()).unwrap();
+    main.shop.kubectl(&words.iter().map(String::as_str).collect::<Vec<_>>()).ok();
+}
+
+/// Waits for the cluster, checks its color, and backs up the next one.
+fn repaint(main: &Etcd<'_>, expected: &str, next: &str) {
+    main.until_ready();
+    assert_eq!(main.get(0, "color"), expected);
+    main.until("BackupReady", "True", "every second from ");
+
+    main.etcdctl(0, &["put", "color", next]).ok();
+    let now = main.program(&["backup", "now", "main", "--namespace", &main.shop.name]);
+    Output::run(&mut without_proxy(now), "").ok();
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn manifest_after_a_disaster_serves_no_wrong_data() {
+    let shop = Installed::with_controller().namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+
+    // The first day, with a wrong bucket at first.
+    let mut mistyped = wanted.clone();
+    mistyped["backup"]["store"]["container"] = "missing".into();
+    let main = Etcd::create(&shop, "main", &mistyped);
+    main.until_within(ROLLOUTS, "Stalled", "True", "can't be listed");
+    apply_after_disaster(&main, &wanted, Some("latest-or-empty"));
+    repaint(&main, "", "blue");
+
+    apply_after_disaster(&main, &wanted, Some("latest-or-empty"));
+    repaint(&main, "blue", "red");
+    let replaced = format!("{:.0}", Timestamp::now() - Duration::from_secs(1));
+
+    apply_after_disaster(&main, &wanted, None);
+    take_way_out(&main, "no empty cluster starts", 0);
+    repaint(&main, "red", "green");
+
+    apply_after_disaster(&main, &wanted, Some(&replaced));
+    take_way_out(&main, "may be outdated", 0);
+    repaint(&main, "green", "grey");
+
+    apply_after_disaster(&main, &wanted, None);
+    take_way_out(&main, "no empty cluster starts", 1);
+    repaint(&main, "", "white");
 }

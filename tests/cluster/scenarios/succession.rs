@@ -121,14 +121,20 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     run(&["restore", "main", "--yes"]).ok();
     assert_eq!(main.get(1, "color"), "green");
 
-    // After a disaster, a GitOps tool creates the Etcd again without a word about its backups.
+    // After a disaster, the Etcd starts empty without a store, and gets its former store later.
     main.until("BackupReady", "True", "every second from ");
     let (cluster, wanted) = (format!("{:x}", main.members(0).0), main.object()["spec"].clone());
     main.delete();
     main.until_gone();
     shop.kubectl(&["delete", "pvc", "--selector=app.kubernetes.io/part-of=main"]).ok();
-    let main = Etcd::create(&shop, "main", &wanted);
-    main.until("BackupReady", "False", &format!("restore with --cluster {cluster}"));
+    let mut without_store = wanted.clone();
+    without_store["backup"] = json!({});
+    let main = Etcd::create(&shop, "main", &without_store);
+    main.until_ready();
+    main.change(&json!({"backup": wanted["backup"]}));
+    let notice = format!("restore with --cluster {cluster}");
+    main.until_within(3 * SOON, "BackupReady", "False", &notice);
+    main.until_within(3 * SOON, "AllMembersUpdated", "True", "");
     assert!(run(&["restore", "main", "--yes"]).rejected().contains("which may have begun empty"));
     run(&["restore", "main", "--yes", "--cluster", &cluster]).ok();
     assert_eq!(main.get(1, "color"), "green");

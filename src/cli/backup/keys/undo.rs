@@ -62,6 +62,10 @@ pub(crate) struct Args {
     common: KeyArgs,
     #[command(flatten)]
     interval: IntervalArgs,
+    /// Gives each deleted key its last value, and also restores keys that were created after --from.
+    /// This is the default, except with --changed and --created
+    #[arg(long, conflicts_with_all = ["earlier_values", "created"], help_heading = WHAT)]
+    last_values: bool,
     /// Gives deleted keys the values of --from or of the snapshot, instead of their last values.
     /// Keys that were created later stay deleted
     #[arg(long, help_heading = WHAT)]
@@ -69,7 +73,8 @@ pub(crate) struct Args {
     /// Does so only for the keys whose last value is unknown, instead of stopping
     #[arg(long, conflicts_with_all = ["earlier_values", "created"], help_heading = WHAT)]
     earlier_if_unknown: bool,
-    /// Also gives changed keys their earlier values. Implies --earlier-values
+    /// Also gives changed keys their earlier values. Implies --earlier-values, unless you give
+    /// --last-values
     #[arg(long, requires = "to", help_heading = WHAT)]
     changed: bool,
     /// Also deletes created keys, except Kubernetes objects. Implies --earlier-values
@@ -284,7 +289,7 @@ impl Args {
     const fn values(&self) -> RestoredValues {
         if self.earlier_if_unknown {
             RestoredValues::LastOrEarlier
-        } else if self.earlier_values || self.changed || self.created {
+        } else if self.earlier_values || self.created || (self.changed && !self.last_values) {
             // Where writes are the mistake, a key's last value may be a part of the mistake.
             RestoredValues::Earlier
         } else {

@@ -1,6 +1,7 @@
 //! Warnings that announce what a change does to the members and their backups.
 
 use crate::base::text::phrase::{Phrase, bare, phrase, plain, removal};
+use crate::etcd::annotations::LATEST_OR_EMPTY;
 use crate::etcd::effects::BackupEffect;
 use crate::etcd::{Effect, RESTORE};
 use crate::rules::common::effects::announce;
@@ -81,15 +82,16 @@ pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) 
 
 pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollector) {
     let has_cluster = change.new.status().is_some_and(|status| status.member_count() > 0);
-    if !has_cluster || change.new.annotation(RESTORE).is_none() {
+    let may_stay = change.new.annotation(RESTORE).is_none_or(|value| value == LATEST_OR_EMPTY);
+    if !has_cluster || may_stay {
         return;
     }
 
     let problem = phrase!("the annotation {} has no effect on a running cluster", RESTORE);
     let fix = phrase!(
-        "{}: a later Etcd would go back to that moment. To go back now: \
-         etcd-warden restore {} -n {}",
+        "{}, or keep it as {}. To go back now: etcd-warden restore {} -n {}",
         removal("remove it from your manifest"),
+        LATEST_OR_EMPTY,
         bare(change.new.name()),
         bare(change.new.namespace)
     );

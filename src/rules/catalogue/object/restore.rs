@@ -1,7 +1,7 @@
 //! The backup that a new cluster begins with.
 
 use crate::base::text::phrase::{phrase, plain, removal, string};
-use crate::base::util::moment::Moment;
+use crate::etcd::annotations::{LATEST_OR_EMPTY, restored_moment};
 use crate::etcd::{Field, RESTORE, RESTORE_PREFIX};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required, unsupported};
 use crate::rules::input::{BOOTSTRAP, RESTORE_FIELD, STORE, STORE_PROVIDER, Settings, View};
@@ -9,8 +9,13 @@ use crate::rules::input::{BOOTSTRAP, RESTORE_FIELD, STORE, STORE_PROVIDER, Setti
 /// Checks that the backup is named, and in a store.
 pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(moment) = view.annotation(RESTORE) else { return };
-    if let Err(how_to_write) = moment.parse::<Moment>() {
+    if let Err(how_to_write) = restored_moment(moment) {
         report.add(invalid(RESTORE_FIELD, moment).fix(plain(how_to_write)));
+    }
+    if moment == LATEST_OR_EMPTY && view.annotation(RESTORE_PREFIX).is_some() {
+        let draft = invalid(RESTORE_FIELD, moment)
+            .because(phrase!("with {}, the backup must exist", RESTORE_PREFIX));
+        report.add(draft.fix(phrase!("write {}", string("latest"))));
     }
 
     if view.bootstrap().is_some() {

@@ -1,0 +1,212 @@
+//! Decides whether a new cluster starts empty or from a backup. No cluster starts empty or outdated
+//! next to a backup: the members' backup containers list the store first.
+//!
+//! A manifest is applied again after a disaster, long after it was written. So no annotation lets a
+//! cluster start empty next to a backup. Such a cluster needs another prefix.
+
+use jiff::Timestamp;
+
+use crate::base::member::{FoundBackups, RestoreRequest, StoreListing, Volume};
+use crate::base::util::moment::{Moment, Target, TimelineId};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::{Derived, Pod};
+use crate::controller::plan::Progress;
+use crate::controller::render::{Destination, has_local_store, restore_request};
+use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
+use crate::etcd::annotations::LATEST_OR_EMPTY;
+use crate::etcd::backup_place::clean_prefix;
+use crate::etcd::{OwnedStore, RESTORE, RESTORE_PREFIX};
+
+const STORE: &str = "spec.backup.store";
+
+/// Returns the backup that a new cluster is restored from, or `None` for an empty cluster. The
+/// error says why no cluster may start yet.
+pub(super) fn choose(observed: &Derived) -> Result<Option<RestoreRequest>, Progress> {
+    let etcd = &observed.etcd;
+    let request = restore_request(etcd).map_err(|error| Progress::Waits(error.to_string()))?;
+    let Some(store) = find_listable_store(observed)? else { return Ok(None) };
+
+    let Some(request) = request else {
+        return match find_backups(observed)? {
+            None => Ok(None),
+            Some(found) => Err(explain_empty_start(etcd, store, &found).into()),
+        };
+    };
+
+    let is_own_prefix = |prefix: &String| clean_prefix(prefix) == clean_prefix(&store.prefix);
+    if !etcd.annotations.get(RESTORE_PREFIX).is_none_or(is_own_prefix) {
+        return match find_backups(observed)? {
+            None => Ok(Some(request)),
+            Some(found) => Err(explain_copy(etcd, store, &found).into()),
+        };
+    }
+
+    // A named cluster is a person's choice. The member that restores the newest state reads the
+    // store itself, unless each node has its own.
+    let may_be_empty = etcd.annotations.get(RESTORE).is_some_and(|value| value == LATEST_OR_EMPTY);
+    let time = match request.moment.parse::<Moment>() {
+        Ok(Moment { target: Target::Time(time), cluster: None }) => Some(time),
+        Ok(Moment { cluster: None, .. }) if may_be_empty || has_local_store(etcd) => None,
+        _ => return Ok(Some(request)),
+    };
+
+    let Some(found) = find_backups(observed)? else {
+        return Ok((!may_be_empty).then_some(request));
+    };
+    let replaced = time.and_then(|time| explain_replaced_time(etcd, time, found.backups));
+    match explain_other_node(observed, &found).or(replaced) {
+        Some(stall) => Err(stall.into()),
+        None => Ok(Some(request)),
+    }
+}
+
+/// Returns `None` if the Etcd has no store. Fails for a store that the members have no access to.
+fn find_listable_store(observed: &Derived) -> Result<Option<&OwnedStore>, Stall> {
+    let why = match (Destination::from_etcd(&observed.etcd), &observed.target.refused_store) {
+        (Destination::None, _) => return Ok(None),
+        (Destination::Store(store, _), None) => return Ok(Some(store)),
+        (Destination::Store(..), Some(why)) => why.clone(),
+        (Destination::Unsupported(provider), _) => {
+            format!("its provider {provider} is none of aws, azure, gcp and Local")
+        }
+    };
+
+    let correct = WayOut::edit(&observed.etcd, Edit::Correct(STORE))
+        .saying(format!("Correct {STORE}. To start empty and without backups, remove it"));
+    Err(Stall::new(describe_unlisted(&why), correct))
+}
+
+fn describe_unlisted(why: &str) -> String {
+    format!("no cluster starts, since the backup store can't be listed and may have backups: {why}")
+}
+
+/// The newest backups that any member has found.
+struct Found<'a> {
+    pod: &'a Pod,
+    backups: &'a FoundBackups,
+}
+
+/// Returns `None` only if the store is proved to have no backup. One member's listing proves that
+/// for an object store. A `Local` store needs the listing of each member without data.
+fn find_backups(observed: &Derived) -> Result<Option<Found<'_>>, Progress> {
+    let is_witness = |pod: &&Pod| {
+        pod.ordinal < observed.target.pods
+            && pod.report().is_none_or(|report| report.volume == Volume::Empty)
+    };
+
+    let mut found = Vec::new();
+    let mut is_listed = false;
+    let mut failure = None;
+    let mut awaited = None;
+    for pod in observed.pods.iter().filter(is_witness) {
+        match current_listing(observed, pod) {
+            Some(StoreListing::Empty) => is_listed = true,
+            Some(StoreListing::Backups(backups)) => {
+                is_listed = true;
+                found.push(Found { pod, backups });
+            }
+            Some(StoreListing::Failed(why)) => failure = failure.or(Some(why)),
+            None => awaited = awaited.or(Some(pod)),
+        }
+    }
+
+    let is_complete = failure.is_none() && awaited.is_none();
+    if is_listed && (is_complete || !has_local_store(&observed.etcd)) {
+        return Ok(found.into_iter().max_by_key(|found| found.backups.until));
+    }
+    if let Some(why) = failure {
+        return Err(Stall::new(describe_unlisted(why), WayOut::repair(Cause::BackupStore)).into());
+    }
+
+    let name = awaited.map_or("a member", |pod| &pod.name);
+    let fault = awaited.and_then(|pod| pod.backup.as_ref()?.failure());
+    let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
+    Err(Progress::Waits(format!("{name} has yet to list the backup store{because}")))
+}
+
+/// A pod of an earlier template may have listed another store.
+fn current_listing<'p>(observed: &Derived, pod: &'p Pod) -> Option<&'p StoreListing> {
+    if !observed.is_current(pod) {
+        return None;
+    }
+    pod.backup.as_ref()?.listing.as_ref()
+}
+
+fn describe_found(store: &OwnedStore, found: &Found<'_>) -> String {
+    format!("the prefix {:?} has backups until {:.0}", store.prefix, found.backups.until)
+}
+
+fn explain_empty_start(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> Stall {
+    let cause = format!("no empty cluster starts, since {}", describe_found(store, found));
+    let start_empty = move_backups(etcd, store)
+        .saying("To start empty instead, back up to another prefix, also in your manifest");
+    Stall::new(cause, restore_latest(etcd)).or(start_empty)
+}
+
+fn explain_copy(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> Stall {
+    let cause = format!(
+        "the backup in {RESTORE_PREFIX} may be outdated, since {}",
+        describe_found(store, found)
+    );
+    let copy = move_backups(etcd, store).saying(
+        "To restore the annotation's backup instead, back up to another prefix, also in your \
+         manifest",
+    );
+    Stall::new(cause, restore_latest(etcd)).or(copy)
+}
+
+/// Explains why a time before the newest timeline isn't restored: the annotation may be left from
+/// the restore that began this timeline.
+fn explain_replaced_time(etcd: &Etcd, time: Timestamp, backups: &FoundBackups) -> Option<Stall> {
+    let (newest, earlier) = backups.timelines.split_last()?;
+    if time >= newest.from {
+        return None;
+    }
+
+    let cause = format!(
+        "{time:.0} in {RESTORE} may be outdated, since cluster {} has later backups, from {:.0} \
+         to {:.0}",
+        newest.cluster, newest.from, newest.until
+    );
+    let go_back = match earlier.iter().rfind(|it| (it.from..=it.until).contains(&time)) {
+        Some(timeline) => {
+            let id = TimelineId { cluster: timeline.cluster, number: timeline.number };
+            WayOut::edit(etcd, Edit::Restore(format!("{time} of {id}")))
+                .saying("To give up all later writes instead, name the cluster of that time")
+        }
+        None => WayOut::repair(Cause::Manual("restore-new.md#if-the-etcd-waits"))
+            .saying("To go back to that time instead"),
+    };
+    Some(Stall::new(cause, restore_latest(etcd)).or(go_back))
+}
+
+/// Explains why the first member can't restore a `Local` store: another node has newer backups.
+fn explain_other_node(observed: &Derived, found: &Found<'_>) -> Option<Stall> {
+    let first = observed.pod(0)?;
+    let has_newest = matches!(
+        current_listing(observed, first),
+        Some(StoreListing::Backups(own)) if own.until >= found.backups.until
+    );
+    if has_newest || !has_local_store(&observed.etcd) {
+        return None;
+    }
+
+    let cause = format!(
+        "{} restores the backup, but the newest one is on the node of {}",
+        first.name, found.pod.name
+    );
+    let copy = format!("Copy the store's directory from that node to the node of {}", first.name);
+    Some(Stall::new(cause, WayOut::repair(Cause::BackupStore).saying(copy)))
+}
+
+fn restore_latest(etcd: &Etcd) -> WayOut {
+    WayOut::edit(etcd, Edit::Restore("latest".to_owned()))
+        .saying("To restore the newest of these backups")
+}
+
+/// Advises a prefix next to the present one, which only this Etcd has.
+fn move_backups(etcd: &Etcd, store: &OwnedStore) -> WayOut {
+    let present = clean_prefix(&store.prefix);
+    let stem = if present.is_empty() { &etcd.name } else { &present };
+    WayOut::edit(etcd, Edit::MoveBackups(format!("{stem}-{:.8}", etcd.uid)))
+}
