@@ -184,7 +184,6 @@ ids:
 - compaction-off
 - unlikely-value
 - schedule-never
-- schedule-differs
 - store-without-provider
 - field-ignored
 - not-allowed

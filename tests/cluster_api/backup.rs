@@ -110,7 +110,7 @@ async fn invalid_store_does_not_end_the_process_in_a_pod() {
     for (url, endpoint, cause) in [
         ("s3://backups/main", "127.0.0.1:1", "endpoint is invalid"),
         ("s3:///main", "http://127.0.0.1:1", "is no store"),
-        ("s3://backups/team@prod", "http://127.0.0.1:1", "is no store"),
+        ("s3://backups/team?prod", "http://127.0.0.1:1", "is no store"),
     ] {
         let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
         let (credentials, log) =

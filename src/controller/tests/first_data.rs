@@ -155,7 +155,7 @@ fn listing_of_an_earlier_template_proves_nothing() {
 
     let mut world = listed(&[], &StoreListing::Empty);
     world.etcd.spec.backup.store.as_mut().unwrap().prefix = "other".to_owned();
-    assert_eq!(start(&mut world), None);
+    assert_writes!(world.decide().writes, [Write::Apply { kind: Kind::StatefulSet, .. }]);
 }
 
 #[test]
