@@ -69,9 +69,14 @@ impl Claimant<'_> {
     /// Decides the claim of a timeline that has run since `began`.
     pub(super) fn claim(&self, catalog: &Catalog, began: Timestamp, now: Timestamp) -> Claim {
         let is_new = catalog.select(Some(self.timeline.cluster)).is_empty();
-        let own_rank = (Some(began), self.timeline.directory());
+        let directory = self.timeline.directory();
+        // Beginnings have whole seconds.
+        let first_backup = |history: &History| history.described().map(|full| full.taken).min();
+        let own_rank = (Some(began), catalog.find(directory).and_then(first_backup), directory);
         let mut earlier = self.others(catalog);
-        earlier.retain(|other| is_new || (other.since(), other.directory()) < own_rank);
+        earlier.retain(|other| {
+            is_new || (other.since(), first_backup(other), other.directory()) < own_rank
+        });
 
         if let Some(owner) = earlier.iter().rfind(|other| other.last_alive() > Some(began)) {
             return Claim::Refused(owner.id.cluster);

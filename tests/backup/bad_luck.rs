@@ -304,7 +304,8 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     let full = fs::read_dir(store.join("v2")).unwrap().next().unwrap().unwrap().path();
     let mut content = fs::read(&full).unwrap();
     let half = content.len() / 2;
-    content[half] ^= 1;
+    // A single bit may only choose another place to copy the same zeros from.
+    content[half..half + 16].fill(0x55);
     fs::write(&full, content).unwrap();
 
     let error = fail(&cluster, &["export", &text, file, "--before", &before]);

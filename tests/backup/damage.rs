@@ -564,8 +564,7 @@ fn undo_refuses_objects_that_need_an_unreadable_one() {
     fs::write(directory.join("bad.db"), file).unwrap();
     delete(&mut client, b"/", b"0");
 
-    let line =
-        "backup undo bad.db --salvage --dry-run -o json --in-namespace shop,gone --endpoints";
+    let line = "backup undo bad.db --salvage --earlier-values --dry-run -o json --in-namespace shop,gone --endpoints";
     let steps = items(&alone(directory, &format!("{line} {}", cluster.url(0))));
     let reasons: BTreeMap<_, _> = steps
         .iter()
