@@ -26,6 +26,7 @@ use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::etcd::Release;
+use crate::etcd::settings::{entries, with_defaults};
 
 /// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before
 /// etcd knows the cluster.
@@ -150,6 +151,15 @@ impl Agent {
         })
     }
 
+    /// Whether the cluster has voters of others. Without a member list, it may have those of a
+    /// source that isn't known to have left.
+    fn may_share_cluster(&self, facts: &Facts) -> bool {
+        match &facts.cluster {
+            Ok(live) => has_foreign_voter(facts, live),
+            Err(_) => self.observer.has_source(),
+        }
+    }
+
     fn render_settings(
         &self,
         facts: &Facts,
@@ -173,8 +183,8 @@ impl Agent {
         let closed_to = self.is_closed().then(|| self.context.local.address());
         let content =
             settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
-        let entries =
-            crate::etcd::settings::entries(&self.settings, release.minor).map_err(unusable)?;
+        let further = with_defaults(&self.settings, release, self.may_share_cluster(facts));
+        let entries = entries(&further, release.minor).map_err(unusable)?;
         let content = with_further(content, &self.settings, entries);
         Ok(format!("{content:#}\n"))
     }

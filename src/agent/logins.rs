@@ -1,13 +1,14 @@
 //! Logs in with the password in each Secret, as applications do.
 //!
 //! Every agent logs in when the revision of the wanted users or etcd's auth revision changes.
-//! `AuthenticationReady` follows from the latest result.
+//! `AuthenticationReady` follows from the latest result, and so does who gets a certificate.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
 use super::report::api::{ApiFault, ApiServer, PasswordError};
+use super::tasks::users::{ExistingNames, KnownRoles};
 use crate::base::member::security::{Logins, ROOT};
 use crate::etcd_client::{Endpoint, Fault, LoginResult, UNKNOWN_AUTH_REVISION};
 
@@ -36,6 +37,7 @@ enum LoginCheckError {
 pub(super) struct LoginCheck {
     last: Logins,
     retry: Option<Instant>,
+    roles: KnownRoles,
 }
 
 impl LoginCheck {
@@ -47,7 +49,8 @@ impl LoginCheck {
         auth_revision: Option<u64>,
     ) -> Logins {
         if Some(self.last.auth_revision) != auth_revision {
-            *self = Self::default();
+            self.last = Logins::default();
+            self.retry = None;
         }
 
         if let Some(auth_revision) = auth_revision
@@ -55,7 +58,7 @@ impl LoginCheck {
         {
             tracing::warn!(fault = fault.to_string(), "can't check the passwords");
         }
-        self.last.clone()
+        Logins { has_stale_watches: self.roles.is_access_lost, ..self.last.clone() }
     }
 
     async fn update(
@@ -72,6 +75,13 @@ impl LoginCheck {
         {
             return Ok(());
         }
+
+        let present =
+            ExistingNames { users: own.list_users().await?, roles: own.list_roles().await? };
+        self.roles.update(&present, &users);
+        let names = || users.declared.iter().map(|user| user.name.clone());
+        let absent_users = Some(names().filter(|name| !present.has_user(name)).collect());
+        let foreign_users = names().filter(|name| present.is_foreign(name)).collect();
 
         let mut rejected = None;
         let mut is_root_passwordless = false;
@@ -91,7 +101,7 @@ impl LoginCheck {
         let may_change_unnoticed = rejected.is_some() || auth_revision == UNKNOWN_AUTH_REVISION;
         self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY_INTERVAL);
         self.last =
-            Logins { revision: users.revision, auth_revision, rejected, is_root_passwordless };
+            Logins { revision: users.revision, auth_revision, rejected, is_root_passwordless, absent_users, foreign_users, has_stale_watches: false };
         Ok(())
     }
 }

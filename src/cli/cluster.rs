@@ -212,7 +212,7 @@ pub(super) struct AllowanceArgs {
         long,
         env = "ETCD_WARDEN_LOCAL_STORES",
         value_name = "MODE",
-        default_value = "exclusive",
+        default_value = "namespace",
         hide_possible_values = true
     )]
     local_stores: LocalStores,

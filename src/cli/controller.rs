@@ -17,7 +17,7 @@ Examples:
   etcd-warden controller --agent-image registry.example/etcd-warden:0.7.0
   etcd-warden controller --kubeconfig ~/.kube/config --agent-image etcd-warden:0.7.0
 
-Never run it next to etcd-druid.
+It waits while etcd-druid runs.
 Each flag has an environment variable: --agent-image is ETCD_WARDEN_AGENT_IMAGE, and so on.")]
 pub(super) struct Args {
     /// Address for plain HTTP (/livez, /readyz, /metrics)

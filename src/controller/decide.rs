@@ -168,7 +168,7 @@ fn decide_takeover(derived: &Derived) -> Option<Reconciled> {
 
     let again = match state {
         TakeoverState::ManagedByDruid => REQUEUE_LEFT_ALONE,
-        TakeoverState::ChecksFailed => REQUEUE_WAITING,
+        TakeoverState::DruidRuns | TakeoverState::ChecksFailed => REQUEUE_WAITING,
         _ => REQUEUE_AT_WORK,
     };
     let risk = risk(&derived.etcd, &plan, &status);

@@ -15,9 +15,9 @@ pub(crate) const VOLUME_TYPES: [&str; 5] =
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum LocalStores {
     /// Any that no other namespace uses.
-    #[default]
     Exclusive,
     /// Only containers that are named after the namespace.
+    #[default]
     Namespace,
     /// No directory at all.
     None,

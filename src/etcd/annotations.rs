@@ -26,6 +26,9 @@ pub(crate) const SOURCES_REMOVED: &str = "etcd-warden.dev/sources-removed";
 /// have the same data.
 pub(crate) const ALLOW_SOURCE_REMOVAL: &str = "etcd-warden.dev/allow-source-removal";
 
+/// Annotation that, with the value `"true"`, says that the Etcd lacks TLS on purpose.
+pub(crate) const ALLOW_INSECURE: &str = "etcd-warden.dev/allow-insecure";
+
 /// Parses the value of [`ALLOW_SOURCE_REMOVAL`].
 pub(crate) fn member_names(value: &str) -> impl Iterator<Item = &str> {
     value.split(',').map(str::trim)
@@ -121,6 +124,16 @@ pub const ANNOTATIONS: &[Annotation] = &[
                  quorum. The controller then stops members [whose votes others \
                  need](operate.md#stop-an-etcd-that-shares-its-cluster), and stops waiting for \
                  members that can't leave.",
+        needs_controller: false,
+        accepts: is_switch,
+        lifts_safeguard: |value| value == "true",
+        content: content::ENUM,
+    },
+    Annotation {
+        name: ALLOW_INSECURE,
+        values: SWITCH_VALUES,
+        effect: "`\"true\"` admits an Etcd that [any pod can connect to](rules/require-tls.md), \
+                 unless the administrator requires TLS.",
         needs_controller: false,
         accepts: is_switch,
         lifts_safeguard: |value| value == "true",

@@ -149,6 +149,13 @@ impl Release {
         fixed.into_iter().find(|first| self.minor <= first.minor).filter(|first| self < *first)
     }
 
+    /// Whether the check of compactions' hashes raises no false alarm. Before 3.5.10, a compaction
+    /// that a restart has interrupted gets a wrong hash (etcd issue 15919). The patches up to 3.5.18
+    /// have changed which deleted keys a compaction keeps, also after a restart.
+    pub(crate) fn has_reliable_compaction_hash(self) -> bool {
+        self >= Self::new(3, 5, 19)
+    }
+
     /// Whether adding a member needs only a quorum of connected voters. Older releases need all
     /// voters.
     pub(crate) fn adds_with_quorum(self) -> bool {

@@ -10,7 +10,7 @@ use super::ciphers;
 use super::json::audit::content::is_word;
 use super::json::audit::{Content, Layout};
 use super::json::schema::Schema;
-use super::release::Minor;
+use super::release::{Minor, Release};
 use crate::base::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
 use crate::base::text::typos::count_typos;
 
@@ -19,6 +19,7 @@ pub(crate) const ELECTION: &str = "election-timeout";
 pub(crate) const LOG_LEVEL: &str = "log-level";
 pub(crate) const CIPHERS: &str = "cipher-suites";
 pub(crate) const REQUEST_BYTES: &str = "max-request-bytes";
+pub(crate) const HASH_CHECK: &str = "compact-hash-check-enabled";
 pub(crate) const WALS: &str = "max-wals";
 pub(crate) const TLS_MINIMUM: &str = "tls-min-version";
 pub(crate) const TXN_OPS_MAX: u32 = 65_536;
@@ -99,7 +100,7 @@ const SUPPORTED_SETTINGS: &[(&str, AllowedValues, Spelling)] = &[
     ("grpc-keepalive-timeout", Time("1s", "1h"), Same),
     ("initial-corrupt-check", Switch, Gate("InitialCorruptCheck")),
     ("corrupt-check-time", Time("1m", "720h"), Experimental),
-    ("compact-hash-check-enabled", Switch, Gate("CompactHashCheck")),
+    (HASH_CHECK, Switch, Gate("CompactHashCheck")),
     ("compact-hash-check-time", Time("1s", "24h"), Experimental),
     ("compaction-batch-limit", Number(10, 1_000_000), Experimental),
     ("compaction-sleep-interval", Time("1ms", "10s"), Experimental),
@@ -354,6 +355,20 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
     found
 }
 
+/// Adds the defaults in which we differ from etcd.
+///
+/// The check of compactions' hashes finds a member with wrong data, and costs no further read. Its
+/// alarm stops all writes, so it is left to the owner of a shared cluster. The initial check stays
+/// off: it makes all other members read their whole database at once, and keeps a sound member from
+/// starting next to a damaged one.
+pub(crate) fn with_defaults(settings: &Settings, release: Release, is_shared: bool) -> Settings {
+    let mut all = settings.clone();
+    if release.has_reliable_compaction_hash() && !is_shared {
+        all.entry(HASH_CHECK.to_owned()).or_insert(Value::Bool(true));
+    }
+    all
+}
+
 /// Returns the entries of the configuration file for a minor of etcd. The error names a setting
 /// that the minor doesn't accept.
 pub fn entries(settings: &Settings, minor: Minor) -> Result<Map<String, Value>, String> {
@@ -389,6 +404,22 @@ mod tests {
         for (name, values, _) in known() {
             assert!(page.contains(&format!("- `{name}`: {values}")), "- `{name}`: {values}");
         }
+    }
+
+    #[test]
+    fn hash_check_is_on_where_its_alarm_is_ours_and_true() {
+        let gates = |settings: &Settings, release: &str, is_shared| {
+            let release: Release = release.parse().unwrap();
+            json!(entries(&with_defaults(settings, release, is_shared), release.minor).unwrap())
+        };
+        let none = Settings::new();
+        assert_eq!(gates(&none, "3.6.16", false), json!({"feature-gates": "CompactHashCheck=true"}));
+        assert_eq!(gates(&none, "3.5.35", false), json!({format!("experimental-{HASH_CHECK}"): true}));
+        assert_eq!(gates(&none, "3.5.9", false), json!({}));
+        assert_eq!(gates(&none, "3.6.16", true), json!({}));
+
+        let off = Settings::from([(HASH_CHECK.to_owned(), json!("false"))]);
+        assert_eq!(gates(&off, "3.6.16", false), json!({"feature-gates": "CompactHashCheck=false"}));
     }
 
     #[test]

@@ -151,9 +151,10 @@ impl World {
         let checked = self.sites[site].wanted_users().zip(self.upkeep.authenticated.get(&cluster));
         let checked = checked.map(|(wanted, present)| Logins {
             rejected: (wanted.revision != *present).then(|| "root".to_owned()),
+            absent_users: (wanted.revision == *present).then(Vec::new),
             revision: wanted.revision,
             auth_revision: 1,
-            is_root_passwordless: false,
+            ..Logins::default()
         });
 
         let logins = pod.has_token_key().then(|| checked.unwrap_or_default());

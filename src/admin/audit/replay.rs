@@ -136,7 +136,8 @@ pub(crate) fn decide_again(
         let is_undecided = if rule == BARE_KEY {
             // A record lacks the last-applied annotation, which is where kubectl keeps a key
             // without a value.
-            levels.of_warning(rule) == RuleLevel::Reject && then.contains(violated)
+            let level = levels.of_safe_default(rule).unwrap_or_else(|| levels.of_warning(rule));
+            level == RuleLevel::Reject && then.contains(violated)
         } else {
             let is_removed = objects.iter().any(|object| is_removed_within(object, field));
             may_reject(rule) && (is_removed || *lacks_invalid_value)

@@ -235,6 +235,11 @@ impl Observer {
         self.asks_source = asks_source;
     }
 
+    /// Whether the endpoints of a source are still contacted.
+    pub(crate) fn has_source(&self) -> bool {
+        self.asks_source && self.endpoints.iter().any(|url| !self.is_own_service(url))
+    }
+
     /// Stops contacting the source if the list of this pod's own etcd shows that it has left. The
     /// controller concludes the same from the report of this list.
     pub(crate) fn note_own_list(&mut self, config: &Config, list: &List) {

@@ -6,7 +6,7 @@ mod compact;
 mod compare;
 mod defragment;
 mod downgrade;
-mod users;
+pub(super) mod users;
 mod volume;
 
 use std::future::ready;

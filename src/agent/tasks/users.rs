@@ -19,10 +19,10 @@ use crate::base::text::sha256;
 const ROLE_PREFIX: &str = "etcd-warden:";
 
 /// The names of the users and roles that a cluster has.
-pub(super) struct ExistingNames {
-    pub(super) users: Vec<String>,
+pub(crate) struct ExistingNames {
+    pub(crate) users: Vec<String>,
     /// etcd lists roles in order, so a half-filled role is deleted before its marker.
-    pub(super) roles: Vec<String>,
+    pub(crate) roles: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -108,7 +108,7 @@ fn is_dropped(role: &str, etcd: &str, wanted: &Users) -> bool {
 }
 
 impl ExistingNames {
-    fn has_user(&self, name: &str) -> bool {
+    pub(crate) fn has_user(&self, name: &str) -> bool {
         self.users.iter().any(|user| user == name)
     }
 
@@ -120,7 +120,7 @@ impl ExistingNames {
 
     /// Whether a person has created this user. Such a user stays unchanged, even if the spec
     /// declares the name.
-    pub(super) fn is_foreign(&self, user: &str) -> bool {
+    pub(crate) fn is_foreign(&self, user: &str) -> bool {
         self.has_user(user) && self.roles_for(user).next().is_none()
     }
 
@@ -209,6 +209,41 @@ impl ExistingNames {
         }
         steps
     }
+}
+
+/// The roles of declared users that one etcd process has known, each with its declaration if that
+/// is known.
+#[derive(Debug, Default)]
+pub(crate) struct KnownRoles {
+    roles: BTreeMap<String, Option<DeclaredUser>>,
+    /// Whether one of them is gone, and its user may no longer read all that it allowed.
+    pub(crate) is_access_lost: bool,
+}
+
+impl KnownRoles {
+    pub(crate) fn update(&mut self, present: &ExistingNames, wanted: &Users) {
+        let find = |name: &str| wanted.declared.iter().find(|user| user.name == name);
+        for role in &present.roles {
+            let is_marker = role.ends_with(":filling") || role.ends_with(":granting");
+            if !is_marker && let Some(owner) = parse_role_owner(role) {
+                let is_its_role = |user: &&DeclaredUser| Account::declared(owner.etcd, user).role == *role;
+                let known = self.roles.entry(role.clone()).or_default();
+                *known = known.take().or_else(|| find(owner.user).filter(is_its_role).cloned());
+            }
+        }
+
+        for (_, before) in self.roles.extract_if(.., |role, _| !present.roles.contains(role)) {
+            let is_kept = before.is_some_and(|before| {
+                find(&before.name).is_some_and(|now| reads_all_of(now, &before))
+            });
+            self.is_access_lost |= !is_kept;
+        }
+    }
+}
+
+fn reads_all_of(user: &DeclaredUser, other: &DeclaredUser) -> bool {
+    let mut needed = other.read.iter().chain(&other.read_write);
+    needed.all(|prefix| user.read.iter().chain(&user.read_write).any(|own| prefix.starts_with(own)))
 }
 
 #[cfg(test)]
@@ -349,5 +384,38 @@ mod tests {
         );
         let adopted = store.synced("main", &[("a", "/a")], ALL);
         assert!(!adopted.synced("main", &[], ALL).users.contains_key("a"));
+    }
+
+    #[test]
+    fn watches_are_stale_only_if_a_user_reads_less() {
+        let state = |etcd: &str, prefixes: &[&str]| {
+            let password = PasswordRef::new("secret", "key");
+            let read = prefixes.iter().map(|prefix| (*prefix).to_owned()).collect();
+            let user =
+                DeclaredUser { name: "a".to_owned(), password: password.clone(), read, read_write: vec![] };
+            let declared = Vec::from_iter((!prefixes.is_empty()).then_some(user));
+            let roles = declared.iter().map(|user| Account::declared(etcd, user).role).collect();
+            let wanted =
+                Users { revision: String::new(), root: password.clone(), application: password, declared };
+            (ExistingNames { users: Vec::new(), roles }, wanted)
+        };
+
+        for (etcd, prefixes, is_lost) in [
+            ("main", &["/a/", "/b/"][..], false),
+            ("main", &["/"], false),
+            ("moved", &["/a/"], false),
+            ("main", &["/a/1/"], true),
+            ("main", &[], true),
+        ] {
+            let (before, declared) = state("main", &["/a/"]);
+            let (after, wanted) = state(etcd, prefixes);
+            let mut known = KnownRoles::default();
+            known.update(&before, &declared);
+            known.update(&before, &wanted);
+            assert!(!known.is_access_lost, "a restart before the change would end no access");
+
+            known.update(&after, &wanted);
+            assert_eq!(known.is_access_lost, is_lost, "{etcd} {prefixes:?}");
+        }
     }
 }

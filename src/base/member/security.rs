@@ -125,6 +125,27 @@ pub(crate) struct Logins {
     /// Whether root was created without a password. That doesn't count as a rejection.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_root_passwordless: bool,
+    /// The declared users that etcd doesn't have. Releases up to 0.7.0 don't check that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) absent_users: Option<Vec<String>>,
+    /// The declared names whose users a person has created.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) foreign_users: Vec<String>,
+    /// Whether a user has lost read access since etcd started. etcd checks permissions only when a
+    /// watch begins.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_stale_watches: bool,
+}
+
+impl Logins {
+    /// Whether a declared user is one that an agent has created. `None` if that is unknown.
+    pub(crate) fn is_own(&self, user: &str) -> Option<bool> {
+        let is_in = |names: &[String]| names.iter().any(|name| name == user);
+        if is_in(&self.foreign_users) {
+            return Some(false);
+        }
+        (!is_in(self.absent_users.as_ref()?)).then_some(true)
+    }
 }
 
 #[cfg(test)]

@@ -45,6 +45,12 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         Some(TakeoverState::ManagedByDruid | TakeoverState::ChecksFailed) => {
             (check_takeover(common, &named, &etcd, image).await?, &TAKEOVER_STEPS)
         }
+        Some(TakeoverState::DruidRuns) => {
+            return Err(Failure::Failed(format!(
+                "etcd-druid hasn't created the cluster of {name}: stop etcd-druid, and the \
+                 controller runs it"
+            )));
+        }
         Some(TakeoverState::HandingBack) => {
             return Err(Failure::Failed(format!(
                 "{name} is being handed back: wait until that has ended"

@@ -9,6 +9,7 @@ use kube::core::DynamicObject;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
+use super::takeover::find_druid_pod;
 use super::cache::{CacheKey, Name};
 use super::client::Namespaced;
 use super::related_etcds::RelatedObjects;
@@ -125,8 +126,13 @@ impl Collector<'_> {
     /// Reads the Etcd's objects. The watches don't have objects without the controller's label,
     /// which may still be in the way.
     async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CallError> {
-        if may_concern(&inputs.etcd) {
-            return self.api.read_inventory(inputs, &self.watches.namespaces.extents()).await;
+        // etcd-druid marks an Etcd with its finalizer, but both may begin a new one at once.
+        let extents = || self.watches.namespaces.extents();
+        let is_new = !inputs.etcd.has_finalizer() && !inputs.etcd.is_terminating;
+        if may_concern(&inputs.etcd)
+            || (is_new && find_druid_pod(self.api.client, &extents()).await?.is_some())
+        {
+            return self.api.read_inventory(inputs, &extents()).await;
         }
 
         // What is missing during a change is about to be created, and isn't worth another watch.

@@ -57,7 +57,7 @@ pub(crate) async fn preview_takeover(
 }
 
 /// Returns namespace and name of a pod of etcd-druid's controller that hasn't terminated.
-async fn find_druid_pod(
+pub(super) async fn find_druid_pod(
     client: &Client,
     extents: &[WatchScope],
 ) -> Result<Option<String>, CallError> {

@@ -95,6 +95,10 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
         return Some("its volume has grown, and its file system grows when it is mounted again");
     }
 
+    if pod.has_stale_watches() {
+        return Some("a user has lost access, and only a restart ends its watches");
+    }
+
     let changed = pod.report().is_some_and(|report| report.ca_changed);
     changed.then_some("its CA has changed, which etcd reads only when it starts")
 }
@@ -103,7 +107,8 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
 /// the CA too. Otherwise leadership would go to a member that restarts next.
 fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
     let [leader] = outdated else { return None };
-    if leader.role() != Some(Role::Leader) || !leader.is_ready || leader.revision != revision {
+    let is_current_leader = leader.role() == Some(Role::Leader) && leader.revision == revision;
+    if !is_current_leader || !leader.is_ready || leader.has_stale_watches() {
         return None;
     }
 

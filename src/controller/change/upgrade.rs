@@ -245,9 +245,10 @@ fn needs_restart(observed: &Derived) -> bool {
         || active.any(|operation| !KINDS_WITHOUT_RESTART.contains(&operation.kind.as_str()))
 }
 
-/// Whether a pod has to be replaced for a changed CA, or to grow its file system.
+/// Whether a pod has to be replaced for a changed CA, to end watches, or to grow its file system.
 fn needs_new_pod(observed: &Derived, pod: &Pod) -> bool {
     pod.report().is_some_and(|report| report.ca_changed)
+        || pod.has_stale_watches()
         || pod
             .claim
             .as_ref()

@@ -210,6 +210,12 @@ impl Pod {
         Some(&self.report()?.security)
     }
 
+    /// Whether a user may still watch keys here that it has lost access to.
+    pub(crate) fn has_stale_watches(&self) -> bool {
+        let logins = self.security().and_then(|security| security.logins.as_ref());
+        logins.is_some_and(|logins| logins.has_stale_watches)
+    }
+
     /// Returns what the member uses. All values are unknown without a current report.
     pub(crate) fn usage(&self) -> Usage {
         self.report().map(|report| report.usage).unwrap_or_default()

@@ -104,6 +104,22 @@ fn volume_is_deleted_only_if_others_serve_its_data() {
     }
 }
 
+/// etcd blames a member only if a majority agrees, and otherwise the id 0.
+#[test]
+fn member_with_wrong_data_is_named_only_against_a_majority() {
+    for (blamed, is_named) in [(&[2][..], true), (&[0], false), (&[2, 3], false)] {
+        let mut world = at_rest(&three());
+        let alarm = |id: &u64| Alarm { kind: "CORRUPT".to_owned(), member: MemberId(*id) };
+        for pod in &mut world.pods {
+            report_mut(pod).alarms = blamed.iter().map(alarm).collect();
+        }
+
+        let message = stalled(&world).message;
+        let command = "etcd-warden replace-member main main-1 -n shop";
+        assert_eq!(message.contains(command), is_named, "{message}");
+    }
+}
+
 /// The policies in `data-deletion.yaml` look for these words.
 #[test]
 fn foreign_stateful_set_is_not_to_be_deleted() {

@@ -64,6 +64,13 @@ impl Stall {
 
     /// Returns the way out for an alarm of etcd.
     pub(crate) fn find_alarm(observed: &Derived, cause: &str) -> Option<Self> {
+        if let Some((pod, proof)) = OtherCopy::find_outvoted(observed) {
+            let member = observed.etcd.member(pod.ordinal);
+            let cause = format!("{cause}. {member} has other data than the other members");
+            let replace = WayOut::run(&observed.etcd, Command::ReplaceMember(member, proof));
+            return Some(Self::new(cause, replace));
+        }
+
         let way_out = if observed.has_alarm(CORRUPT) {
             WayOut::repair(Cause::Manual("member-down.md#members-have-different-data"))
         } else if !observed.has_alarm(NOSPACE) {

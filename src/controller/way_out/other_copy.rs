@@ -29,6 +29,21 @@ impl OtherCopy {
         is_served.then_some(Self(()))
     }
 
+    /// Returns the member whose keys etcd has found to differ from those of a majority, with the
+    /// proof that this majority serves.
+    pub(crate) fn find_outvoted(observed: &Derived) -> Option<(&Pod, Self)> {
+        let alarms = observed.reports().flat_map(|report| &report.alarms);
+        let mut blamed = alarms.filter(|alarm| alarm.kind == CORRUPT).map(|alarm| alarm.member);
+        let id = blamed.next()?;
+        let voters = observed.pods.iter().filter(|pod| pod.is_voter()).count();
+        if blamed.any(|other| other != id) || voters < 3 || observed.target.others.all > 0 {
+            return None;
+        }
+
+        let pod = observed.pods.iter().find(|pod| observed.member_id(pod.ordinal) == Some(id))?;
+        find_served_cluster(observed, pod).map(|_| (pod, Self(())))
+    }
+
     /// Returns the proof that a backup has the data, and until when.
     pub(crate) fn find_in_backup(observed: &Derived) -> Option<(Self, &str)> {
         let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());

@@ -11,6 +11,7 @@ use crate::etcd::settings::{CIPHERS, TLS_MINIMUM, TOKEN_LIFETIME};
 use crate::etcd::users::{self, USERS};
 
 const PLAIN_CLIENTS: &str = "spec.security.plainClients";
+const ENDS_WATCHES: &str = ", and the members restart to end its watches";
 const SETTINGS: &str = "spec.etcd.settings";
 
 /// What an edit does to the TLS of a port.
@@ -292,9 +293,10 @@ fn find_for_declared_users(edit: &Edit<'_>, effects: &mut Effects) {
         let loss =
             match new.iter().find(|next| next.name == user.name).map(|next| user.lost_access(next))
             {
-                None => "is deleted: clients with its Secret are locked out".into(),
+                None => phrase!("is deleted: clients with its Secret are locked out{}", ENDS_WATCHES),
                 Some(Some((verb, prefix))) => {
-                    phrase!("may no longer {} all keys under {}", verb, quote(prefix))
+                    let restart = if verb == "read" { ENDS_WATCHES } else { "" };
+                    phrase!("may no longer {} all keys under {}{}", verb, quote(prefix), restart)
                 }
                 Some(None) => continue,
             };

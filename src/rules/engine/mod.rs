@@ -7,6 +7,7 @@ mod ignored;
 mod levels;
 mod overrides;
 mod rules;
+mod safe_defaults;
 mod warnings;
 
 pub use levels::{Levels, SettingError};
@@ -139,6 +140,7 @@ fn run_catalogue(
     }
 
     found.all.extend(more_warnings);
+    safe_defaults::apply(&mut found, request, settings, levels);
     if !levels.is_default() {
         let preexisting = match *request {
             Request::Update { old, new } => {

@@ -37,6 +37,8 @@ impl FindingDraft {
             found_at: None,
             names_field: false,
             is_announcement: false,
+            is_unsafe: false,
+            is_inherited: false,
             identity: ViolationKey::from_value(compared),
         })
     }

@@ -1,10 +1,12 @@
 //! What a finding does to a request, and the levels that are in force in one namespace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Ids of the rules that run only where the administrator gives them a level.
-const OFF_BY_DEFAULT: [&str; 3] = ["require-tls", "require-authentication", "require-backup"];
+/// Without a level from the administrator, this rule checks only the Etcds of our controller.
+const REQUIRE_TLS: &str = "require-tls";
+/// Ids of the rules that check every Etcd only where the administrator gives them a level.
+const OFF_BY_DEFAULT: [&str; 3] = [REQUIRE_TLS, "require-authentication", "require-backup"];
 
 /// What a finding does to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
@@ -36,31 +38,54 @@ impl RuleLevel {
 /// The levels in one namespace. Only levels that differ from the defaults are stored, so the usual
 /// case costs no lookup.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct EffectiveLevels(Option<Arc<BTreeMap<&'static str, RuleLevel>>>);
+pub(crate) struct EffectiveLevels(Option<Arc<SetLevels>>);
+
+/// What the administrator has set for one namespace.
+#[derive(Debug)]
+pub(crate) struct SetLevels {
+    /// The levels that differ from the defaults.
+    pub(crate) changed: BTreeMap<&'static str, RuleLevel>,
+    /// The ids that a setting names.
+    pub(crate) named: BTreeSet<&'static str>,
+    /// The level to which `*` lowers all others.
+    pub(crate) highest: RuleLevel,
+}
 
 impl EffectiveLevels {
-    /// Stores the levels that differ from the defaults.
-    pub(crate) fn new(changed: BTreeMap<&'static str, RuleLevel>) -> Self {
-        Self((!changed.is_empty()).then(|| Arc::new(changed)))
+    pub(crate) fn new(set: SetLevels) -> Self {
+        let is_empty = set.changed.is_empty() && set.named.is_empty();
+        Self((!is_empty).then(|| Arc::new(set)))
     }
 
     /// Whether every level is the default.
     pub(crate) fn is_default(&self) -> bool {
-        self.0.is_none()
+        self.0.as_ref().is_none_or(|set| set.changed.is_empty())
     }
 
     /// Returns the level of an id, or `None` if the id has its default level.
     pub(crate) fn changed(&self, id: &str) -> Option<RuleLevel> {
-        self.0.as_ref()?.get(id).copied()
+        self.0.as_ref()?.changed.get(id).copied()
     }
 
     /// Lists the levels that aren't the defaults.
     pub(crate) fn all_changed(&self) -> impl Iterator<Item = (&'static str, RuleLevel)> {
-        self.0.iter().flat_map(|changed| changed.iter()).map(|(id, level)| (*id, *level))
+        self.0.iter().flat_map(|set| &set.changed).map(|(id, level)| (*id, *level))
+    }
+
+    /// Returns the level of a safe default of our controller, or `None` if the administrator has
+    /// named the id.
+    pub(crate) fn of_safe_default(&self, id: &str) -> Option<RuleLevel> {
+        let Some(set) = &self.0 else { return Some(RuleLevel::Reject) };
+        (!set.named.contains(id)).then_some(set.highest)
     }
 
     /// Returns the level of a rule.
     pub(crate) fn of_rule(&self, id: &str) -> RuleLevel {
+        if id == REQUIRE_TLS
+            && let Some(level) = self.of_safe_default(id)
+        {
+            return level;
+        }
         self.changed(id).unwrap_or_else(|| RuleLevel::default_of_rule(id))
     }
 

@@ -23,7 +23,7 @@ pub(super) use draft::{
 };
 pub(crate) use findings::{Findings, Override};
 pub(super) use identity::fingerprint;
-pub(crate) use level::{EffectiveLevels, RuleLevel};
+pub(crate) use level::{EffectiveLevels, RuleLevel, SetLevels};
 pub(crate) use report::{Report, WarningCollector};
 
 use std::fmt::Display;
@@ -75,6 +75,11 @@ pub(crate) struct Finding {
     /// Whether the finding is a warning about the effect of a request. The fix then prepares for
     /// the effect instead of preventing the effect.
     is_announcement: bool,
+    /// Whether the warning rejects an Etcd of our controller, unless the administrator has given it
+    /// a level.
+    pub(super) is_unsafe: bool,
+    /// Whether a creation only gets a warning, since the cluster exists already with this fault.
+    pub(super) is_inherited: bool,
     identity: ViolationKey,
 }
 
@@ -109,6 +114,16 @@ impl Finding {
     /// Says that the mistake is in the key of the field.
     pub(crate) fn at_key(self) -> Self {
         Self { is_at_key: true, ..self }
+    }
+
+    /// Makes a warning reject an Etcd of our controller.
+    pub(super) fn unsafe_if(self, is_unsafe: bool) -> Self {
+        Self { is_unsafe, ..self }
+    }
+
+    /// Makes a violation only warn at a creation.
+    pub(super) fn inherited_if(self, is_inherited: bool) -> Self {
+        Self { is_inherited, ..self }
     }
 
     /// Says that the fix is only for a new Etcd.

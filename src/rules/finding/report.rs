@@ -50,6 +50,11 @@ impl Report {
         self.levels.of_rule(self.rule) == RuleLevel::Off
     }
 
+    /// Whether the administrator has given the current rule a level.
+    pub(crate) fn is_level_set(&self) -> bool {
+        self.levels.of_safe_default(self.rule).is_none()
+    }
+
     /// Whether no rule is violated.
     pub(crate) fn is_empty(&self) -> bool {
         self.identities.is_empty()

@@ -37,6 +37,8 @@ pub struct View<'a> {
     /// Another Etcd whose backups are already at this Etcd's backup place, if the caller has looked
     /// for such an Etcd.
     pub(crate) backup_place_of: Option<String>,
+    /// Whether a deletion asks to keep the objects of the Etcd.
+    pub(crate) is_orphaning: bool,
 }
 
 /// A URL and its place in the manifest.
@@ -113,6 +115,7 @@ impl<'a> View<'a> {
             client_endpoints: Vec::new(),
             advertised_urls: Vec::new(),
             backup_place_of: None,
+            is_orphaning: false,
         };
 
         if let Some(bootstrap) = view.bootstrap() {
@@ -249,6 +252,15 @@ impl<'a> View<'a> {
     pub(crate) fn has_finalizer(&self, finalizer: &str) -> bool {
         let finalizers = self.etcd.metadata.get().map(|metadata| &metadata.finalizers);
         finalizers.is_some_and(|list| items(list).any(|(_, text)| &**text == finalizer))
+    }
+
+    /// Whether a new object comes from a backup of its namespace. Such an object still has its
+    /// operator's finalizer, or has got a label from Velero.
+    pub(crate) fn is_restored(&self) -> bool {
+        let labels = self.etcd.metadata.get().and_then(|metadata| metadata.labels.get());
+        self.has_finalizer(LEAVE_FINALIZER)
+            || self.has_finalizer(DRUID_FINALIZER)
+            || labels.is_some_and(|labels| labels.value("velero.io/restore-name").is_some())
     }
 
     /// Whether etcd-druid has taken charge of the object. `kubectl replace` removes its finalizer,

@@ -34,6 +34,8 @@ pub(super) struct ReviewContext<'a> {
     pub(super) user: User,
     pub(super) dry_run: bool,
     pub(super) field_manager: Option<String>,
+    /// Whether a deletion asks to keep the dependents.
+    pub(super) is_orphaning: bool,
     pub(super) object_uid: Option<String>,
     pub(super) generation: Option<i64>,
     /// What `/mutate` changes in the object.
@@ -79,6 +81,10 @@ impl<'a> ReviewContext<'a> {
                 .options
                 .get()
                 .and_then(|options| first_text(&[&options.field_manager])),
+            is_orphaning: request.options.get().is_some_and(|options| {
+                options.propagation_policy.text() == Some("Orphan")
+                    || options.orphan_dependents.is_true()
+            }),
             object_uid: metadata.uid.text().map(str::to_owned),
             generation: metadata.generation.number(),
             patch: Vec::new(),

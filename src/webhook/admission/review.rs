@@ -148,9 +148,11 @@ read! {
 
 read! {
     impl 'a;
-    /// The options of a creation or an update.
+    /// The options of a request.
     pub(super) struct Options<'a> = "an object" {
         "fieldManager" => field_manager: Text<'a>,
+        "propagationPolicy" => propagation_policy: Text<'a>,
+        "orphanDependents" => orphan_dependents: bool,
     }
 }
 

@@ -112,7 +112,10 @@ fn run_rules(
         Case::UpdateScale(change) => {
             validate_scale(change, &context.namespace, context.scaled.as_deref(), check_request)?
         }
-        Case::Delete(old) => check_request(&rules::Request::Delete(&view(old))),
+        Case::Delete(old) => {
+            let old = View { is_orphaning: context.is_orphaning, ..view(old) };
+            check_request(&rules::Request::Delete(&old))
+        }
     })
 }
 

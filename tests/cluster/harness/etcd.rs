@@ -10,6 +10,8 @@ use super::api::{Api, ETCDS};
 use super::{Namespace, Output, eventually};
 use crate::support::process;
 
+const ALLOW_INSECURE: &str = "etcd-warden.dev/allow-insecure";
+
 /// The image of etcd 3.5 in every node.
 pub const IMAGE_3_5: &str = "docker.io/local/etcd:3.5";
 /// The image of the next minor.
@@ -85,7 +87,7 @@ impl<'a> Etcd<'a> {
             "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
             "metadata": {"name": name, "namespace": shop.name}, "spec": spec,
         });
-        etcd.api.post(&etcd.path("etcds", ""), &object).ok();
+        write_open(object, |object| etcd.api.post(&etcd.path("etcds", ""), object));
 
         if spec["etcd"]["clientUrlTls"].is_object() || spec["security"]["tls"].is_object() {
             let flags =
@@ -136,7 +138,8 @@ impl<'a> Etcd<'a> {
     /// Merges a change into its spec.
     #[track_caller]
     pub fn change(&self, spec: &Value) {
-        self.api.merge(&self.path("etcds", &self.name), &json!({"spec": spec})).ok();
+        let path = self.path("etcds", &self.name);
+        write_open(json!({"spec": spec}), |patch| self.api.merge(&path, patch));
     }
 
     /// Requests its deletion.
@@ -432,4 +435,16 @@ pub(super) fn parse_members(answer: &str) -> (u64, Vec<Listed>) {
     let mut members: Vec<Listed> = members.collect();
     members.sort();
     (cluster, members)
+}
+
+/// Writes an Etcd, with the annotation for an open one if the server asks for it. Earlier releases
+/// reject that annotation.
+#[track_caller]
+fn write_open(mut object: Value, write: impl Fn(&Value) -> super::api::Answer) {
+    let mut answer = write(&object);
+    if answer.message().contains(ALLOW_INSECURE) {
+        object["metadata"]["annotations"][ALLOW_INSECURE] = "true".into();
+        answer = write(&object);
+    }
+    answer.ok();
 }

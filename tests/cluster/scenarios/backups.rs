@@ -350,7 +350,9 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
 
     let mut manifest = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
-        "metadata": {"name": "main", "annotations": {"etcd-warden.dev/restore": "latest"}},
+        "metadata": {"name": "main", "annotations": {
+            "etcd-warden.dev/restore": "latest", "etcd-warden.dev/allow-insecure": "true"
+        }},
     });
     manifest["spec"] = wanted;
     shop.apply(&manifest.to_string());

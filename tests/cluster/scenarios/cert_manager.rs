@@ -153,6 +153,15 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     });
     settle(&main);
 
+    // The peers move to another issuer.
+    issuer(&shop, "new-peers");
+    main.change(&json!({"security": {"tls": {"peerIssuerRef": {"name": "new-peers"}}}}));
+    eventually(5 * SOON, "the peers trust only the new issuer", || {
+        assert_eq!(main.condition("Ready").0, "True");
+        value(&shop, "main-peer-bundle", "ca.crt") == value(&shop, "new-peers", "tls.crt")
+    });
+    settle(&main);
+
     // Applications move to another issuer, and then to the controller's CA.
     issuer(&shop, "others");
     for issuer in [json!({"name": "others"}), Value::Null] {

@@ -135,7 +135,8 @@ fn apply_after_disaster(main: &Etcd<'_>, spec: &Value, restore: Option<&str>) {
     main.until_gone();
     main.shop.kubectl(&["delete", "pvc", &main.claim(0)]).ok();
 
-    let annotations = restore.map(|value| json!({"etcd-warden.dev/restore": value}));
+    let mut annotations = json!({"etcd-warden.dev/allow-insecure": "true"});
+    json_patch::merge(&mut annotations, &json!({"etcd-warden.dev/restore": restore}));
     let manifest = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",

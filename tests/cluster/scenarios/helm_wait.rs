@@ -9,7 +9,7 @@ fn deploy(shop: &Namespace<'_>, replicas: u32, flags: &str) -> Output {
     let etcd = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",
-        "metadata": {"name": "main"},
+        "metadata": {"name": "main", "annotations": {"etcd-warden.dev/allow-insecure": "true"}},
         "spec": spec(replicas, IMAGE_3_6)
     });
     let commands = format!(

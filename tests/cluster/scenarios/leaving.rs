@@ -68,9 +68,16 @@ fn however_targets_are_deleted_their_members_leave_one_by_one_and_a_leader_hands
     let requests = Follow::start(&shop, &["get", "pods", "--watch", REMOVAL_REQUESTS]);
     let log = Follow::start(&shop, &["logs", "--follow", "foreground-0", "--container=etcd"]);
     eventually(SOON, "pods are watched", || requests.said().contains("orphan-0@"));
-    for (policy, target) in &targets {
+    let refused = shop.kubectl(&["delete", "etcd", "orphan", "--cascade=orphan"]).rejected();
+    assert!(refused.contains("[orphan-delete]"), "{refused}");
+    for (policy, target) in &targets[..2] {
         target.delete_by(policy);
     }
+    // Without a policy in the request, a finalizer decides.
+    let orphan = r#"--patch=[{"op":"add","path":"/metadata/finalizers/-","value":"orphan"}]"#;
+    shop.kubectl(&["patch", "etcd", "orphan", "--type=json", orphan]).ok();
+    let path = format!("/apis/druid.gardener.cloud/v1alpha1/namespaces/{}/etcds/orphan", shop.name);
+    shop.bed.kubectl(&["delete", "--raw", &path]).ok();
     for (_, target) in &targets {
         let waits = target.until("Left", "False", "src-1");
         assert!(waits.contains("a voter leaves only while all others are healthy"), "{waits}");

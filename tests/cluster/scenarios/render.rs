@@ -35,7 +35,7 @@ fn create(shop: &Namespace<'_>, spec: &Value) -> Value {
     let etcd = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",
-        "metadata": {"name": "main"},
+        "metadata": {"name": "main", "annotations": {"etcd-warden.dev/allow-insecure": "true"}},
         "spec": spec
     });
     serde_json::from_str(

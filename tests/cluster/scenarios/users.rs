@@ -147,21 +147,33 @@ fn two_users_are_kept_apart_with_every_part_of_their_secrets() {
     );
 
     etcdctl(&main, &["user", "add", "legacy:secret"]).ok();
+    assert_eq!(main.pod_uid(0), pod);
     declare(
         &main,
         &json!([{"name": "orders", "read": ["/orders/"]}, {"name": "legacy", "read": ["/"]}]),
     );
     main.until("AuthenticationReady", "False", "etcd has a user legacy");
+    let keys = shop.kubectl(&["get", "secret", "main-binding-legacy", "--output=jsonpath={.data}"]);
+    assert!(!keys.ok().contains("tls."));
+
+    // Only a restart ends the watches of billing.
+    eventually(3 * SOON, "the member has restarted", || {
+        main.pod(0)["metadata"]["uid"].as_str().is_some_and(|uid| uid != pod)
+            && orders.etcdctl(CERTIFICATE, "get /orders/1").attempt().is_some()
+    });
     for login in &logins {
         billing.is_denied(login, "get /billing/1");
         orders.is_denied(login, "put /orders/1 b");
         orders.etcdctl(login, "get /orders/1").ok();
     }
+    let pod = main.pod_uid(0);
     declare(&main, &json!([]));
+    eventually(3 * SOON, "the member has restarted", || {
+        main.pod(0)["metadata"]["uid"].as_str().is_some_and(|uid| uid != pod)
+    });
     main.until_ready();
     assert_eq!(etcdctl(&main, &["user", "list"]).ok(), "etcd-warden-app\nlegacy\nroot\n");
     assert_eq!(etcdctl(&main, &["role", "list"]).ok(), "etcd-warden-app\nroot\n");
-    assert_eq!(main.pod_uid(0), pod);
 }
 
 #[test]

@@ -249,7 +249,8 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
         &mut spec,
         &json!({"replicas": 1, "volumeClaimTemplate": "again", "backup": backup}),
     );
-    let metadata = json!({"name": "main", "annotations": {annotation: moment}});
+    let annotations = json!({annotation: moment, "etcd-warden.dev/allow-insecure": "true"});
+    let metadata = json!({"name": "main", "annotations": annotations});
     shop.apply(
         &json!({
             "apiVersion": "druid.gardener.cloud/v1alpha1",

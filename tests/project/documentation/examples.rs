@@ -137,11 +137,15 @@ fn merged(object: &Value, text: &str) -> Value {
 
 fn put(review: &Value, options: &str, others: &Known) -> Answer {
     let (mut settings, mut stage) = (Settings::default(), Stage::Validate);
+    let mut review = review.clone();
     for option in options.split_whitespace() {
         match option.split_once('=').unwrap_or((option, "")) {
             ("allowed-images", prefix) => settings.allowed_images.push(prefix.to_owned()),
             ("controller-user", user) => settings.controller_user = Some(user.to_owned()),
-            ("rule-levels" | "namespaces", _) => return put_to_program(review, options),
+            ("rule-levels" | "namespaces", _) => return put_to_program(&review, options),
+            ("cascade", "orphan") => {
+                review["request"]["options"] = json!({"propagationPolicy": "Orphan"});
+            }
             ("stage", "mutate") => stage = Stage::Mutate,
             (option, _) => panic!("{option} is no option of an example"),
         }

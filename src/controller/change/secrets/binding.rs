@@ -64,6 +64,9 @@ impl SecretPlanner<'_> {
             // members' present Secrets.
             values.extend(self.present_tls(before));
         }
+        if !self.may_have_certificate(binding) {
+            values.retain(|key, _| ![CERTIFICATE, KEY].contains(&key.as_str()));
+        }
 
         for (alias, key) in [("certificates", CA_KEY), ("private-key", KEY)] {
             if let Some(value) = values.get(key).cloned() {
@@ -78,6 +81,17 @@ impl SecretPlanner<'_> {
             ]));
         }
         self.put(&name, "servicebinding.io/etcd", values);
+    }
+
+    /// A certificate has the permissions of any user with its name, so a declared user gets one
+    /// only once an agent has created that user. While no agent reports, a certificate is renewed.
+    pub(super) fn may_have_certificate(&self, binding: Binding<'_>) -> bool {
+        let Some(user) = binding.user else { return true };
+        let logins = self.observed.security.logins.as_ref();
+        logins.and_then(|logins| logins.is_own(user)).unwrap_or_else(|| {
+            let secret = self.secrets.find(&binding.secret(&self.observed.etcd.name));
+            secret.is_some_and(|secret| secret.data.contains_key(CERTIFICATE))
+        })
     }
 
     fn is_wanted_ca_trusted(&self) -> bool {

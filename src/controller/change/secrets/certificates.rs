@@ -131,18 +131,19 @@ impl SecretPlanner<'_> {
         let mut by_part = BTreeMap::new();
         let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
 
-        let bindings: BTreeMap<_, _> = etcd
-            .desired()
-            .bindings()
-            .map(|binding| (binding.holder(), binding.secret(&etcd.name)))
-            .collect();
+        let bindings: BTreeMap<_, _> =
+            etcd.desired().bindings().map(|binding| (binding.holder(), binding)).collect();
         for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
             let name = issuer.secret(&etcd.name, &part);
-            let binding = bindings.get(&part);
+            if bindings.get(&part).is_some_and(|binding| !self.may_have_certificate(*binding)) {
+                continue;
+            }
+
+            let binding = bindings.get(&part).map(|binding| binding.secret(&etcd.name));
             let values = match issuer {
                 Issuer::CertManager(reference) => self.request(&name, &subject, reference, tls),
                 Issuer::Controller => authority.and_then(|authority| {
-                    self.issue(binding.unwrap_or(&name), &subject, authority, tls)
+                    self.issue(binding.as_ref().unwrap_or(&name), &subject, authority, tls)
                 }),
             };
 

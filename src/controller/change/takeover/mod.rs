@@ -31,6 +31,8 @@ pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::EnumIter)]
 pub(crate) enum TakeoverState {
     ManagedByDruid,
+    /// etcd-druid runs, and reconciles an Etcd whose cluster it hasn't created.
+    DruidRuns,
     /// A takeover is requested, and nothing has changed.
     ChecksFailed,
     InProgress,
@@ -216,6 +218,15 @@ impl<'a> Takeover<'a> {
         let is_druids =
             !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
         if !is_druids {
+            if let Some(pod) = &self.inventory.druid
+                && !self.etcd.is_terminating
+            {
+                let message = format!(
+                    "the controller changes nothing while etcd-druid runs in the pod {pod}: scale \
+                     its Deployment to 0, or uninstall one of the two"
+                );
+                return Some((TakeoverState::DruidRuns, TakeoverStage::waiting(&message)));
+            }
             return before.is_some().then(Self::complete);
         }
 

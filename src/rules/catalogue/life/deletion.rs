@@ -1,7 +1,7 @@
 //! The protection from deletion, and what a deletion does.
 
 use crate::base::text::phrase::{Phrase, bare, phrase, string};
-use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, Status};
+use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, LEAVE_FINALIZER, Operator, Status};
 use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
 use crate::rules::input::shared::{
     SharedCluster, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
@@ -41,6 +41,16 @@ pub(super) fn deletion_protected(
 /// Whether the Etcd has the annotation that Gardener writes just before deleting an object.
 fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
     view.annotation(GARDENER_CONFIRMATION) == Some("true")
+}
+
+/// Rejects a deletion that is meant to keep the members, which the controller would stop.
+pub(super) fn orphan_delete(view: &View<'_>, settings: &Settings, _: &str, report: &mut Report) {
+    let is_run = settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
+    if view.is_orphaning && is_run && !view.is_terminating() && view.replicas() != Some(0) {
+        let draft = forbidden(NAME)
+            .because("the members stop with their Etcd, even with the propagation policy Orphan");
+        report.add(draft.fix("keep the Etcd, or delete it without --cascade=orphan: its PVCs stay"));
+    }
 }
 
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {

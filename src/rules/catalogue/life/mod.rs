@@ -78,6 +78,13 @@ pub(super) const RULES: &[Rule] = &[
     )
     .beyond_crd("a CRD says nothing of deletion"),
     rule!(
+        "orphan-delete",
+        &[Deleted(deletion::orphan_delete)],
+        "An Etcd whose members etcd-warden's controller runs can't be deleted with \
+         `--cascade=orphan`.",
+    )
+    .beyond_crd("a CRD says nothing of deletion"),
+    rule!(
         "member-name-prefix-immutable",
         &[Frozen(immutable::member_name_prefix_immutable)],
         "`memberNamePrefix` can't be changed, added or removed.",

@@ -97,6 +97,7 @@ fn is_zero_period(period: &Field<Text<'_>>) -> bool {
 pub(super) fn store_without_provider(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.store().is_some_and(|store| store.provider.is_absent()) {
         let draft = field_warning(STORE, "has no provider: no backups are taken");
-        warnings.add(draft.fix("write its provider, such as \"aws\", and its container"));
+        let finding = draft.fix("write its provider, such as \"aws\", and its container");
+        warnings.add(finding.unsafe_if(true));
     }
 }

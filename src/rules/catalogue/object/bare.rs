@@ -9,7 +9,7 @@ use crate::etcd::raw::at;
 use crate::etcd::switches;
 use crate::rules::catalogue::BARE_KEY;
 use crate::rules::finding::{Finding, field_warning};
-use crate::rules::input::security::{AUTHENTICATION, ISSUED, SECURITY};
+use crate::rules::input::security::{AUTHENTICATION, ISSUED, SECURITY, TLS_FIELDS};
 
 /// Returns a warning for each bare key of an object, unless the old object had the same bare key.
 pub(crate) fn bare_keys(new: &Value, old: Option<&Value>) -> Vec<Finding> {
@@ -29,7 +29,8 @@ fn warn_of_bare_key(field: &str) -> Finding {
         _ => "indent its fields below it".into(),
     };
     let draft = field_warning(field, "has no value, so it is switched off");
-    draft.fix(phrase!("{}, or remove the key", switch_on)).with_id(BARE_KEY)
+    let protects = [SECURITY, AUTHENTICATION].contains(&field) || TLS_FIELDS.contains(&field);
+    draft.fix(phrase!("{}, or remove the key", switch_on)).with_id(BARE_KEY).unsafe_if(protects)
 }
 
 fn find_bare_keys(object: &Value) -> Vec<&'static str> {

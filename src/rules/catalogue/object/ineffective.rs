@@ -13,7 +13,7 @@ use crate::etcd::effects::ignored_fields;
 use crate::etcd::extras::{reserved_name, reserved_path};
 use crate::etcd::fields::Walk;
 use crate::etcd::raw::items_of;
-use crate::etcd::settings::{CIPHERS, TLS_MINIMUM};
+use crate::etcd::settings::{CIPHERS, HASH_CHECK, TLS_MINIMUM};
 use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
 use crate::rules::input::embedded::{EmbeddedField, MOUNTS, VARIABLES, nodes, volumes};
 use crate::rules::input::etcd_settings::{SETTINGS, setting};
@@ -29,7 +29,7 @@ pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
         } else {
             removal("remove the field")
         };
-        warnings.add(warn_of_ignored(field, why, fix));
+        warnings.add(warn_of_ignored(field, why, fix).unsafe_if(field == STORE_PROVIDER));
     }
 
     check_reserved(view, VARIABLES, "name", reserved_name, warnings);
@@ -118,14 +118,12 @@ fn check_certificates(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
-    const HASH_CHECK: &str = "compact-hash-check-enabled";
-
     if Port::ALL.into_iter().all(|port| view.tls(port).is_on == Some(false)) {
         warn_if_set(view, CIPHERS, ISSUED, TLS_FIELDS, warnings);
         warn_if_set(view, TLS_MINIMUM, ISSUED, TLS_FIELDS, warnings);
     }
 
-    if setting(view, HASH_CHECK).is_none_or(|enabled| enabled != "true") {
+    if setting(view, HASH_CHECK).is_some_and(|enabled| enabled == "false") {
         warn_if_set(
             view,
             "compact-hash-check-time",

@@ -225,7 +225,8 @@ pub(super) const RULES: &[Rule] = &[
     rule!(
         "require-tls",
         &[Object(production::require_tls)],
-        "Off by default. Peers and clients must use TLS with certificates that authenticate them."
+        "Peers and clients must use TLS with certificates that authenticate them. Off by default \
+         next to etcd-druid."
     )
     .beyond_crd("its level is a flag of the server"),
     rule!(
@@ -278,12 +279,13 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "store-without-provider",
         On::Object(backup::store_without_provider),
-        "The store has no provider, so no backups are taken.",
+        "The store has no provider, so no backups are taken. With the controller, that is rejected.",
     ),
     warning!(
         "field-ignored",
         On::Object(only_under!(Warden, ineffective::field_ignored)),
-        "etcd-warden's controller doesn't act on a field."
+        "etcd-warden's controller doesn't act on a field. A store's provider that it doesn't \
+         support is rejected."
     ),
     warning!(
         "not-allowed",
@@ -301,7 +303,12 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         On::Object(only_under!(Warden, ineffective::needs_field)),
         "A field has no effect without another one."
     ),
-    warning!("bare-key", On::Elsewhere, "A key that would switch something on has no value."),
+    warning!(
+        "bare-key",
+        On::Elsewhere,
+        "A key that would switch something on has no value. With the controller, that is rejected \
+         for TLS and authentication."
+    ),
     warning!(
         "selector-unmatched",
         On::Object(selectors::selector_unmatched),

@@ -1,7 +1,8 @@
-//! The rules that are off until an administrator requires TLS, authentication or backups. These
-//! rules count only what the operator that runs the cluster acts on.
+//! The rules that require TLS, authentication or backups. They count only what the operator that
+//! runs the cluster acts on. Only TLS for an Etcd of our controller is required by default.
 
-use crate::base::text::phrase::{choice, phrase, removal, value};
+use crate::base::text::phrase::{choice, phrase, removal, string, value};
+use crate::etcd::annotations::ALLOW_INSECURE;
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{Field, Operator, Spec};
 use crate::rules::finding::{Finding, Report, forbidden, required, unsupported};
@@ -10,6 +11,7 @@ use crate::rules::input::security::{
 };
 use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
 
+const ALLOW_INSECURE_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-insecure]";
 const MOVE_CLIENTS_TO_TLS_FIX: &str = "write \"tls: {}\" and \"plainClients: true\", move the \
                                        clients to https, and then remove plainClients";
 
@@ -23,12 +25,43 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
     if readable_spec(view).is_none() {
         return;
     }
-    for port in Port::ALL {
-        if let Some(finding) = check_tls(view, port, settings.operator()) {
-            // A stored Etcd without TLS may take the steps that lead to TLS.
-            report.add(finding.same_at(port.field(TlsSource::Own), "").reads(TLS_FIELDS));
-        }
+
+    // An author can't lift what the administrator demands.
+    let is_demanded = report.is_level_set();
+    let is_open_on_purpose = view.annotation(ALLOW_INSECURE) == Some("true");
+    if !is_demanded && (settings.operator() == Operator::Druid || is_open_on_purpose) {
+        return;
     }
+
+    for port in Port::ALL {
+        let found = check_tls(view, port, settings.operator());
+        let found = if is_demanded { found } else { found.map(|it| explain_default(it, view, port)) };
+        // A stored Etcd without TLS may take the steps that lead to TLS.
+        report.add(found.map(|it| it.same_at(port.field(TlsSource::Own), "").reads(TLS_FIELDS)));
+    }
+}
+
+/// Says what an open port means, and offers the annotation.
+fn explain_default(mut finding: Finding, view: &View<'_>, port: Port) -> Finding {
+    finding.problem = match port {
+        Port::Peers => "any pod can act as a member without a certificate",
+        Port::Clients => "any pod can connect as a client without a certificate",
+    }
+    .into();
+
+    // A join must match its source.
+    let has_source = view.bootstrap().is_some();
+    finding.fix = if has_source {
+        phrase!("set {} once the source has left", ISSUED)
+    } else {
+        phrase!(
+            "{}. To stay open, annotate the Etcd {}: {}",
+            finding.fix,
+            ALLOW_INSECURE,
+            string("true").at(ALLOW_INSECURE_FIELD)
+        )
+    };
+    finding.inherited_if(has_source || view.is_restored())
 }
 
 fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding> {

@@ -4,11 +4,11 @@
 mod backstop;
 mod setting;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use crate::rules::catalogue::{RULES, WARNINGS};
-use crate::rules::finding::{EffectiveLevels, RuleLevel};
+use crate::rules::finding::{EffectiveLevels, RuleLevel, SetLevels};
 pub(crate) use backstop::{list_enforcers, still_enforced};
 pub(crate) use setting::Setting;
 pub use setting::SettingError;
@@ -105,10 +105,15 @@ fn resolve_levels(settings: &[Setting], namespace: Option<&str>) -> EffectiveLev
         .filter(|setting| setting.namespace.is_none() || setting.namespace.as_deref() == namespace);
 
     let mut levels: BTreeMap<_, _> = default_levels().collect();
+    let mut named = BTreeSet::new();
+    let mut highest = RuleLevel::Reject;
     for setting in applicable {
-        match setting.id {
-            Some(id) => drop(levels.insert(id, setting.level)),
-            None => levels.values_mut().for_each(|level| *level = setting.level.min(*level)),
+        if let Some(id) = setting.id {
+            levels.insert(id, setting.level);
+            named.insert(id);
+        } else {
+            levels.values_mut().for_each(|level| *level = setting.level.min(*level));
+            highest = highest.min(setting.level);
         }
     }
 
@@ -117,7 +122,7 @@ fn resolve_levels(settings: &[Setting], namespace: Option<&str>) -> EffectiveLev
             levels.remove(id);
         }
     }
-    EffectiveLevels::new(levels)
+    EffectiveLevels::new(SetLevels { changed: levels, named, highest })
 }
 
 #[cfg(test)]
