@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 
 use super::Failure;
-use crate::base::text::is_unsafe;
+use crate::base::text::{is_unsafe, printable_json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Output {
@@ -25,9 +25,14 @@ impl Output {
 
 /// Returns a document as indented JSON.
 pub(super) fn pretty_json(value: &impl serde::Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string_pretty(value);
-    text.map(|text| text + "\n")
-        .map_err(|error| Failure::Failed(format!("can't write JSON: {error}")))
+    let json = serde_json::to_vec_pretty(value);
+    let json = json.map_err(|error| Failure::Failed(format!("can't write JSON: {error}")))?;
+    Ok(json_line(&json))
+}
+
+/// Returns JSON for a terminal, with a line break.
+pub(super) fn json_line(json: &[u8]) -> String {
+    String::from_utf8_lossy(&printable_json(json)).into_owned() + "\n"
 }
 
 /// Returns a record or a document as YAML.
@@ -40,25 +45,8 @@ pub(super) fn yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
 /// interpret is returned as JSON, which is YAML too, and can escape these characters.
 pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
     let text = yaml(value)?;
-    if !text.contains(is_hidden) {
-        return Ok(text);
-    }
-
-    let json = serde_json::to_string_pretty(value);
-    let json = json.map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))?;
-    Ok(json.chars().chain(['\n']).map(escape_if_hidden).collect())
-}
-
-fn is_hidden(character: char) -> bool {
-    character != '\n' && is_unsafe(character)
-}
-
-fn escape_if_hidden(character: char) -> String {
-    if is_hidden(character) {
-        format!("\\u{:04x}", u32::from(character))
-    } else {
-        character.to_string()
-    }
+    let is_hidden = |character| character != '\n' && is_unsafe(character);
+    if text.contains(is_hidden) { pretty_json(value) } else { Ok(text) }
 }
 
 /// Returns one item of a YAML list, so that a list can be printed item by item.

@@ -271,7 +271,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         needs_controller: true,
         accepts: |_| true,
         lifts_safeguard: |_| false,
-        content: content::ANY,
+        content: content::IMAGE,
     },
 ];
 

@@ -30,6 +30,7 @@ pub(crate) mod desired;
 pub(crate) mod effects;
 pub(crate) mod extras;
 mod fault;
+pub(crate) mod image;
 pub(crate) mod json;
 mod names;
 pub(crate) mod namespaces;

@@ -209,7 +209,7 @@ impl Lint {
     /// Returns the result for a text: the given findings and the parser's, filtered and sorted.
     fn report(
         &self,
-        source: Source,
+        mut source: Source,
         mut findings: Vec<Finding>,
         counts: Counts,
         file: &reader::File,
@@ -219,6 +219,9 @@ impl Lint {
         findings.retain(|finding| self.filter.shows(&finding.rule));
         findings.sort_by_key(|finding| finding.place.map(|place| (place.span, place.alias)));
         advice::merge_encrypted(&mut findings);
+        if !findings.is_empty() {
+            source.quote_only(list_etcd_spans(file, source.text()));
+        }
 
         for finding in &mut findings {
             if self.deny_warnings && !ANNOUNCEMENTS.contains(&finding.rule.as_str()) {
@@ -227,6 +230,37 @@ impl Lint {
         }
         Linted { report: Report { source, findings }, counts, unreadable: !file.errors.is_empty() }
     }
+}
+
+/// Lists the parts of a text that are known to be an Etcd, a review of one, or a comment for `lint`.
+fn list_etcd_spans(file: &reader::File, text: &str) -> Vec<Span> {
+    let mut spans = file.broken_etcds.clone();
+    let mut comments: Vec<&reader::Comment> = file.loose.iter().collect();
+    for document in &file.documents {
+        comments.extend(&document.comments);
+        for subject in select::subjects(document.root(text)) {
+            match subject {
+                Subject::Etcd(Manifest { part, .. })
+                | Subject::Review(part)
+                | Subject::Foreign {
+                    part,
+                    why: select::Foreign::Version(_) | select::Foreign::Kind(_) | select::Foreign::Listed,
+                } => spans.push(part.span()),
+                Subject::Foreign { .. } | Subject::Wrapped { .. } | Subject::Unknown { .. } | Subject::Other(_) => {}
+            }
+        }
+    }
+
+    spans.sort();
+    let is_within_etcd = |comment: Span| {
+        let before = spans.get(..spans.partition_point(|span| span.start <= comment.start));
+        before.and_then(<[Span]>::last).is_some_and(|span| comment.start < span.end)
+    };
+    comments.retain(|comment| comment.text.contains("etcd-warden") && !is_within_etcd(comment.span));
+    let own_lines = comments.into_iter().map(|comment| comment.span).filter(|span| {
+        text.get(..span.start).is_some_and(|it| it.is_empty() || it.trim_end_matches([' ', '\t']).ends_with('\n'))
+    });
+    spans.iter().copied().chain(own_lines).collect()
 }
 
 /// The state while one text is validated.

@@ -7,6 +7,7 @@ pub(crate) mod report;
 mod summary;
 pub(crate) mod takeover;
 pub(crate) mod tunnel;
+mod withheld;
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Removes from objects and container logs what may be a password, a token, or a key or value of
-//! etcd.
+//! Keeps of objects and container logs only what is known to be harmless. Sidecars, other tools and
+//! etcd's clients put values there that the Etcd never had, and that its filter can't know.
 
 use serde_json::{Map, Value};
 

@@ -22,6 +22,7 @@ use serde_json::{Value, json};
 use zip::write::SimpleFileOptions;
 
 use super::redact::{self, ETCD_CONTAINERS, INSTALLATION_CONTAINERS};
+use super::withheld::Withheld;
 use super::{Named, RemoteError};
 use crate::admin::overview::Ages;
 use crate::base::kubernetes::Target;
@@ -34,6 +35,7 @@ const LOG_LINES: i64 = 10_000;
 
 pub(crate) struct Report<'a> {
     named: &'a Named,
+    withheld: Withheld,
     files: BTreeMap<String, String>,
     /// The names of the collected objects, whose events are collected too.
     names: BTreeSet<String>,
@@ -48,13 +50,18 @@ impl<'a> Report<'a> {
         home: &str,
         version: &str,
     ) -> Result<Self, RemoteError> {
+        let mut etcd = json!(named.read().await?);
         let mut report = Self {
             named,
+            withheld: Withheld::from_etcd(&mut etcd),
             files: BTreeMap::new(),
-            names: BTreeSet::new(),
+            names: BTreeSet::from([named.name.clone()]),
             missing: BTreeSet::new(),
         };
-        report.add_objects("objects/etcd", &[named.read().await?], ETCD_CONTAINERS);
+        if let Some(status) = etcd.get_mut("status") {
+            redact::object(status, ETCD_CONTAINERS);
+        }
+        report.add_text("objects/etcd.json".to_owned(), &format!("{:#}\n", json!([etcd])));
 
         let summary = report.note(named.summary().await);
         let lines =
@@ -286,7 +293,8 @@ impl<'a> Report<'a> {
 
     fn add_text(&mut self, file: String, text: &str) {
         if !text.is_empty() {
-            self.files.insert(file, without_credentials(text).into_owned());
+            let text = self.withheld.remove_from(text);
+            self.files.insert(file, without_credentials(&text).into_owned());
         }
     }
 }

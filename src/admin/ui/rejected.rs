@@ -1,9 +1,11 @@
 //! Follows audit logs, and keeps their newest rejections.
 
+use std::collections::{BTreeSet, HashSet};
+use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -17,6 +19,8 @@ use crate::webhook::audit::Decision;
 const ENTRIES_MAX: usize = 200;
 /// Number of records that wait for the collector. Each record can have 8 MiB.
 const WAITING_MAX: usize = 8;
+/// For a shorter time, a log may be missing because it is being rotated.
+const ROTATION_TIME: Duration = Duration::from_secs(1);
 
 /// Why audit logs can't be followed.
 #[derive(Debug, thiserror::Error)]
@@ -34,6 +38,17 @@ struct CollectedRejections {
     skipped: u64,
     /// Why later records may be missing.
     notes: Vec<String>,
+    /// The watched logs that no file has the name of.
+    missing: BTreeSet<String>,
+}
+
+impl CollectedRejections {
+    fn all_notes(&self) -> Vec<String> {
+        let missing = self.missing.iter().map(|name| {
+            format!("{name} is missing, so later rejections are too, until the file is there again.")
+        });
+        self.notes.iter().cloned().chain(missing).collect()
+    }
 }
 
 #[derive(Clone)]
@@ -48,6 +63,7 @@ impl Rejected {
             watched,
             skipped: 0,
             notes: Vec::new(),
+            missing: BTreeSet::new(),
         };
         let rejected = Self(Arc::new(Mutex::new(collected)));
         let (sender, receiver) = sync_channel(WAITING_MAX);
@@ -73,19 +89,51 @@ impl Rejected {
     /// Forwards the records of a log to the collector, and finally notes why no more records
     /// follow.
     fn read_log(&self, log: Log, name: &str, sender: &SyncSender<Item>) {
-        let why = forward_records(log, sender);
+        let why = self.forward_records(log, name, sender);
 
         let mut collected = self.lock();
         collected.notes.push(why);
         collected.watched.retain(|other| other != name);
     }
 
+    /// Sends the records of a log until the log ends or fails. Returns the reason, as a note for the
+    /// page.
+    fn forward_records(&self, mut log: Log, name: &str, sender: &SyncSender<Item>) -> String {
+        let mut seen_at = Instant::now();
+        loop {
+            match log.next_item() {
+                // The collector runs as long as any reader.
+                Ok(Some(item)) => drop(sender.send(item)),
+                Ok(None) if let Some(file) = log.binary_file() => {
+                    return format!("{file} wasn't read, since it isn't text: unpack it first.");
+                }
+                Ok(None) if log.is_over() => {
+                    return "The input has ended, so later rejections are missing.".to_owned();
+                }
+                Ok(None) => {
+                    if !log.is_missing() {
+                        seen_at = Instant::now();
+                        self.lock().missing.remove(name);
+                    } else if seen_at.elapsed() > ROTATION_TIME {
+                        self.lock().missing.insert(name.to_owned());
+                    }
+                    std::thread::sleep(Duration::from_millis(200));
+                }
+                Err(error) => return format!("Later rejections are missing: {error}"),
+            }
+        }
+    }
+
     fn collect(&self, receiver: &Receiver<Item>) {
         let mut pairs = Pairs::new(Timestamp::now());
+        // Two names can lead to one record, and a newer copy of a log has the old records again.
+        let hasher = RandomState::new();
+        let mut seen = HashSet::new();
         loop {
             let next = pairs.receive(receiver);
             let is_over = matches!(next, Err(RecvTimeoutError::Disconnected));
             match next {
+                Ok(Ok(recorded)) if !seen.insert(hasher.hash_one(recorded.line())) => {}
                 Ok(Ok(recorded)) => {
                     pairs.add(recorded).iter().for_each(|recorded| self.add(recorded));
                 }
@@ -122,7 +170,7 @@ impl Rejected {
             "records": records,
             "count": collected.groups.added(),
             "skipped": collected.skipped,
-            "notes": collected.notes
+            "notes": collected.all_notes()
         })
     }
 
@@ -145,30 +193,14 @@ impl Rejected {
             "entries": entries,
             "count": collected.groups.added(),
             "skipped": collected.skipped,
-            "notes": collected.notes,
-            "watched": collected.watched,
+            "notes": collected.all_notes(),
+            "watched": Vec::from_iter(collected.watched.iter().filter(|it| !collected.missing.contains(*it))),
         })
     }
 }
 
 fn log_name(log: &Path) -> String {
     if log.as_os_str() == "-" { "standard input".to_owned() } else { log.display().to_string() }
-}
-
-/// Sends the records of a log until the log ends or fails. Returns the reason, as a note for the
-/// page.
-fn forward_records(mut log: Log, sender: &SyncSender<Item>) -> String {
-    loop {
-        match log.next_item() {
-            // The collector runs as long as any reader.
-            Ok(Some(item)) => drop(sender.send(item)),
-            Ok(None) if log.is_over() => {
-                return "The input has ended, so later rejections are missing.".to_owned();
-            }
-            Ok(None) => std::thread::sleep(Duration::from_millis(200)),
-            Err(error) => return format!("Later rejections are missing: {error}"),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::recoverable::{Commands, Window};
 use super::{PageError, Sources};
+use crate::admin::overview::{Ages, Summary};
 use crate::admin::remote::Named;
 
 const SCRIPT_TYPE: &str = "text/javascript; charset=utf-8";
@@ -141,7 +142,7 @@ impl Sources {
                     name: (*name).to_owned(),
                 };
                 match rest {
-                    [] => json!(named.summary().await?),
+                    [] => describe_etcd(&named.summary().await?),
                     ["store", until, length] if let Some(window) = Window::parse(until, length) => {
                         self.describe_backups(&named, window).await?
                     }
@@ -177,6 +178,17 @@ impl Sources {
 fn is_object_name(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
+}
+
+/// Returns a summary, with the lines that `status` prints for it.
+fn describe_etcd(summary: &Summary) -> Value {
+    let lines: Vec<String> = summary.lines(Ages::Without).into_iter().map(|it| it.text).collect();
+    let mut all = json!(summary);
+    if let Some(fields) = all.as_object_mut() {
+        fields.insert("isOutage".to_owned(), summary.outage.is_some().into());
+        fields.insert("lines".to_owned(), lines.into());
+    }
+    all
 }
 
 #[cfg(test)]

@@ -68,6 +68,24 @@ pub(crate) fn escaped(text: &str) -> String {
     out
 }
 
+/// Escapes the characters in JSON that a terminal would interpret, and that JSON allows in strings.
+pub(crate) fn printable_json(json: &[u8]) -> Cow<'_, [u8]> {
+    // Without an early exit, the compiler tests many bytes at once.
+    if json.iter().fold(0, |highest, byte| highest.max(*byte)) <= b'~' {
+        return Cow::Borrowed(json);
+    }
+
+    let mut out = String::with_capacity(json.len());
+    for character in String::from_utf8_lossy(json).chars() {
+        if character > '~' && is_unsafe(character) {
+            let _ = write!(out, "\\u{:04x}", u32::from(character));
+        } else {
+            out.push(character);
+        }
+    }
+    Cow::Owned(out.into_bytes())
+}
+
 /// Returns a key or a value as harmless text. Different bytes give different texts.
 pub(crate) fn printable(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());

@@ -9,7 +9,7 @@ use crate::admin::audit::replay::decide_again;
 use crate::admin::audit::replay_diff::{ChangeCounts, ChangedRecord, VALUE_REMOVED, VerdictChange};
 use crate::base::text::counted;
 use crate::cli::cluster::AllowanceArgs;
-use crate::cli::format::{yaml, yaml_item};
+use crate::cli::format::{json_line, yaml, yaml_item};
 use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
 use crate::cli::{Failure, usage};
@@ -185,7 +185,7 @@ impl ReplayPrinter {
             }
             Self::Json { out, is_first } => {
                 let separator = if std::mem::take(is_first) { "\n" } else { ",\n" };
-                write!(out, "{separator}{}", serde_json::to_string(difference)?)
+                write!(out, "{separator}{}", json_line(&serde_json::to_vec(difference)?).trim_end())
             }
         }
     }

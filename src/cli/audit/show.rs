@@ -11,7 +11,7 @@ use crate::admin::audit::query::{
 };
 use crate::base::telemetry;
 use crate::base::text::{counted, escaped, in_shell, quoted, wrapped};
-use crate::cli::format::yaml;
+use crate::cli::format::{json_line, yaml};
 use crate::cli::output::{ColorArgs, terminal_width, written};
 use crate::cli::{Failure, usage};
 use crate::lint::diagnostics::text::annotated;
@@ -118,7 +118,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             recorded.entry.decision == Decision::Found && by_crd.contains(&recorded.entry.time.at);
         let text = match args.output {
             Output::Text => format_record(recorded, is_by_crd, args.color)?,
-            Output::Json => String::from_utf8_lossy(recorded.line()).into_owned() + "\n",
+            Output::Json => json_line(recorded.line()),
             Output::Yaml => format!("---\n{}", document(recorded)?),
         };
         written(out.write_all(text.as_bytes()))?;

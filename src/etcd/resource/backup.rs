@@ -91,7 +91,7 @@ resource! {
         "leaderElection" => leader_election: LeaderElection<'a>?,
         /// Image of the backup process. The default is set at the controller.
         #[effect(Ignored("the backup process runs in the image of etcd-warden"))]
-        #[audit(ANY)]
+        #[audit(IMAGE)]
         "image" => image: Text<'a>?,
         /// CPU and memory of the backup process. By default it requests 50m and 128Mi.
         #[effect(RestartWithBackups, Resize)]

@@ -59,7 +59,7 @@ resource! {
         /// rise by one at a time, and go back while a voter runs the earlier one, or with
         /// allowDowngrade.
         #[effect(Restart, Downgrade)]
-        #[audit(ANY)]
+        #[audit(IMAGE)]
         "image" => image: Text<'a>?,
         /// Lets the image go back by one minor version, from 3.6 on. The Etcd needs a backup store.
         #[effect(Nothing)]

@@ -16,6 +16,8 @@ pub struct Source {
     lines: Vec<usize>,
     /// Byte offsets, each with the number of characters before the offset.
     checkpoints: Vec<(usize, usize)>,
+    /// The parts that a message may show, if not all.
+    quotable: Option<Vec<Span>>,
 }
 
 /// A line and a column in a text.
@@ -47,7 +49,32 @@ impl Source {
         let breaks = text.match_indices('\n').map(|(at, _)| at + 1);
         let lines = std::iter::once(0).chain(breaks).collect();
         let checkpoints = place_checkpoints(&text);
-        Self { name: name.into(), text, lines, checkpoints }
+        Self { name: name.into(), text, lines, checkpoints, quotable: None }
+    }
+
+    /// Lets messages show only these parts, with the indentation and the comments in their lines.
+    /// The rest of a text may be a Secret.
+    pub(crate) fn quote_only(&mut self, parts: impl IntoIterator<Item = Span>) {
+        let widen = |part: Span| {
+            let first = self.line_start(self.line_of(part.start));
+            let last = self.line(self.line_of(part.end)).end.max(part.end);
+            let before = Span::new(first, part.start).of(&self.text);
+            let after = Span::new(part.end, last).of(&self.text).trim_start_matches([' ', '\t', ',']);
+
+            let is_indented = before.chars().all(|character| " \t-".contains(character));
+            let is_last = after.trim_end().is_empty() || after.starts_with('#');
+            Span::new(if is_indented { first } else { part.start }, if is_last { last } else { part.end })
+        };
+        let mut parts: Vec<Span> = parts.into_iter().map(widen).collect();
+        parts.sort();
+        self.quotable = Some(parts);
+    }
+
+    /// Returns the part around a span that a message may show, if it may show the span.
+    pub(crate) fn find_quotable(&self, span: Span) -> Option<Span> {
+        let Some(parts) = &self.quotable else { return Some(Span::new(0, self.text.len())) };
+        let before = parts.get(..parts.partition_point(|part| part.start <= span.start))?;
+        before.last().copied().filter(|part| span.end <= part.end)
     }
 
     /// Returns the text.

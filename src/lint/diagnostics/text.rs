@@ -57,7 +57,11 @@ pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
         .primary_title(escaped(&finding.message))
         .id(escaped(&finding.rule));
     let mut group = match finding.place {
-        Some(place) => title.element(snippet(source, place)),
+        Some(place) if let Some(snippet) = snippet(source, place) => title.element(snippet),
+        Some(place) => {
+            let Position { line, column } = source.position(clipped(source, place.span).start);
+            title.element(Origin::path(escaped(&source.name)).line(line).char_column(column))
+        }
         None => title.element(Origin::path(escaped(&source.name))),
     };
     let far = finding.place.and_then(|place| describe_far_alias(source, place));
@@ -134,8 +138,8 @@ fn renderer(style: Style) -> Renderer {
 }
 
 /// Returns the lines of a value, with the value underlined. Also underlines a nearby alias of the
-/// value.
-fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'static>> {
+/// value. Returns `None` if they may not be shown.
+fn snippet(source: &Source, place: Location) -> Option<Snippet<'static, Annotation<'static>>> {
     let value = clipped(source, place.span);
     let mut marks = vec![(AnnotationKind::Primary, value, place.missing.then_some("missing here"))];
     if let Some(alias) = place.alias.filter(|alias| is_near(place.span, *alias)) {
@@ -148,15 +152,16 @@ fn snippet(source: &Source, place: Location) -> Snippet<'static, Annotation<'sta
 
     let first = marks.iter().map(|(_, span, _)| span.start).min().unwrap_or_default();
     let last = marks.iter().map(|(_, span, _)| span.end).max().unwrap_or_default();
-    let excerpt = SourceExcerpt::new(source, surrounding_lines(source, Span::new(first, last)));
+    let quotable = source.find_quotable(Span::new(first, last))?;
+    let lines = surrounding_lines(source, Span::new(first, last));
+    let shown = Span::new(lines.start.max(quotable.start), lines.end.min(quotable.end));
+    let excerpt = SourceExcerpt::new(source, shown);
     let annotations =
         marks.into_iter().map(|(kind, span, label)| kind.span(excerpt.range(span)).label(label));
     let annotations: Vec<Annotation<'static>> = annotations.collect();
 
-    Snippet::source(excerpt.text)
-        .path(escaped(&source.name))
-        .line_start(excerpt.line)
-        .annotations(annotations)
+    let snippet = Snippet::source(excerpt.text).path(escaped(&source.name));
+    Some(snippet.line_start(excerpt.line).annotations(annotations))
 }
 
 fn is_near(value: Span, alias: Span) -> bool {

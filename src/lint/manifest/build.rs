@@ -91,6 +91,8 @@ struct Builder<'t> {
     duplicates: Vec<Duplicate>,
     /// Number of values read so far. Values that an alias repeats don't count.
     written: usize,
+    /// Number of open brackets and braces.
+    flow_depth: usize,
     budget: &'t mut Budget,
 }
 
@@ -117,6 +119,7 @@ impl<'t> Builder<'t> {
             comments: Vec::new(),
             duplicates: Vec::new(),
             written: 0,
+            flow_depth: 0,
             budget,
         })
     }
@@ -138,6 +141,13 @@ impl<'t> Builder<'t> {
                     self.budget.values += 1;
                     self.comments.push(Comment { span, text: text.into_owned() });
                 }
+                Event::Anchor(_, name) => {
+                    if name.contains(|it: char| !it.is_ascii_alphanumeric() && !"-_".contains(it)) {
+                        let message = "kubectl takes only letters, digits, - and _ in an anchor";
+                        return Err(SyntaxError::new(span, message)
+                            .with_help("rename it, or write a text that begins with & in quotes"));
+                    }
+                }
                 event => return Ok((event, span)),
             }
         }
@@ -153,6 +163,10 @@ impl<'t> Builder<'t> {
         let found = match error.kind() {
             ErrorKind::UnknownAnchor => unknown_anchor(self.text, at),
             ErrorKind::RecursionLimitExceeded => SyntaxError::too_deep(self.text, at),
+            ErrorKind::UnexpectedCharacter { .. } => SyntaxError {
+                unquoted: Some("no value can begin with this character: write the value in quotes"),
+                ..SyntaxError::at(self.text, at, error.info())
+            },
             _ => SyntaxError::at(self.text, at, error.info()),
         };
 
@@ -168,8 +182,8 @@ impl<'t> Builder<'t> {
     /// a separate document, and fails.
     fn directive_help(&self) -> Option<String> {
         let line = self.chunk.of(self.text).trim_start().lines().next()?;
-        line.starts_with('%')
-            .then(|| format!("remove {}: kubectl takes no such line", quoted(line.trim_end())))
+        let directive = ["%YAML", "%TAG"].into_iter().find(|name| line.starts_with(name))?;
+        Some(format!("remove the line with {directive}: kubectl takes no such line"))
     }
 
     /// Returns the value of the first document.
@@ -246,6 +260,11 @@ impl<'t> Builder<'t> {
         }
 
         let anchor = event.anchor_id();
+        let is_flow = matches!(
+            event,
+            Event::SequenceStart(StructureStyle::Flow, ..) | Event::MappingStart(StructureStyle::Flow, ..)
+        );
+        self.flow_depth += usize::from(is_flow);
         let node = Rc::new(match event {
             Event::Scalar(text, style, _, tag) => {
                 self.read_scalar(&text, style, tag.as_deref(), span)?
@@ -255,6 +274,7 @@ impl<'t> Builder<'t> {
             _ => return Err(SyntaxError::new(span, "no value stands here")),
         });
 
+        self.flow_depth -= usize::from(is_flow);
         if let Some(id) = anchor {
             self.anchors.insert(id, Rc::clone(&node));
         }
@@ -294,9 +314,28 @@ impl<'t> Builder<'t> {
     ) -> Result<Node, SyntaxError> {
         // The parser returns `~` for a missing value.
         let text = if span.is_empty() && style == ScalarStyle::Plain { "" } else { text };
-        let value = scalar::resolve(text, style, tag)
-            .map_err(|error| SyntaxError::new(span, &error.to_string()))?;
+        if style == ScalarStyle::Plain && self.flow_depth > 0 {
+            self.check_plain_in_flow(text, span)?;
+        }
+
+        let value = scalar::resolve(text, style, tag).map_err(|error| SyntaxError {
+            unquoted: Some("this value doesn't fit its tag, or JSON has no such number"),
+            ..SyntaxError::new(span, &error.to_string())
+        })?;
         Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), true))
+    }
+
+    /// Rejects the values without quotes that kubectl refuses or reads otherwise within brackets.
+    fn check_plain_in_flow(&self, text: &str, span: Span) -> Result<(), SyntaxError> {
+        let after = self.text.get(span.end..).unwrap_or_default();
+        let (message, help) = if text.contains('?') || text.starts_with(':') {
+            ("within brackets, kubectl takes no ? in a value, and no : at its start", "write it in quotes")
+        } else if !text.is_empty() && [":}", ":]", ":,"].iter().any(|end| after.starts_with(end)) {
+            ("kubectl reads the colon as a part of this key", "write a value after the colon")
+        } else {
+            return Ok(());
+        };
+        Err(SyntaxError::new(span, message).with_help(help))
     }
 
     fn read_list(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
@@ -344,6 +383,7 @@ impl<'t> Builder<'t> {
             span: place,
             message: error.to_string(),
             help: self.template_help(place.start),
+            unquoted: None,
         })
     }
 
@@ -384,6 +424,7 @@ fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
             "write &{name} before the value that is meant, or \"*{name}\" in quotes where a text \
              is meant"
         )),
+        unquoted: Some("no anchor stands before this alias: write a text that begins with * in quotes"),
     }
 }
 
@@ -465,6 +506,7 @@ fn parser_options(is_json: bool) -> Options {
         // Comments at the top of a file can exceed the default, and the buffered text is in memory
         // anyway.
         max_buffered_comment_events: usize::MAX,
+        emit_anchor_events: true,
         flow_nesting_limit: DEPTH_MAX,
         block_nesting_limit: DEPTH_MAX,
     }

@@ -27,6 +27,7 @@ pub use node::Span;
 pub(crate) const REPLACE_VARIABLES: &str =
     "lint the result of the tool that replaces it, such as envsubst or flux build";
 
+use crate::etcd::KIND;
 use node::Child;
 
 /// Maximum nesting of lists and mappings, which is also the server's limit.
@@ -43,6 +44,8 @@ pub(crate) struct File {
     pub unread: Vec<Span>,
     /// Comments between two `---` without a document.
     pub loose: Vec<Comment>,
+    /// The documents that could not be read, and that call themselves an Etcd.
+    pub broken_etcds: Vec<Span>,
 }
 
 /// One document.
@@ -84,6 +87,8 @@ pub(crate) struct SyntaxError {
     pub message: String,
     /// How to fix the error.
     pub help: Option<String>,
+    /// What is wrong, if the message or the help quotes the text. This quotes nothing.
+    unquoted: Option<&'static str>,
 }
 
 impl SyntaxError {
@@ -94,17 +99,22 @@ impl SyntaxError {
     }
 
     fn new(span: Span, message: &str) -> Self {
-        Self { span, message: message.to_owned(), help: None }
+        Self { span, message: message.to_owned(), help: None, unquoted: None }
     }
 
     fn with_help(self, help: &str) -> Self {
         Self { help: Some(help.to_owned()), ..self }
     }
 
+    /// Removes what the error quotes of a document, which may be a Secret.
+    fn without_quotes(self) -> Self {
+        self.unquoted.map_or(self.clone(), |message| Self::new(self.span, message))
+    }
+
     /// Returns an error at one character.
     fn at(text: &str, at: usize, message: String) -> Self {
         let length = text.get(at..).and_then(|rest| rest.chars().next()).map_or(0, char::len_utf8);
-        Self { span: Span::new(at, at + length), message, help: None }
+        Self { span: Span::new(at, at + length), message, help: None, unquoted: None }
     }
 }
 
@@ -141,13 +151,33 @@ pub(crate) fn read(text: &str) -> File {
             Err(error) => {
                 let not_json = if is_json(chunk.span.of(text)) { chunk.not_json } else { None };
                 let error = not_json.unwrap_or(error);
-                file.errors.push(conflict().unwrap_or(error));
+                let error = conflict().unwrap_or(error);
+                if calls_itself_etcd(chunk.span.of(text)) {
+                    file.broken_etcds.push(chunk.span);
+                    file.errors.push(error);
+                } else {
+                    file.errors.push(error.without_quotes());
+                }
             }
         }
     }
 
     file.errors.sort_by_key(|error| error.span);
     file
+}
+
+/// Whether a document that can't be parsed has the kind Etcd, and no other kind beside it.
+fn calls_itself_etcd(text: &str) -> bool {
+    let is_etcd = |rest: &str| {
+        let value = rest.trim_start_matches([' ', ':', '"', '\'']);
+        value.split(|character: char| !character.is_alphanumeric()).next() == Some(KIND)
+    };
+    let kinds: Vec<&str> = if is_json(text) {
+        text.split("\"kind\"").skip(1).collect()
+    } else {
+        text.lines().filter_map(|line| line.strip_prefix("kind:")).collect()
+    };
+    !kinds.is_empty() && kinds.into_iter().all(is_etcd)
 }
 
 /// Whether a text was meant as JSON. YAML's own braces seldom contain quoted keys.

@@ -72,7 +72,7 @@ pub(crate) use answer::rejecting_rules;
 pub(crate) use compose::EtcdRequest;
 pub(crate) use mutate::rewrite;
 pub(crate) use outcome::{review_with_stored, timed_out};
-pub(crate) use review::{VALUES_MAX, is_manifest};
+pub(crate) use review::{BODY_BYTES, VALUES_MAX, is_manifest};
 pub(crate) use scan::{Neighbours, Scanned};
 pub(crate) use stored::{Asked, Lookup, Stored};
 pub(crate) use typed::find_mistyped_status;

@@ -17,6 +17,8 @@ use crate::etcd::{Decode, Etcd, Field, Text};
 pub(super) const API_VERSION: &str = "admission.k8s.io/v1";
 /// `kind` of accepted reviews and of responses.
 pub(super) const KIND: &str = "AdmissionReview";
+/// The longest body: two objects of 3 MB, which is the API server's limit, and an envelope.
+pub(crate) const BODY_BYTES: usize = 7 * 1024 * 1024;
 /// Maximum nesting depth of arrays and objects in a body. A recursive JSON parser accepts no more,
 /// and an Etcd needs far less.
 pub(super) const DEPTH_MAX: usize = 128;
@@ -31,6 +33,9 @@ const UID_MAX: usize = 256;
 pub enum NoReview {
     /// The body is empty.
     Empty,
+    /// The body has more than 7 MiB.
+    #[error("the body is longer than {BODY_BYTES} bytes, which no API server sends")]
+    Long,
     /// The body isn't UTF-8.
     NotUtf8(usize),
     /// Nested deeper than 128 levels.
@@ -229,6 +234,9 @@ pub(super) struct Body<'a> {
 
 impl<'a> Body<'a> {
     pub(super) fn read(bytes: &'a [u8]) -> Result<Self, NoReview> {
+        if bytes.len() > BODY_BYTES {
+            return Err(NoReview::Long);
+        }
         if bytes.iter().all(u8::is_ascii_whitespace) {
             return Err(NoReview::Empty);
         }
@@ -329,6 +337,7 @@ mod tests {
         assert!(matches!(read(&nested(DEPTH_MAX - 3)), Err(NoReview::Deep)));
         assert!(matches!(read(&format!("[{}0]", "0,".repeat(VALUES_MAX))), Err(NoReview::Crowded)));
         assert!(matches!(read("[{},]"), Err(NoReview::NotJson(_))));
+        assert!(matches!(read(&format!("[{}]", " ".repeat(BODY_BYTES))), Err(NoReview::Long)));
         assert!(matches!(
             read(&format!("[{}{{}}]", "{},".repeat(VALUES_MAX / 2))),
             Err(NoReview::Crowded)

@@ -1,11 +1,12 @@
 //! How a record is written: as JSON in a log, and as text for a person at a terminal.
 
+use std::borrow::Cow;
 use std::fmt::Write;
 
 use anstyle::{AnsiColor, Style};
 
 use super::{Decision, Finding, Record};
-use crate::base::text::escaped;
+use crate::base::text::{escaped, printable_json};
 
 /// Room for a record with a few violations and warnings, apart from its manifest, in bytes.
 const USUAL_BYTES: usize = 3072;
@@ -31,7 +32,12 @@ impl Format {
         let manifest_bytes = record.manifest.as_ref().map_or(0, |manifest| manifest.json().len());
         let mut line = Vec::with_capacity(USUAL_BYTES + manifest_bytes);
         match self {
-            Self::Json => serde_json::to_writer(&mut line, record)?,
+            Self::Json => {
+                serde_json::to_writer(&mut line, record)?;
+                if let Cow::Owned(escaped) = printable_json(&line) {
+                    line = escaped;
+                }
+            }
             Self::Text { coloured } => line = to_text(record, coloured).into_bytes(),
         }
 

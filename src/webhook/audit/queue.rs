@@ -119,6 +119,11 @@ impl AuditQueue {
         state.bytes = state.bytes.saturating_sub(bytes);
     }
 
+    /// Returns how many lines the queue has accepted.
+    pub(super) fn accepted(&self) -> u64 {
+        self.lock().pushed
+    }
+
     /// Closes the queue for new lines. The writer stops after taking the remaining lines.
     pub(super) fn close(&self) {
         self.state().closed = true;

@@ -104,6 +104,11 @@ impl Sink {
         })
     }
 
+    /// Returns how many accepted records aren't in the log.
+    pub(crate) fn unwritten(&self) -> u64 {
+        self.queue.accepted().saturating_sub(self.counters.written.get())
+    }
+
     /// Stops accepting records. The writer thread ends once the remaining ones are written.
     pub(crate) fn close(&self) {
         self.queue.close();

@@ -51,6 +51,10 @@ impl AuditLog {
         self.sink.counters()
     }
 
+    pub(super) fn unwritten(&self) -> u64 {
+        self.sink.unwritten()
+    }
+
     /// Returns the record of an outcome as a line. Returns `None` if there is no record.
     pub(super) async fn line(&self, call: &WebhookCall, outcome: &mut Outcome) -> Option<Vec<u8>> {
         let mut record = outcome.record.take()?;

@@ -45,6 +45,9 @@ pub enum RunError {
     /// The grace period ended before the requests in flight did.
     #[error("{0} connections were cut: their requests took longer than --shutdown-grace")]
     Cut(usize),
+    /// Records were still queued at the exit.
+    #[error("audit records that are lost, since the audit log can't be written: {0}")]
+    Unwritten(u64),
 }
 
 /// Shuts a server down, step by step.
@@ -79,8 +82,13 @@ impl Server {
         shutdown.drain();
 
         let attached = finish_attached(watched).await;
-        finish_audit(&mut tasks, audit_log.as_deref()).await;
-        ended.and(attached)
+        let written = finish_audit(&mut tasks, audit_log.as_deref()).await;
+        if let Err(error) = &written
+            && (ended.is_err() || attached.is_err())
+        {
+            tracing::error!("{error}");
+        }
+        ended.and(attached).and(written)
     }
 
     fn spawn(self, handle: Handle<Caller>) -> Tasks {
@@ -309,8 +317,8 @@ async fn wait_for_thread(thread: oneshot::Receiver<()>) -> io::Result<()> {
 }
 
 /// Waits briefly for the last audit records, then gives up: the responses were sent long ago.
-async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) {
-    let Some(audit_log) = audit_log else { return };
+async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) -> Result<(), RunError> {
+    let Some(audit_log) = audit_log else { return Ok(()) };
     audit_log.close();
     let written = async {
         while let Some(ended) = tasks.next().await {
@@ -322,6 +330,10 @@ async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) {
 
     if timeout(AUDIT_WAIT, written).await.is_err() {
         tracing::error!("the audit log did not take its last records in time");
+    }
+    match audit_log.unwritten() {
+        0 => Ok(()),
+        lost => Err(RunError::Unwritten(lost)),
     }
 }
 

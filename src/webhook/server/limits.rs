@@ -12,8 +12,7 @@
 
 use std::time::Duration;
 
-/// The longest body: two objects of 3 MB, which is the API server's limit, and an envelope.
-pub(super) const BODY_BYTES: usize = 7 * 1024 * 1024;
+pub(super) use crate::webhook::admission::BODY_BYTES;
 
 /// The longest body that counts as short. Nearly all bodies are short. Every connection may send
 /// one at any time, and the thread that has read a short body also validates the review. A longer

@@ -157,6 +157,9 @@ impl Log {
 
     /// Opens the log at `path` with its rotated files; `-` is standard input.
     pub(crate) fn open(path: &Path) -> Result<Self, LogError> {
+        // The server rotates the target of a link.
+        let target = path.canonicalize().ok().filter(|it| path.is_symlink() && it.is_file());
+        let path = target.as_deref().unwrap_or(path);
         let unreadable = |cause| LogError::unreadable(path, cause);
         let mut log = Self {
             path: path.to_owned(),
@@ -295,6 +298,11 @@ impl Log {
     /// Returns the number of skipped texts that seem to be records.
     pub(crate) fn unreadable(&self) -> u64 {
         self.extractor.unreadable
+    }
+
+    /// Whether no file has the log's name now.
+    pub(crate) fn is_missing(&self) -> bool {
+        !self.is_stream && !self.path.exists()
     }
 
     /// Whether the log is a pipe or a device.

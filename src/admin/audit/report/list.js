@@ -15,35 +15,40 @@ function offer(select, values) {
   });
 }
 
+// Scrolls to the wrong line. Several of them are shown with the whole manifest.
 function showWrongLine({ target: record }) {
-  const mark = record.open && record.querySelector('mark');
+  const [mark, another] = record.open ? record.querySelectorAll('mark') : [];
   if (!mark) return;
   const manifest = mark.parentElement;
+  if (another) manifest.style.maxHeight = 'none';
   manifest.scrollTop += mark.getBoundingClientRect().top - manifest.getBoundingClientRect().top - manifest.clientHeight / 2;
 }
 
 // Puts a form and the titles of the columns before `list`. Call `refresh` when the list has changed.
 export function addFilters(list) {
   const text = create('input', { type: 'search', name: 'text', autocomplete: 'off' });
-  const [rule, namespace] = ['rule', 'namespace'].map((name) => create('select', { name }));
+  const [rule, ...places] = ['rule', 'namespace', 'object', 'user'].map((name) => create('select', { name }));
+  const labelled = (field) => create('label', {}, `${field.name[0].toUpperCase()}${field.name.slice(1)} `, field);
   const shown = create('output', { ariaLive: 'polite' });
   const form = create('form', { role: 'search' },
-    create('label', {}, 'Text ', text), create('label', {}, 'Rule ', rule), create('label', {}, 'Namespace ', namespace),
+    ...[text, rule, ...places].map(labelled),
     create('button', { type: 'reset' }, 'Show all'), shown);
   const titles = create('div', { className: 'titles', ariaHidden: 'true' },
     ...['Object', 'Rule', 'Problem and fix', 'Request (UTC)'].map((title) => create('span', {}, title)));
-  const noMatch = create('p', { className: 'empty' }, 'No entry matches these filters.');
+  const noMatch = create('p', { className: 'empty' });
+  const removed = create('p', { className: 'note' }, create('code', {}, '(removed)'),
+    ' stands for a value that may be a credential. The server doesn\'t record it, so requests that share an entry may differ there.');
   let records = [];
 
   // Read on the first search only: most readers never search.
   const holds = (record, wanted) => (record.text ??= record.element.textContent.toLowerCase()).includes(wanted);
   function apply() {
-    const wanted = text.value.trim().toLowerCase();
+    const words = text.value.toLowerCase().split(' ').filter(Boolean);
     let count = 0;
     for (const record of records) {
       const fits = (!rule.value || record.rules.includes(rule.value))
-        && (!namespace.value || record.namespace === namespace.value)
-        && (!wanted || holds(record, wanted));
+        && places.every(({ name, value }) => !value || record.element.dataset[name] === value)
+        && words.every((word) => holds(record, word));
       record.element.hidden = !fits;
       count += fits;
     }
@@ -54,10 +59,12 @@ export function addFilters(list) {
     // A screen reader announces every assignment.
     if (shown.value !== status) shown.textContent = status;
   }
-  function refresh() {
-    records = Array.from(list.children, (element) => ({ element, namespace: element.dataset.namespace, rules: element.dataset.rules.split(' ') }));
+  function refresh(lacksOlder = false) {
+    noMatch.textContent = `No entry matches these filters.${lacksOlder ? ' Older records aren\'t on this page: search them with etcd-warden audit list.' : ''}`;
+    removed.hidden = !list.textContent.includes('(removed');
+    records = Array.from(list.children, (element) => ({ element, rules: element.dataset.rules.split(' ') }));
     offer(rule, records.flatMap((record) => record.rules));
-    offer(namespace, records.map((record) => record.namespace));
+    for (const select of places) offer(select, records.map(({ element }) => element.dataset[select.name]));
     apply();
   }
 
@@ -65,7 +72,7 @@ export function addFilters(list) {
   form.addEventListener('input', apply);
   form.addEventListener('reset', () => setTimeout(apply));
   list.addEventListener('toggle', showWrongLine, { capture: true });
-  list.before(form, titles, noMatch);
+  list.before(removed, form, titles, noMatch);
   refresh();
   return { form, refresh };
 }

@@ -16,7 +16,9 @@ if (list) {
       form.reset();
       select.value = value;
       refresh();
-      document.getElementById('records').scrollIntoView();
+      const heading = document.getElementById('records');
+      heading.focus({ preventScroll: true });
+      heading.scrollIntoView();
     });
     name.replaceChildren(button);
   }

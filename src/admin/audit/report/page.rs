@@ -175,8 +175,8 @@ fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report
             filters: Some("namespace"),
             about: &nothing,
         },
-        HtmlTable { title: "By user", tally: &summary.users, filters: None, about: &nothing },
-        HtmlTable { title: "By object", tally: &summary.objects, filters: None, about: &nothing },
+        HtmlTable { title: "By user", tally: &summary.users, filters: Some("user"), about: &nothing },
+        HtmlTable { title: "By object", tally: &summary.objects, filters: Some("object"), about: &nothing },
     ] {
         write_table(html, &table);
     }
@@ -189,7 +189,7 @@ fn write_list_heading(
     Report { newest, summary, .. }: &Report<'_>,
     entries: usize,
 ) {
-    html.markup("<h2 id=\"records\">Records, newest first</h2>\n");
+    html.markup("<h2 id=\"records\" tabindex=\"-1\">Records, newest first</h2>\n");
     let shown = summary.records - newest.left_out();
     if newest.left_out() > 0 {
         html.markup("<p class=\"note\">The newest ")
@@ -201,7 +201,7 @@ fn write_list_heading(
     }
 
     if (entries as u64) < shown {
-        html.markup("<p class=\"note\">Requests with the same manifest share one entry.</p>\n");
+        html.markup("<p class=\"note\">Requests with the same recorded manifest share one entry.</p>\n");
     }
 }
 

@@ -1,6 +1,7 @@
 //! Writes one entry of the list of records, for the report and for the live page. The reader can
 //! expand the entry.
 
+use crate::base::util::credentials::REMOVED;
 use crate::admin::audit::query::{Entry, Recorded};
 use crate::webhook::audit::Decision;
 use crate::webhook::audit::UNKNOWN_USER;
@@ -23,6 +24,8 @@ pub(crate) struct PageOptions<'o> {
 pub(crate) struct RecordHtml {
     head: String,
     rest: String,
+    /// Whether a violation is about a value that the server has removed.
+    lacks_wrong_value: bool,
 }
 
 impl RecordHtml {
@@ -35,6 +38,8 @@ impl RecordHtml {
         let mut html = Html::default();
         html.markup("<details class=\"record\" data-namespace=\"")
             .short_text(&entry.object.namespace);
+        html.markup("\" data-user=\"").short_text(&entry.user.name);
+        html.markup("\" data-object=\"").short_text(&entry.object());
         html.markup("\" data-rules=\"").text(&rule_ids(entry).join(" ")).markup("\"><summary>");
         html.markup("<b>").short_text(&entry.object()).markup("</b> ");
 
@@ -57,14 +62,20 @@ impl RecordHtml {
         html.markup("<div>");
         write_before(&mut html, evidence.before.as_deref().unwrap_or_default());
         write_facts(&mut html, entry, &recorded.describe_levels());
-        Self { head, rest: html.markup("</div></div></details>\n").take() }
+        let rest = html.markup("</div></div></details>\n").take();
+        let lacks_wrong_value = entry.violations.iter().any(|it| it.message.contains(REMOVED));
+        Self { head, rest, lacks_wrong_value }
     }
 
     /// Returns the entry of a request that was sent `times` times.
     pub(crate) fn to_html(&self, times: u64) -> String {
         let mut repeats = Html::default();
         if times > 1 {
-            repeats.markup("<span class=\"times\">").count(times).markup(" times</span> ");
+            repeats.markup("<span class=\"times\">").count(times).markup(" times");
+            if self.lacks_wrong_value {
+                repeats.markup(", values may differ");
+            }
+            repeats.markup("</span> ");
         }
         format!("{}{}{}", self.head, repeats.take(), self.rest)
     }

@@ -1,6 +1,8 @@
 //! Writes a record's violations and warnings. Each rule is named once, and each fix has its own
 //! line.
 
+use std::borrow::Cow;
+
 use crate::admin::audit::query::{Entry, ExplainedViolation};
 use crate::base::text::shortened;
 use crate::lint::diagnostics::Sentence;
@@ -114,6 +116,15 @@ fn write_violation(html: &mut Html, field: &str, Sentence { what, help }: &Sente
     html.markup("<code class=\"path\">").short_text(field).markup(":</code> ");
     html.markup("<span class=\"problem\">").short_text(what).markup("</span> ");
     if let Some(help) = help {
-        html.markup("<span class=\"fix\"><b>Fix:</b> ").short_text(help).markup("</span> ");
+        html.markup("<span class=\"fix\"><b>Fix:</b> ").short_text(&without_mark(help)).markup("</span> ");
+    }
+}
+
+/// Returns a fix without an example that the server has removed.
+fn without_mark(fix: &str) -> Cow<'_, str> {
+    let Some((before, _)) = fix.split_once("(removed") else { return fix.into() };
+    match before.rsplit_once(", such as ") {
+        Some((instruction, _)) => instruction.into(),
+        None => "it quotes a removed value: the sender's answer has it, and so does the rule's page".into(),
     }
 }

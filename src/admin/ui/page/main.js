@@ -20,7 +20,9 @@ async function get(path, signal) {
 
 function showFaults() {
   banner.hidden = faults.size === 0;
-  fill(banner, [...new Set(faults.values())].join(' '));
+  // Several parts of a page can fail for one cause.
+  const byCause = new Map([...faults.values()].map(({ state, cause }) => [cause, `${state}: ${cause}`]));
+  fill(banner, [...byCause.values()].join(' '));
 }
 
 // Asks for `path()` again and again, until the view changes. `show` may return the next wait. Returns a function that asks at once.
@@ -29,7 +31,7 @@ function poll(element, path, show, interval = 2000) {
   let [timer, shownAt, round] = [0, 0, 0];
   const report = (why) => {
     element.classList.toggle('old', Boolean(why));
-    if (why) faults.set(element, `${shownAt ? `This picture is old, from ${time(shownAt)} UTC` : 'Nothing could be read'}: ${why.replace(/[.\s]*$/, '.')}`);
+    if (why) faults.set(element, { state: shownAt ? `This picture is old, from ${time(shownAt)} UTC` : 'Nothing could be read', cause: why.replace(/[.\s]*$/, '.') });
     else faults.delete(element);
     showFaults();
   };

@@ -23,6 +23,8 @@ function update(entry, html) {
     const [head, ...body] = parse(html).children;
     fill(summary, [...head.childNodes]);
     entry.body = body;
+    // The time and the review of the request belong to the head.
+    entry.element.querySelector('dl')?.replaceWith(body.at(-1).querySelector('dl').cloneNode(true));
   }
   if (entry.body && !entry.element.open) {
     fill(entry.element, summary, entry.body);
@@ -66,8 +68,9 @@ function merge(known, entries) {
 
 const named = (logs) => logs.map((log, at) => [at > 0 && ', ', h('code', {}, log)]);
 
-function describeNothing(watched) {
-  if (watched.length === 0) return h('div', { class: 'empty' }, h('h2', {}, 'No rejections'));
+function describeNothing(watched, skipped) {
+  if (watched.length === 0) return h('div', { class: 'empty' }, h('h2', {}, 'No rejection was read'));
+  if (skipped > 0) return h('div', { class: 'empty' }, h('h2', {}, 'No rejection was read'), h('p', {}, 'Watching ', named(watched), '. Check that this is an audit log.'));
   return h('div', { class: 'empty' },
     h('h2', {}, 'No rejections yet'),
     h('p', {}, 'Watching ', named(watched), '. New rejections appear here by themselves.'),
@@ -79,9 +82,9 @@ function describe({ entries, count: all, skipped, notes, watched }) {
   const shown = entries.reduce((sum, { times }) => sum + times, 0);
   return [
     notes.map((text) => h('p', { class: 'insight' }, text)),
-    all === 0 ? describeNothing(watched) : note(count(all, 'request'), shown < all && `, the newest ${shown.toLocaleString('en')} here`, '. ',
+    all === 0 ? describeNothing(watched, skipped) : note(count(all, 'request'), shown < all && `, the newest ${shown.toLocaleString('en')} here`, '. ',
       watched.length > 0 && ['Watching ', named(watched), '. '],
-      entries.length < shown && 'Requests with the same manifest share one entry. ',
+      entries.length < shown && 'Requests with the same recorded manifest share one entry. ',
       h('code', {}, 'etcd-warden explain RULE'), ' shows an example with its fix.'),
     skipped > 0 && note(`Skipped, since they are no records: ${count(skipped, 'line')}.`),
   ];
@@ -103,7 +106,7 @@ export function rejected(poll) {
       older = entry.element;
     }
     fill(about, describe(answer));
-    refresh();
+    refresh(answer.entries.reduce((sum, { times }) => sum + times, 0) < answer.count);
     returnToPlace(moved);
     seen = answer.count;
   });

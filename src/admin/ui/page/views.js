@@ -22,7 +22,7 @@ export function etcds(poll) {
     fill(total, `${count(all.length, 'Etcd')}, ${troubled.toLocaleString('en')} troubled`);
     more.hidden = rows.length <= most;
     const headings = ['State', 'Etcd', 'Phase', 'Ready', 'Problem'];
-    return fill(list, rows.length ? table(headings, rows.slice(0, most).map(cells)) : note('There is no such Etcd.'));
+    return fill(list, rows.length ? table(headings, rows.slice(0, most).map(cells)) : note(all.length ? 'There is no such Etcd.' : 'There are no Etcds.'));
   }
   const section = h('section', {},
     h('form', { onsubmit: (event) => event.preventDefault() }, h('label', {}, 'Filter', search), total),
@@ -46,7 +46,10 @@ function member({ name, of, role, ready, etcdVersion, trouble, waiting, progress
   return [state, name || '(never started)', role, owner, etcdVersion, details];
 }
 
-function facts({ phase, join, votes, mayFail, members, upToDate }) {
+const printed = (lines) => h('pre', { class: 'status' }, lines.map((line) => h('div', {}, line || ' ')));
+
+function facts({ phase, join, votes, mayFail, members, upToDate, replicas }) {
+  if (replicas === 0 && phase === 'Hibernated') return h('dl', { class: 'facts' }, fact('Phase', phase));
   const leader = members.find((it) => it.role === 'leader')?.name ?? (votes?.unseen ? 'not in this Etcd' : 'none seen');
   const hasQuorum = mayFail !== null;
   return h('dl', { class: 'facts' },
@@ -59,15 +62,18 @@ function facts({ phase, join, votes, mayFail, members, upToDate }) {
 
 export function etcd(poll, name, backups) {
   const [top, bottom] = [h('div', {}), h('div', {})];
-  const section = h('div', {}, top, h('h2', {}, 'Backups'), backups, bottom);
+  const whole = h('div', {});
+  const section = h('div', {}, top, h('h2', {}, 'Backups'), backups, bottom, h('details', {}, h('summary', {}, 'As etcd-warden status prints it'), whole));
   poll(section, () => `etcds/${name}`, (it) => {
     const problems = [
       ...it.problems.filter(({ type }) => type !== 'Reconciling').map(({ type, status, message }) => [h('b', { class: 'bad' }, `${type} is ${status}`), `: ${message}`]),
       ...it.errors.map(({ code, description }) => [h('b', { class: 'bad' }, code), `: ${description}`]),
     ];
     const operations = it.operations.map(({ type, state, message, requestedAt }) => [type, state, time(requestedAt), message]);
-    fill(top, facts(it), listed('Problems and changes under way', problems),
-      titled('Members', it.members.length ? [table(['State', 'Member', 'Role', 'Of', 'etcd', 'Details'], it.members.map(member))] : []),
+    const [headline, ...outage] = it.lines;
+    fill(whole, printed(it.lines));
+    fill(top, it.isOutage && h('section', { role: 'alert' }, h('h2', { class: 'bad' }, headline), printed(outage)), facts(it), listed('Problems and changes under way', problems),
+      titled('Members', it.members.length ? [table(['State', 'Member', 'Role', 'Of', 'etcd', 'Details'], it.members.map((one) => member(it.phase === 'Hibernated' && one.of === 'own' ? { ...one, ready: null } : one)))] : []),
       titled('Operations', operations.length ? [table(['Kind', 'State', 'Requested (UTC)', 'Message'], operations)] : []));
     const event = ({ time: when, reason, message, type }) => [`${time(when)} `, h('b', { class: type === 'Warning' ? 'bad' : '' }, reason), `: ${message}`];
     fill(bottom, titled('Recommendations', it.recommendations.map((advice) => command(`${advice.action}: ${advice.evidence}`, advice.command))),

@@ -59,6 +59,15 @@ pub(crate) fn is_plain_url(text: &str) -> bool {
     is_host && is_port(port.trim_start_matches(':'))
 }
 
+/// Whether a text may be meant as a URL or an address. A bare word in a list of URLs may be a user,
+/// or a piece of a password with commas.
+pub(super) fn resembles_address(text: &str) -> bool {
+    let text = text.trim();
+    let is_domain = text.contains('.')
+        && text.split('/').take(1).all(|host| host.chars().all(is_of_host) && !host.contains(char::is_uppercase));
+    ["", "localhost"].contains(&text) || is_domain || text.contains([':', '@']) || text.contains("//")
+}
+
 const fn is_of_host(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '.' | '-')
 }

@@ -6,7 +6,7 @@ mod urls;
 use std::borrow::Cow;
 
 use crate::base::text::replace_ranges;
-use malformed::find_suspect_end;
+use malformed::{find_suspect_end, resembles_address};
 pub(crate) use malformed::is_plain_url;
 pub(crate) use urls::without_credentials;
 
@@ -26,7 +26,7 @@ pub(crate) fn names_credential(key: &str) -> bool {
         ["pass", "pwd", "token", "secret", "credential", "apikey", "accesskey", "privatekey"];
 
     let mut key = key.to_ascii_lowercase();
-    key.retain(|character| !matches!(character, '-' | '_'));
+    key.retain(|character| character.is_ascii_alphanumeric());
     WORDS.iter().any(|word| key.contains(word))
 }
 
@@ -40,6 +40,9 @@ pub(crate) fn without_url_credentials(
 ) -> Option<String> {
     if is_url_field && is_plain_url(value) {
         return None;
+    }
+    if is_url_field && !is_mark(value) && !resembles_address(value) {
+        return Some(mark.to_owned());
     }
 
     let mut clean = replace_ranges(value, &urls::find_in_value(value), mark);

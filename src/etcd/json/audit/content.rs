@@ -23,6 +23,8 @@ pub enum Content {
     Any,
     /// Like `Any`, for a field that takes nothing but a URL.
     Url,
+    /// Like `Any`, for an image. It loses a login before its registry.
+    Image,
     /// Only a string that passes this check is recorded.
     IfValid(fn(&str) -> bool),
     /// The field is a map of annotations.
@@ -38,10 +40,11 @@ impl Content {
     }
 }
 
-/// A member's name, an image, a number, a quantity, a duration or a schedule.
+/// A member's name, a number, a quantity, a duration or a schedule.
 pub(crate) const ANY: Content = Content::Any;
 /// A member's URL.
 pub(crate) const URL: Content = Content::Url;
+pub(crate) const IMAGE: Content = Content::Image;
 pub(crate) const ANNOTATIONS: Content = Content::Annotations;
 
 /// The name of a Kubernetes object, a UID, or an id of etcd.

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::Layout;
 use super::content::{
-    ANY, Content, ENUM, HOST, IDENTIFIER, KEY, LABEL_KEY, LABEL_VALUE, OBJECT_NAME, PATH,
+    ANY, Content, ENUM, HOST, IDENTIFIER, IMAGE, KEY, LABEL_KEY, LABEL_VALUE, OBJECT_NAME, PATH,
 };
 use crate::etcd::shape::Shape;
 
@@ -50,7 +50,7 @@ fn string_content(parent: &str, name: &str) -> Content {
     match (parent, name) {
         ("EnvVar", "name") | ("secretKeyRef" | "configMapKeyRef" | "items", "key") => KEY,
         ("Toleration", "value") | (_, "values" | "matchLabels" | "labels") => LABEL_VALUE,
-        ("image", "reference") => ANY,
+        ("image", "reference") => IMAGE,
         ("nfs", "server") => HOST,
         (_, "fieldPath") => FIELD_PATH,
         (_, "path" | "mountPath" | "subPath") => PATH,

@@ -4,14 +4,13 @@
 use std::fmt::Display;
 
 use crate::base::text::phrase::{phrase, quote, removal, string};
+use crate::etcd::image::{after_login, is_image};
 use crate::etcd::{Field, Text, is_key, is_rfc1123_label};
 use crate::rules::common::names::check_object_name;
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::secrets::{SecretReference, secret_references};
 use crate::rules::input::{IMAGE, NAMESPACE, Settings, View, items};
 
-/// Maximum length of an image, as in the CRD.
-const IMAGE_LENGTH_MAX: usize = 1024;
 
 /// Checks that references to Secrets are complete and stay in the Etcd's namespace: pods can't
 /// mount Secrets of other namespaces.
@@ -113,50 +112,8 @@ fn check_name_or_empty(field: impl Display, name: &Field<Text<'_>>) -> Option<Fi
 fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
     let image = image.filter(|image| !is_image(image))?;
     let draft = invalid(field, image).because("is no reference to an image");
-    Some(draft.fix("write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case"))
-}
-
-/// Whether a text consists of letters, digits, `-`, `_` and `.`, and isn't empty.
-fn is_image_component(text: &str, is_letter: fn(&u8) -> bool) -> bool {
-    !text.is_empty()
-        && text
-            .bytes()
-            .all(|byte| is_letter(&byte) || byte.is_ascii_digit() || b"-_.".contains(&byte))
-}
-
-fn is_image(image: &str) -> bool {
-    let name = image.split_once('@').map_or(image, |(name, _digest)| name);
-    let path = match name.split_once('/') {
-        Some((registry, path)) if registry.contains(['.', ':']) => path,
-        _ => name,
-    };
-    let (path, tag) = path.split_once(':').unwrap_or((path, "latest"));
-
-    image.len() <= IMAGE_LENGTH_MAX
-        && image.bytes().all(|byte| byte.is_ascii_graphic())
-        && path.split('/').all(|part| is_image_component(part, u8::is_ascii_lowercase))
-        && is_image_component(tag, u8::is_ascii_alphabetic)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn images_are_told_from_slips() {
-        for image in [
-            "etcd",
-            "etcd:3.6.1-0",
-            "Registry.example:5000/a/etcd:RC_1",
-            "etcd@sha256:ab",
-            "[::1]:5000/etcd",
-        ] {
-            assert!(is_image(image), "{image}");
-        }
-        for image in
-            ["", "etcd:", " etcd", "Etcd:3.6", "https://registry.example/etcd", "a//b", "etcd:v3:6"]
-        {
-            assert!(!is_image(image), "{image}");
-        }
+    if after_login(image).is_some_and(|rest| !rest.starts_with("@sha")) {
+        return Some(draft.fix("remove the login before the @, and name its Secret in spec.imagePullSecrets"));
     }
+    Some(draft.fix("write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case"))
 }

@@ -3,10 +3,12 @@
 mod rotation;
 
 use std::fs::{self, File, Metadata, OpenOptions, TryLockError};
-use std::io::{self, Write};
+use std::io::{self, BufReader, Seek, SeekFrom, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
+
+use serde::de::IgnoredAny;
 
 use super::lock::{LogLock, lock_path};
 use super::{Counters, Medium};
@@ -100,9 +102,12 @@ fn open(
 
     let file = directory.open(path).map_err(unusable)?;
     let lock = lock(path)?;
-    remove_torn_line(path, &file).map_err(unusable)?;
+    end_last_line(path, &file).map_err(unusable)?;
+
+    // A link may lead to another volume, where the rotated files belong too.
+    let target = if path.is_symlink() { path.canonicalize() } else { Ok(path.to_owned()) };
     Ok(Box::new(LogFile {
-        path: path.to_owned(),
+        path: target.map_err(unusable)?,
         rotation,
         file,
         directory,
@@ -121,15 +126,23 @@ fn lock(path: &Path) -> Result<LogLock, OpenError> {
     })
 }
 
-/// Removes a last line without a newline. The server stopped in the middle of that line, so no
-/// client got that answer.
-fn remove_torn_line(path: &Path, file: &File) -> io::Result<()> {
+/// Ends a last line without a newline. If it is the beginning of a record, it is removed: the server
+/// stopped in the middle of that line, so no client got that answer.
+fn end_last_line(path: &Path, mut file: &File) -> io::Result<()> {
     let length = file.metadata()?.len();
     let whole = after_last_newline(file, length)?;
-    if whole < length {
-        file.set_len(whole)?;
-        tracing::warn!(file = %path.display(), bytes = length - whole, "audit log ended in a torn line: taken away");
+    if whole == length {
+        return Ok(());
     }
+
+    file.seek(SeekFrom::Start(whole))?;
+    let read = serde_json::from_reader::<_, IgnoredAny>(BufReader::new(file));
+    if !read.is_err_and(|error| error.is_eof()) {
+        return file.write_all(b"\n");
+    }
+
+    file.set_len(whole)?;
+    tracing::warn!(file = %path.display(), bytes = length - whole, "audit log ended in a torn line: taken away");
     Ok(())
 }
 
@@ -171,7 +184,7 @@ impl<D: RotationSteps> LogFile<D> {
     fn reopen(&mut self) -> io::Result<()> {
         let step = format!("can't create {}", self.path.display());
         let file = self.directory.open(&self.path).map_err(|it| rotation::explain(&it, &step))?;
-        remove_torn_line(&self.path, &file)?;
+        end_last_line(&self.path, &file)?;
         self.file = file;
         Ok(())
     }
@@ -186,7 +199,7 @@ impl<D: RotationSteps> LogFile<D> {
             self.reopen()?;
         }
 
-        rotation::delete_oldest(&mut self.directory, &self.path, self.rotation.max_files)?;
+        rotation::delete_surplus(&mut self.directory, &self.path, self.rotation.max_files)?;
         self.is_rotating = false;
         tracing::info!(file = %self.path.display(), "audit log rotated");
         Ok(())

@@ -65,19 +65,24 @@ fn find_free_number(log: &Path) -> io::Result<u64> {
     }
 }
 
-/// Deletes the file that a rotation has made one too many, if there is one.
-pub(super) fn delete_oldest(
+/// Deletes the files beyond the limit, the oldest first. There are several after the limit was
+/// lowered.
+pub(super) fn delete_surplus(
     directory: &mut impl RotationSteps,
     log: &Path,
     max_files: u32,
 ) -> io::Result<()> {
-    let oldest = numbered(log, u64::from(max_files) + 1);
-    match directory.delete(&oldest) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(explain(&error, &format!("can't delete {}", oldest.display())))
+    let paths = (u64::from(max_files) + 1..).map(|number| numbered(log, number));
+    let surplus: Vec<PathBuf> = paths.take_while(|path| path.symlink_metadata().is_ok()).collect();
+    for path in surplus.iter().rev() {
+        match directory.delete(path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(explain(&error, &format!("can't delete {}", path.display())));
+            }
+            _ => {}
         }
-        _ => Ok(()),
     }
+    Ok(())
 }
 
 /// Says which step has caused an error.

@@ -27,6 +27,9 @@ use fields::{any_text_within, is_garbled};
 use values::{Removal, RemovedValues, ValueFilter};
 use words::{list_words, words_within};
 
+/// A shorter word of a removed value says little about that value, and occurs by chance.
+const WORD_BYTES_MIN: usize = 5;
+
 /// The objects of one review, with only the values that a record may contain.
 #[derive(Debug, Default)]
 pub(crate) struct Redacted<'a> {
@@ -73,6 +76,25 @@ impl<'a> Redacted<'a> {
         self.manifest.iter().chain(&self.others)
     }
 
+    /// Lists each removed value in the forms in which another text may repeat it, and the words of
+    /// those that rules and programs take apart. Leaves out what the record has elsewhere.
+    pub(crate) fn list_removed(&self) -> Vec<String> {
+        let known_words = words_within(self.objects(), "");
+        let mut all = Vec::new();
+        for Removal { original, recorded } in &self.removed.all {
+            all.extend(as_quoted(original).map(Cow::into_owned));
+            all.extend(original.lines().map(|line| line.trim().to_owned()));
+            if !is_mark(recorded) || self.removed.invalid.contains(original) {
+                let words = original.split(|character: char| !character.is_alphanumeric());
+                let words = words.filter(|word| word.len() >= WORD_BYTES_MIN);
+                let lost = words.filter(|word| !known_words.contains(&word.to_lowercase()));
+                all.extend(lost.filter(|word| *word != "https").map(str::to_owned));
+            }
+        }
+        all.retain(|text| !text.is_empty() && !self.recorded().contains(text));
+        all
+    }
+
     /// Whether every value is recorded.
     pub(crate) fn is_whole(&self) -> bool {
         self.removed.all.is_empty()
@@ -93,6 +115,10 @@ impl<'a> Redacted<'a> {
         let is_field_whole =
             !is_garbled(field) && !self.objects().any(|object| is_removed_within(object, field));
         move |quote| {
+            if ["true", "false"].contains(&quote) {
+                return None;
+            }
+
             let replacement = self.replacements().get(quote).map(String::as_str);
             if is_field_whole {
                 let replacement =

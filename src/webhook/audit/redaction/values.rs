@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::base::util::credentials::{is_mark, names_credential, without_url_credentials};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::annotation_content;
+use crate::etcd::image::after_login;
 use crate::etcd::json::audit::{Content, Layout};
 use crate::etcd::settings;
 
@@ -88,8 +89,13 @@ impl<'a> ValueFilter<'_, 'a> {
 
     fn filter_scalar(&mut self, content: Content, value: &mut Tree<'a>) {
         match (content, &mut *value) {
-            (Content::Any | Content::Url, Tree::Scalar(_)) => {}
-            (Content::Any, Tree::Text(text)) => self.clean_url(text, false),
+            (Content::Any | Content::Url | Content::Image, Tree::Scalar(_)) => {}
+            (Content::Image, Tree::Text(text)) if let Some(rest) = after_login(text) => {
+                let clean = format!("{}{rest}", self.mark);
+                self.replace(text, clean);
+                self.clean_url(text, false);
+            }
+            (Content::Any | Content::Image, Tree::Text(text)) => self.clean_url(text, false),
             (Content::Url, Tree::Text(text)) => self.clean_url(text, true),
             // YAML makes a key of a URL with a space after a colon.
             (Content::Url, Tree::Object(fields)) => {
@@ -110,6 +116,12 @@ impl<'a> ValueFilter<'_, 'a> {
 
     fn clean_url(&mut self, text: &mut Cow<'a, str>, is_url_field: bool) {
         if let Some(clean) = without_url_credentials(text, is_url_field, self.mark) {
+            self.replace(text, clean);
+        }
+    }
+
+    fn replace(&mut self, text: &mut Cow<'a, str>, clean: String) {
+        if *text != clean {
             let original = mem::replace(text, clean.clone().into());
             self.removed.all.push(Removal { original, recorded: clean.into() });
         }

@@ -1,0 +1,118 @@
+//! Keeps out of every file of a bug report what the audit log's filter removes from the Etcd. The
+//! controller copies those values into objects, and conditions, events and logs quote them.
+
+use std::cmp::Reverse;
+
+use serde_json::{Value, json};
+
+use crate::base::text::replace_ranges;
+use crate::base::util::credentials::REMOVED;
+use crate::base::util::tree::Tree;
+use crate::webhook::audit::Redacted;
+
+/// A shorter value counts only as a whole word, so that `info` spares `information`.
+const ANYWHERE_BYTES: usize = 8;
+
+/// The removed values, the longest first.
+#[derive(Debug, Default)]
+pub(super) struct Withheld(Vec<String>);
+
+impl Withheld {
+    /// Filters what people write into an Etcd, as the audit log does. Its status stays, since a
+    /// report needs the controller's messages.
+    pub(super) fn from_etcd(etcd: &mut Value) -> Self {
+        let mut written = json!({"metadata": etcd["metadata"], "spec": etcd["spec"]});
+        if let Some(metadata) = written.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.remove("managedFields");
+        }
+
+        let redacted = Redacted::new(Tree::from_value(written), None);
+        let filtered = redacted.manifest.as_ref().map(Tree::to_value);
+        if let (Some(Value::Object(filtered)), Some(whole)) = (filtered, etcd.as_object_mut()) {
+            whole.extend(filtered);
+        }
+
+        // A member's report and its configuration are JSON within JSON.
+        let mut all = Vec::new();
+        for value in redacted.list_removed() {
+            let once = in_json(&value);
+            all.extend([in_json(&once), once, value]);
+        }
+        all.sort_by_key(|value| (Reverse(value.len()), value.clone()));
+        all.dedup();
+        Self(all)
+    }
+
+    /// Replaces each removed value in a text, which may be JSON.
+    pub(super) fn remove_from(&self, text: &str) -> String {
+        let mut clean = text.to_owned();
+        for value in &self.0 {
+            let found = clean.match_indices(value).map(|(at, _)| at..at + value.len());
+            let found: Vec<_> = found
+                .filter(|range| {
+                    let before = clean.get(..range.start).and_then(|it| it.chars().next_back());
+                    let after = clean.get(range.end..).and_then(|it| it.chars().next());
+                    is_repeated(value, [before, after])
+                })
+                .collect();
+            if !found.is_empty() {
+                clean = replace_ranges(&clean, &found, REMOVED).into_owned();
+            }
+        }
+        clean
+    }
+}
+
+fn in_json(text: &str) -> String {
+    let quoted = Value::from(text).to_string();
+    quoted.get(1..quoted.len() - 1).unwrap_or_default().to_owned()
+}
+
+/// Whether a value between these characters is that value, and no chance. What JSON also has outside
+/// its strings, such as a port or a brace, counts only as a whole string.
+fn is_repeated(value: &str, around: [Option<char>; 2]) -> bool {
+    let is_common = value.len() < 4
+        || ["true", "false", "null"].contains(&value)
+        || value.parse::<u16>().is_ok();
+    if is_common {
+        return around == [Some('"'); 2] && value.contains(char::is_alphanumeric);
+    }
+    value.len() >= ANYWHERE_BYTES || !around.into_iter().flatten().any(char::is_alphanumeric)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_text_repeats_what_the_filter_removes() {
+        let mut etcd = json!({
+            "metadata": {"name": "main", "annotations": {"note": "say \"PLANTED-1\"", "n": "3"}},
+            "spec": {
+                "replicas": 3,
+                "security": {"authentication": {"passwordKey": "PLANTED2"}},
+                "etcd": {
+                    "image": "kim:PLANTED3@registry.example/etcd:v3.6.4",
+                    "env": [{"name": "LEVEL", "value": "info"}]
+                },
+                "backup": {"store": {"prefix": "p?sv=2022-11-02&sig=PLANTED4"}}
+            },
+            "status": {"phase": "Running"}
+        });
+        let original = etcd.clone();
+        let withheld = Withheld::from_etcd(&mut etcd);
+        assert_eq!(etcd["spec"]["etcd"]["image"], "(removed)@registry.example/etcd:v3.6.4");
+        assert_eq!(etcd["status"], original["status"]);
+
+        let copies = json!({"object": original, "data": original.to_string()});
+        let clean = withheld.remove_from(&format!("{copies:#}"));
+        assert!(!format!("{etcd}{clean}").contains("PLANTED"), "{clean}");
+        let clean: Value = serde_json::from_str(&clean).unwrap();
+        assert_eq!(clean["object"]["spec"]["replicas"], 3);
+
+        assert_eq!(
+            withheld.remove_from("main-0: no key PLANTED2, 3 times; sig%3D PLANTED4 information"),
+            "main-0: no key (removed), 3 times; sig%3D (removed) information"
+        );
+    }
+}
