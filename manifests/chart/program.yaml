@@ -33,7 +33,7 @@ server:
   leaf-lifetime: {"default":"24h","heading":"Self-managed certificates","kind":"DURATION","minimum":0}
   lease: {"default":"etcd-warden","heading":"Self-managed certificates","kind":"NAME"}
   listen: {"default":"127.0.0.1:9443","heading":"Listening","kind":"ADDRESS"}
-  local-stores: {"default":"exclusive","heading":"Controller","kind":"MODE","values":["exclusive","namespace","none"]}
+  local-stores: {"default":"namespace","heading":"Controller","kind":"MODE","values":["exclusive","namespace","none"]}
   log-format: {"default":"auto","heading":"Logs","kind":"FORMAT","values":["auto","text","json"]}
   log-level: {"default":"info","heading":"Logs","kind":"FILTER"}
   max-concurrent: {"default":"16","heading":"Listening","kind":"NUMBER","maximum":1000000,"minimum":1}
@@ -64,7 +64,7 @@ controller:
   image-pull-secrets: {"heading":"Controller","kind":"NAMES"}
   init-resources: {"heading":"Controller","kind":"SIZES"}
   kubeconfig: {"heading":"Cluster","kind":"FILE"}
-  local-stores: {"default":"exclusive","heading":"Controller","kind":"MODE","values":["exclusive","namespace","none"]}
+  local-stores: {"default":"namespace","heading":"Controller","kind":"MODE","values":["exclusive","namespace","none"]}
   log-format: {"default":"auto","heading":"Logs","kind":"FORMAT","values":["auto","text","json"]}
   log-level: {"default":"info","heading":"Logs","kind":"FILTER"}
   member-drain-time: {"default":"5s","heading":"Controller","kind":"DURATION","maximum":30,"minimum":0}
@@ -107,6 +107,7 @@ ids:
 - joined-hibernate
 - joined-delete
 - deletion-protected
+- orphan-delete
 - member-name-prefix-immutable
 - storage-class-immutable
 - volume-claim-template-immutable

@@ -156,7 +156,7 @@ impl Agent {
     fn may_share_cluster(&self, facts: &Facts) -> bool {
         match &facts.cluster {
             Ok(live) => has_foreign_voter(facts, live),
-            Err(_) => self.observer.has_source(),
+            Err(_) => self.observer.asks_source(),
         }
     }
 

@@ -100,8 +100,15 @@ impl LoginCheck {
 
         let may_change_unnoticed = rejected.is_some() || auth_revision == UNKNOWN_AUTH_REVISION;
         self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY_INTERVAL);
-        self.last =
-            Logins { revision: users.revision, auth_revision, rejected, is_root_passwordless, absent_users, foreign_users, has_stale_watches: false };
+        self.last = Logins {
+            revision: users.revision,
+            auth_revision,
+            rejected,
+            is_root_passwordless,
+            absent_users,
+            foreign_users,
+            has_stale_watches: false,
+        };
         Ok(())
     }
 }

@@ -166,6 +166,12 @@ fn read_part<T: DeserializeOwned + Default>(
 
 /// Collects the paths of the fields in `raw` that parsing has dropped.
 fn collect_unknown_fields(raw: &Value, read: &Value, path: &str, found: &mut Vec<String>) {
+    if let (Value::Array(raw), Value::Array(read)) = (raw, read) {
+        for (index, (raw, read)) in raw.iter().zip(read).enumerate() {
+            collect_unknown_fields(raw, read, &format!("{path}[{index}]"), found);
+        }
+    }
+
     let Value::Object(fields) = raw else { return };
     for (key, value) in fields.iter().filter(|(_, value)| !value.is_null()) {
         let path = format!("{path}.{key}");
@@ -233,6 +239,13 @@ mod tests {
 
         let limits = etcd.spec.etcd.resources.unwrap().limits.unwrap();
         assert_eq!(limits["cpu"].0, "1");
+    }
+
+    #[test]
+    fn later_field_in_a_list_is_named() {
+        let users = json!([{"name": "a", "read": ["/a/"]}, {"name": "b", "later": true}]);
+        let etcd = read(&json!({"security": {"authentication": {"users": users}}}), &Value::Null);
+        assert_eq!(etcd.unwrap().unknown, ["spec.security.authentication.users[1].later"]);
     }
 
     #[test]

@@ -157,7 +157,10 @@ async fn carry_out<E: Environment>(
     memory.failures = Vec::from_iter(unkept);
     memory.secrets_fault = None;
     memory.verification_fault = None;
-    environment.publish(etcd, events).await;
+    let events_after = |write: Option<&Write>| -> Vec<EtcdEvent> {
+        events.iter().filter(|event| event.write.as_ref() == write).cloned().collect()
+    };
+    environment.publish(etcd, &events_after(None)).await;
 
     let mut is_recorded = true;
     if let Some(record) = &outcome.record
@@ -181,6 +184,11 @@ async fn carry_out<E: Environment>(
         }
 
         let answer = environment.write(etcd, write).await;
+        let news = if answer.is_ok() { events_after(Some(write)) } else { Vec::new() };
+        if !news.is_empty() {
+            environment.publish(etcd, &news).await;
+        }
+
         match answer.and_then(|answer| memory.accept(write, answer.as_ref())) {
             Ok(None) => {}
             Ok(Some(warning)) => {

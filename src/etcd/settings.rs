@@ -413,13 +413,22 @@ mod tests {
             json!(entries(&with_defaults(settings, release, is_shared), release.minor).unwrap())
         };
         let none = Settings::new();
-        assert_eq!(gates(&none, "3.6.16", false), json!({"feature-gates": "CompactHashCheck=true"}));
-        assert_eq!(gates(&none, "3.5.35", false), json!({format!("experimental-{HASH_CHECK}"): true}));
+        assert_eq!(
+            gates(&none, "3.6.16", false),
+            json!({"feature-gates": "CompactHashCheck=true"})
+        );
+        assert_eq!(
+            gates(&none, "3.5.35", false),
+            json!({format!("experimental-{HASH_CHECK}"): true})
+        );
         assert_eq!(gates(&none, "3.5.9", false), json!({}));
         assert_eq!(gates(&none, "3.6.16", true), json!({}));
 
         let off = Settings::from([(HASH_CHECK.to_owned(), json!("false"))]);
-        assert_eq!(gates(&off, "3.6.16", false), json!({"feature-gates": "CompactHashCheck=false"}));
+        assert_eq!(
+            gates(&off, "3.6.16", false),
+            json!({"feature-gates": "CompactHashCheck=false"})
+        );
     }
 
     #[test]

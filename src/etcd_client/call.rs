@@ -2,6 +2,7 @@
 //! endpoint's credentials.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use hyper::http::uri::PathAndQuery;
@@ -112,11 +113,16 @@ impl Endpoint {
             send(client, method.path(), request).await
         };
 
-        let (fault, is_timeout) = match timeout(time, call).await {
+        let result = timeout(time, call).await;
+        let was_established =
+            self.is_established.swap(matches!(result, Ok(Ok(_))), Ordering::Relaxed);
+        let (fault, is_timeout) = match result {
             Ok(Ok(answer)) => return Ok(answer.into_inner()),
             Ok(Err(status)) => {
                 let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
-                (Fault::of_status(self.url(), &status), is_timeout)
+                let classify =
+                    if was_established { Fault::of_established } else { Fault::of_status };
+                (classify(self.url(), &status), is_timeout)
             }
             Err(_) => (Fault::late(self.url(), time), true),
         };

@@ -2,6 +2,7 @@
 //! endpoints, since each member answers for itself.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use rustls::client::danger::ServerCertVerifier;
@@ -55,6 +56,8 @@ pub struct Endpoint {
     pub(super) login: Option<Arc<Login>>,
     /// The minimum timeout of every request.
     pub(super) patience: Duration,
+    /// Whether the last request got an answer, so that its connection has passed the handshake.
+    pub(super) is_established: Arc<AtomicBool>,
 }
 
 /// The answer to a linearizable request for the member list.
@@ -152,7 +155,14 @@ impl Endpoint {
             None => Ok(dialled),
         };
         let channel = dialled.map_err(|error| fault(&error))?.connect_lazy();
-        Ok(Self { url: url.to_owned(), channel, token_key, login, patience: Duration::ZERO })
+        Ok(Self {
+            url: url.to_owned(),
+            channel,
+            token_key,
+            login,
+            patience: Duration::ZERO,
+            is_established: Arc::default(),
+        })
     }
 
     /// Returns a client that waits at least this long for each answer.
@@ -367,7 +377,7 @@ impl Snapshot {
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         match timeout(PIECE_TIMEOUT, self.pieces.message()).await {
             Ok(Ok(piece)) => Ok(piece.map(|piece| piece.blob)),
-            Ok(Err(status)) => Err(Fault::of_status(&self.url, &status)),
+            Ok(Err(status)) => Err(Fault::of_established(&self.url, &status)),
             Err(_) => Err(Fault::late(&self.url, PIECE_TIMEOUT)),
         }
     }

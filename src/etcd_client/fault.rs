@@ -157,6 +157,11 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
 const REJECTED_CERTIFICATE_WORDS: [&str; 4] =
     ["received fatal alert", "connection closed", "broken pipe", "connection reset by peer"];
 
+fn may_reject_certificate(text: &str) -> bool {
+    let lower = text.to_ascii_lowercase();
+    REJECTED_CERTIFICATE_WORDS.iter().any(|word| lower.contains(word))
+}
+
 impl Fault {
     /// Creates a fault without advice.
     const fn new(kind: Kind, message: String) -> Self {
@@ -171,16 +176,22 @@ impl Fault {
         Self::classify(url, &text, otherwise, "client certificate")
     }
 
+    /// Does the same for a connection that has carried an answer, and so has passed its handshake.
+    pub(crate) fn of_established(url: &str, status: &Status) -> Self {
+        let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
+        if may_reject_certificate(&text) {
+            return Self::new(Kind::Unreachable, format!("{url}: {}", tail(&text)));
+        }
+        Self::of_status(url, status)
+    }
+
     /// Creates the fault for an error at a peer URL.
     pub(crate) fn of_peer(url: &str, error: &(dyn Error + 'static)) -> Self {
         Self::classify(url, &innermost(error), Kind::Unreachable, "peer certificate")
     }
 
     fn classify(url: &str, text: &str, otherwise: Kind, own_certificate: &str) -> Self {
-        let lower = text.to_ascii_lowercase();
-        if url.starts_with("https:")
-            && REJECTED_CERTIFICATE_WORDS.iter().any(|word| lower.contains(word))
-        {
+        if url.starts_with("https:") && may_reject_certificate(text) {
             // All such errors get the same text. Otherwise the report would change with every
             // attempt.
             let message = format!(
@@ -412,6 +423,14 @@ mod tests {
             assert!(!fault.is(Kind::WrongPassword), "{message}");
             assert_eq!(fault.class(), class, "{message}");
         }
+    }
+
+    #[test]
+    fn lost_connection_is_not_blamed_on_a_certificate() {
+        let lost = Status::unavailable("Connection reset by peer (os error 104)");
+        let fault = Fault::of_established("https://source:2379", &lost);
+        assert_eq!(fault.kind, Kind::Unreachable);
+        assert!(fault.message.contains("Connection reset"), "{fault}");
     }
 
     #[test]

@@ -92,7 +92,7 @@ impl Watch<'_> {
         match timeout(time, self.answers.message()).await {
             Ok(Ok(Some(events))) => Ok(events),
             Ok(Ok(None)) => Err(Fault::odd(url, "the end of a watch")),
-            Ok(Err(status)) => Err(Fault::of_status(url, &status)),
+            Ok(Err(status)) => Err(Fault::of_established(url, &status)),
             Err(_) => Err(Fault::late(url, time)),
         }
     }

@@ -244,9 +244,13 @@ fn list_etcd_spans(file: &reader::File, text: &str) -> Vec<Span> {
                 | Subject::Review(part)
                 | Subject::Foreign {
                     part,
-                    why: select::Foreign::Version(_) | select::Foreign::Kind(_) | select::Foreign::Listed,
+                    why:
+                        select::Foreign::Version(_) | select::Foreign::Kind(_) | select::Foreign::Listed,
                 } => spans.push(part.span()),
-                Subject::Foreign { .. } | Subject::Wrapped { .. } | Subject::Unknown { .. } | Subject::Other(_) => {}
+                Subject::Foreign { .. }
+                | Subject::Wrapped { .. }
+                | Subject::Unknown { .. }
+                | Subject::Other(_) => {}
             }
         }
     }
@@ -256,9 +260,11 @@ fn list_etcd_spans(file: &reader::File, text: &str) -> Vec<Span> {
         let before = spans.get(..spans.partition_point(|span| span.start <= comment.start));
         before.and_then(<[Span]>::last).is_some_and(|span| comment.start < span.end)
     };
-    comments.retain(|comment| comment.text.contains("etcd-warden") && !is_within_etcd(comment.span));
+    comments
+        .retain(|comment| comment.text.contains("etcd-warden") && !is_within_etcd(comment.span));
     let own_lines = comments.into_iter().map(|comment| comment.span).filter(|span| {
-        text.get(..span.start).is_some_and(|it| it.is_empty() || it.trim_end_matches([' ', '\t']).ends_with('\n'))
+        text.get(..span.start)
+            .is_some_and(|it| it.is_empty() || it.trim_end_matches([' ', '\t']).ends_with('\n'))
     });
     spans.iter().copied().chain(own_lines).collect()
 }

@@ -1,9 +1,10 @@
 // The live page of rejected manifests, while its audit log grows.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { after, before, test } from 'node:test';
 import { launch } from './chromium.mjs';
 import { HOSTILE, log, record } from './log.mjs';
@@ -208,5 +209,47 @@ test('markup stays text, and a huge record gives a small entry', async (t) => {
   const { entries } = await (await fetch(`${url}api/rejected/after/4`)).json();
   assert.deepEqual(entries.map(({ html }) => html !== null), [true, false, false, false, false]);
   await look(page, 'huge');
+  await close();
+});
+
+test('a log that is missing, replaced or named twice is told truly', async (t) => {
+  const path = join(mkdtempSync(join(folder, 'log-')), 'audit.log');
+  const lines = log(20).split(/(?<=\n)/);
+  writeFileSync(`${path}.1`, lines.slice(0, 18).join(''));
+  writeFileSync(path, lines[18]);
+  const { page, close } = await start(t, browser, folder, '--no-cluster', '--audit-log', path, '--audit-log', `${path}.1`);
+  await page.getByText(/^19 requests\. Watching/).waitFor();
+
+  rmSync(path);
+  await page.getByText(`${path} is missing`).waitFor();
+  writeFileSync(`${path}.copy`, lines.join(''));
+  renameSync(`${path}.copy`, path);
+  await page.getByText(/^20 requests\. Watching/).waitFor();
+  await page.getByText('is missing').waitFor({ state: 'detached' });
+  assert.equal(await page.locator('.times').count(), 0);
+  await close();
+});
+
+test('a log that was not read has no headline about its rejections', async (t) => {
+  for (const content of [gzipSync(log(18)), 'no log\n']) {
+    const path = join(mkdtempSync(join(folder, 'log-')), 'audit.log');
+    writeFileSync(path, content);
+    const { page, close } = await start(t, browser, folder, '--no-cluster', '--audit-log', path);
+    await page.getByRole('heading', { name: 'No rejection was read' }).waitFor();
+    await close();
+  }
+});
+
+test('a removed value is explained once, is in no fix, and may differ', async (t) => {
+  const { page, append, close } = await follow(t, 2);
+  assert.equal(await page.getByText('stands for a value').isVisible(), false);
+  const message = 'Invalid value: "(removed)": is no size; write a whole number, such as "(removed)"';
+  await append(many(3, () => ({ ...attempt(7), violations: [{ rule: 'env', field: 'spec.replicas', cause: 'FieldValueInvalid', message }] })));
+
+  const entry = entryOf(page, 7);
+  assert.equal(await entry.locator('.times').innerText(), '3 times, values may differ');
+  assert.equal(await entry.locator('.fix:visible').innerText(), 'Fix: write a whole number');
+  assert.equal(await page.getByText('stands for a value').count(), 1);
+  assert.ok(await page.getByText('stands for a value').isVisible());
   await close();
 });

@@ -179,3 +179,17 @@ test('it fits a telephone, a dark room and a sheet of paper', async () => {
   await paper.page.pdf({ path: join(screenshots, 'printed.pdf') });
   await paper.close();
 });
+
+test('a user or an object is a filter, and the focus follows it', async () => {
+  const page = await browser.newPage();
+  await page.goto(pathToFileURL(report(30)).href);
+  for (const [name, shown] of [['alice', 10], ['team-0/etcd-0', 1]]) {
+    await page.getByRole('button', { name, exact: true }).press('Enter');
+    assert.equal(await page.locator('output').textContent(), `${shown} of 30 entries shown`);
+    assert.equal(await page.evaluate('document.activeElement.id'), 'records');
+  }
+  await page.getByRole('button', { name: 'Show all' }).click();
+  await page.getByLabel('Text').fill('alice etcd-3');
+  assert.equal(await page.locator('output').textContent(), '1 of 30 entries shown');
+  await page.close();
+});

@@ -74,6 +74,8 @@ test('2,000 Etcds: the troubled ones first, live, and old without the API server
   await page.keyboard.press('Enter');
   await page.getByText('This Etcd has no backups').waitFor();
   await page.getByText('not proven').waitFor();
+  await page.getByRole('heading', { name: /down since 2026-12-20/ }).waitFor();
+  assert.match(await page.locator('pre.status').first().textContent(), /next step/);
   assert.match(await page.locator('.command pre').textContent(), /^<script>.*\\u\{202e\}/);
   await look(page, 'markup');
   await page.goBack();

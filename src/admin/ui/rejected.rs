@@ -45,7 +45,9 @@ struct CollectedRejections {
 impl CollectedRejections {
     fn all_notes(&self) -> Vec<String> {
         let missing = self.missing.iter().map(|name| {
-            format!("{name} is missing, so later rejections are too, until the file is there again.")
+            format!(
+                "{name} is missing, so later rejections are too, until the file is there again."
+            )
         });
         self.notes.iter().cloned().chain(missing).collect()
     }

@@ -236,8 +236,8 @@ impl Observer {
     }
 
     /// Whether the endpoints of a source are still contacted.
-    pub(crate) fn has_source(&self) -> bool {
-        self.asks_source && self.endpoints.iter().any(|url| !self.is_own_service(url))
+    pub(crate) fn asks_source(&self) -> bool {
+        self.asks_source && self.has_source()
     }
 
     /// Stops contacting the source if the list of this pod's own etcd shows that it has left. The

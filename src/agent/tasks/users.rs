@@ -226,7 +226,8 @@ impl KnownRoles {
         for role in &present.roles {
             let is_marker = role.ends_with(":filling") || role.ends_with(":granting");
             if !is_marker && let Some(owner) = parse_role_owner(role) {
-                let is_its_role = |user: &&DeclaredUser| Account::declared(owner.etcd, user).role == *role;
+                let is_its_role =
+                    |user: &&DeclaredUser| Account::declared(owner.etcd, user).role == *role;
                 let known = self.roles.entry(role.clone()).or_default();
                 *known = known.take().or_else(|| find(owner.user).filter(is_its_role).cloned());
             }
@@ -391,12 +392,20 @@ mod tests {
         let state = |etcd: &str, prefixes: &[&str]| {
             let password = PasswordRef::new("secret", "key");
             let read = prefixes.iter().map(|prefix| (*prefix).to_owned()).collect();
-            let user =
-                DeclaredUser { name: "a".to_owned(), password: password.clone(), read, read_write: vec![] };
+            let user = DeclaredUser {
+                name: "a".to_owned(),
+                password: password.clone(),
+                read,
+                read_write: vec![],
+            };
             let declared = Vec::from_iter((!prefixes.is_empty()).then_some(user));
             let roles = declared.iter().map(|user| Account::declared(etcd, user).role).collect();
-            let wanted =
-                Users { revision: String::new(), root: password.clone(), application: password, declared };
+            let wanted = Users {
+                revision: String::new(),
+                root: password.clone(),
+                application: password,
+                declared,
+            };
             (ExistingNames { users: Vec::new(), roles }, wanted)
         };
 

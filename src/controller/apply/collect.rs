@@ -9,11 +9,11 @@ use kube::core::DynamicObject;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
-use super::takeover::find_druid_pod;
 use super::cache::{CacheKey, Name};
 use super::client::Namespaced;
 use super::related_etcds::RelatedObjects;
 use super::secrets::read_secrets;
+use super::takeover::find_druid_pod;
 use super::watches::{WITH_HOST_PATH, Watches};
 use crate::base::kubernetes::{CallError, Target};
 use crate::base::member::{ClusterId, Config};

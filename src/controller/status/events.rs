@@ -1,7 +1,6 @@
 //! Events: each step in a cluster's life, once.
 
 use crate::base::member::{Task, WaitReason};
-use crate::base::text::shortened;
 use crate::controller::change::deletion::orphaned_members;
 use crate::controller::change::growth::growth;
 use crate::controller::kind::Kind;
@@ -16,7 +15,7 @@ use crate::etcd::{
 };
 
 /// One event about an Etcd.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct EtcdEvent {
     /// The reason, in one word.
     pub reason: String,
@@ -28,6 +27,8 @@ pub(crate) struct EtcdEvent {
     pub action: &'static str,
     /// The member that the event is about, which names the related pod.
     pub member: Option<String>,
+    /// The write that the event announces. It is published only once that write has succeeded.
+    pub write: Option<Write>,
 }
 
 /// Conditions whose changes are events. The members' own reports have separate events.
@@ -79,7 +80,7 @@ pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> V
     all.extend(
         after.operations.iter().filter_map(|operation| operation_changed(before, operation)),
     );
-    all.extend(plan.writes().iter().filter_map(write_taken));
+    all.extend(plan.writes().iter().filter_map(|write| Some(write_taken(write)?.after(write))));
     all.extend(growth_requested(observed, plan));
     all.extend(quorum_given_up(observed, plan));
     all.into_iter().map(EtcdEvent::cut).collect()
@@ -106,28 +107,35 @@ fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
     let (pod, claim) = growth(observed).next?;
     let size = observed.target.storage_capacity.as_text();
     let text = format!("the volume of {} is to grow from {} to {size}", pod.name, claim.requested);
-    Some(EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name))
+    let grows = |write: &&Write| matches!(write, Write::GrowVolume { ordinal, .. } if *ordinal == pod.ordinal);
+    let write = plan.writes().iter().find(grows)?;
+    Some(EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name).after(write))
 }
 
 fn quorum_given_up(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
     // The pods go with the StatefulSet, which is deleted once.
     let deletes_pods =
-        |write: &Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
-    if !plan.writes().iter().any(deletes_pods) {
-        return None;
-    }
+        |write: &&Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
+    let write = plan.writes().iter().find(deletes_pods)?;
 
     let members = orphaned_members(observed)?;
     let text = format!(
         "the quorum is given up: {members} stay in the cluster's list as dead members; if the \
          cluster lives on, remove each: etcdctl member remove ID"
     );
-    Some(EtcdEvent::new("QuorumGivenUp", "Leave", text).warning())
+    Some(EtcdEvent::new("QuorumGivenUp", "Leave", text).warning().after(write))
 }
 
 impl EtcdEvent {
     pub(crate) fn new(reason: &str, action: &'static str, text: String) -> Self {
-        Self { reason: reason.to_owned(), text, is_warning: false, action, member: None }
+        Self {
+            reason: reason.to_owned(),
+            text,
+            is_warning: false,
+            action,
+            member: None,
+            write: None,
+        }
     }
 
     /// Returns the event about an operation that has reached a state. A queued operation is no
@@ -150,11 +158,15 @@ impl EtcdEvent {
         Self { member: Some(member.to_owned()), ..self }
     }
 
+    fn after(self, write: &Write) -> Self {
+        Self { write: Some(write.clone()), ..self }
+    }
+
+    /// Keeps the beginning of a long text.
     pub(crate) fn cut(mut self) -> Self {
-        while self.text.len() > TEXT_MAX {
-            let shorter =
-                self.text.chars().count().saturating_sub(self.text.len() - TEXT_MAX).max(1);
-            self.text = shortened(&self.text, shorter);
+        if self.text.len() > TEXT_MAX {
+            self.text.truncate(self.text.floor_char_boundary(TEXT_MAX - '…'.len_utf8()));
+            self.text.push('…');
         }
         self
     }
@@ -313,4 +325,15 @@ fn write_taken(write: &Write) -> Option<EtcdEvent> {
         }
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_event_keeps_its_beginning() {
+        let event = EtcdEvent::new("Failed", "Reconcile", "拒".repeat(450)).cut();
+        assert_eq!(event.text, "拒".repeat(299) + "…");
+    }
 }

@@ -11,7 +11,9 @@ use crate::etcd::{ConditionStatus, ConditionType, OwnedStatus};
 /// Returns the phase in a state, unless the controller runs the cluster.
 pub(crate) const fn takeover_phase(state: TakeoverState) -> Option<Phase> {
     match state {
-        TakeoverState::ManagedByDruid | TakeoverState::DruidRuns | TakeoverState::ChecksFailed => Some(Phase::Unmanaged),
+        TakeoverState::ManagedByDruid | TakeoverState::DruidRuns | TakeoverState::ChecksFailed => {
+            Some(Phase::Unmanaged)
+        }
         TakeoverState::InProgress => Some(Phase::TakingOver),
         TakeoverState::HandingBack => Some(Phase::HandingBack),
         TakeoverState::Complete | TakeoverState::HandBackWaits => None,

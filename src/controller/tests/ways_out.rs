@@ -109,7 +109,10 @@ fn volume_is_deleted_only_if_others_serve_its_data() {
 fn member_with_wrong_data_is_named_only_against_a_majority() {
     for (blamed, is_named) in [(&[2][..], true), (&[0], false), (&[2, 3], false)] {
         let mut world = at_rest(&three());
-        let alarm = |id: &u64| Alarm { kind: "CORRUPT".to_owned(), member: MemberId(*id) };
+        let alarm = |id: &u64| crate::base::member::Alarm {
+            kind: "CORRUPT".to_owned(),
+            member: MemberId(*id),
+        };
         for pod in &mut world.pods {
             report_mut(pod).alarms = blamed.iter().map(alarm).collect();
         }

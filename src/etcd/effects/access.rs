@@ -290,16 +290,18 @@ fn find_for_declared_users(edit: &Edit<'_>, effects: &mut Effects) {
     }
 
     for user in old {
-        let loss =
-            match new.iter().find(|next| next.name == user.name).map(|next| user.lost_access(next))
-            {
-                None => phrase!("is deleted: clients with its Secret are locked out{}", ENDS_WATCHES),
-                Some(Some((verb, prefix))) => {
-                    let restart = if verb == "read" { ENDS_WATCHES } else { "" };
-                    phrase!("may no longer {} all keys under {}{}", verb, quote(prefix), restart)
-                }
-                Some(None) => continue,
-            };
+        let loss = match new
+            .iter()
+            .find(|next| next.name == user.name)
+            .map(|next| user.lost_access(next))
+        {
+            None => phrase!("is deleted: clients with its Secret are locked out{}", ENDS_WATCHES),
+            Some(Some((verb, prefix))) => {
+                let restart = if verb == "read" { ENDS_WATCHES } else { "" };
+                phrase!("may no longer {} all keys under {}{}", verb, quote(prefix), restart)
+            }
+            Some(None) => continue,
+        };
         effects.add(ClientAccess, USERS, phrase!("the user {} {}", bare(&user.name), loss));
     }
 }

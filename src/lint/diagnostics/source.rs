@@ -59,11 +59,15 @@ impl Source {
             let first = self.line_start(self.line_of(part.start));
             let last = self.line(self.line_of(part.end)).end.max(part.end);
             let before = Span::new(first, part.start).of(&self.text);
-            let after = Span::new(part.end, last).of(&self.text).trim_start_matches([' ', '\t', ',']);
+            let after =
+                Span::new(part.end, last).of(&self.text).trim_start_matches([' ', '\t', ',']);
 
             let is_indented = before.chars().all(|character| " \t-".contains(character));
             let is_last = after.trim_end().is_empty() || after.starts_with('#');
-            Span::new(if is_indented { first } else { part.start }, if is_last { last } else { part.end })
+            Span::new(
+                if is_indented { first } else { part.start },
+                if is_last { last } else { part.end },
+            )
         };
         let mut parts: Vec<Span> = parts.into_iter().map(widen).collect();
         parts.sort();

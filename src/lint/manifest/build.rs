@@ -262,7 +262,8 @@ impl<'t> Builder<'t> {
         let anchor = event.anchor_id();
         let is_flow = matches!(
             event,
-            Event::SequenceStart(StructureStyle::Flow, ..) | Event::MappingStart(StructureStyle::Flow, ..)
+            Event::SequenceStart(StructureStyle::Flow, ..)
+                | Event::MappingStart(StructureStyle::Flow, ..)
         );
         self.flow_depth += usize::from(is_flow);
         let node = Rc::new(match event {
@@ -329,7 +330,10 @@ impl<'t> Builder<'t> {
     fn check_plain_in_flow(&self, text: &str, span: Span) -> Result<(), SyntaxError> {
         let after = self.text.get(span.end..).unwrap_or_default();
         let (message, help) = if text.contains('?') || text.starts_with(':') {
-            ("within brackets, kubectl takes no ? in a value, and no : at its start", "write it in quotes")
+            (
+                "within brackets, kubectl takes no ? in a value, and no : at its start",
+                "write it in quotes",
+            )
         } else if !text.is_empty() && [":}", ":]", ":,"].iter().any(|end| after.starts_with(end)) {
             ("kubectl reads the colon as a part of this key", "write a value after the colon")
         } else {
@@ -424,7 +428,9 @@ fn unknown_anchor(text: &str, at: usize) -> SyntaxError {
             "write &{name} before the value that is meant, or \"*{name}\" in quotes where a text \
              is meant"
         )),
-        unquoted: Some("no anchor stands before this alias: write a text that begins with * in quotes"),
+        unquoted: Some(
+            "no anchor stands before this alias: write a text that begins with * in quotes",
+        ),
     }
 }
 

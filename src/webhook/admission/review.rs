@@ -34,7 +34,6 @@ pub enum NoReview {
     /// The body is empty.
     Empty,
     /// The body has more than 7 MiB.
-    #[error("the body is longer than {BODY_BYTES} bytes, which no API server sends")]
     Long,
     /// The body isn't UTF-8.
     NotUtf8(usize),
@@ -66,6 +65,10 @@ impl NoReview {
         const POST: &str = "post an AdmissionReview (admission.k8s.io/v1)";
         match self {
             Self::Empty => Mistake::new("the body is empty", phrase!("{} as JSON", POST)),
+            Self::Long => Mistake::new(
+                phrase!("the body is longer than {} bytes", BODY_BYTES),
+                "send at most two objects that an API server would store",
+            ),
             Self::NotUtf8(at) => Mistake::new(
                 phrase!("the body is not UTF-8 from byte {} on, and so no JSON", *at),
                 POST,

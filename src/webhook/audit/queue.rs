@@ -121,7 +121,7 @@ impl AuditQueue {
 
     /// Returns how many lines the queue has accepted.
     pub(super) fn accepted(&self) -> u64 {
-        self.lock().pushed
+        self.state().pushed
     }
 
     /// Closes the queue for new lines. The writer stops after taking the remaining lines.

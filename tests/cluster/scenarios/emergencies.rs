@@ -196,6 +196,7 @@ fn report_has_no_planted_secret() {
         &json!({
             "replicas": 1,
             "annotations": {"vault.example/token": "planted"},
+            "labels": {"access.key": "planted-access"},
             "backup": {"env": proxy},
             "etcd": {
                 "env": [{"name": "API_TOKEN", "value": "planted"}],
@@ -219,6 +220,17 @@ fn report_has_no_planted_secret() {
         },
     });
     shop.apply(&foreign.to_string());
+
+    // The status, the events, the pods' objects and the logs repeat these values.
+    main.change(&json!({
+        "labels": {"api.key": "planted-label"},
+        "etcd": {"authSecretRef": {"name": "main-root"}},
+        "security": {"authentication": {"passwordKey": "planted1"}},
+        "backup": {"store": {"prefix": "p?sv=2022-11-02&sig=planted2"}},
+    }));
+    eventually(SOON, "the status quotes the key", || {
+        main.object()["status"].to_string().contains("planted1")
+    });
 
     let folder = tempfile::tempdir().unwrap();
     let said = Output::run(

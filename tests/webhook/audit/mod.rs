@@ -3,6 +3,7 @@
 mod collectors;
 mod credentials;
 mod follow;
+mod leaks;
 mod levels;
 mod logs;
 mod markers;

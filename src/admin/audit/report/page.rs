@@ -175,8 +175,18 @@ fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report
             filters: Some("namespace"),
             about: &nothing,
         },
-        HtmlTable { title: "By user", tally: &summary.users, filters: Some("user"), about: &nothing },
-        HtmlTable { title: "By object", tally: &summary.objects, filters: Some("object"), about: &nothing },
+        HtmlTable {
+            title: "By user",
+            tally: &summary.users,
+            filters: Some("user"),
+            about: &nothing,
+        },
+        HtmlTable {
+            title: "By object",
+            tally: &summary.objects,
+            filters: Some("object"),
+            about: &nothing,
+        },
     ] {
         write_table(html, &table);
     }
@@ -201,7 +211,9 @@ fn write_list_heading(
     }
 
     if (entries as u64) < shown {
-        html.markup("<p class=\"note\">Requests with the same recorded manifest share one entry.</p>\n");
+        html.markup(
+            "<p class=\"note\">Requests with the same recorded manifest share one entry.</p>\n",
+        );
     }
 }
 

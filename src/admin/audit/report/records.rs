@@ -1,8 +1,8 @@
 //! Writes one entry of the list of records, for the report and for the live page. The reader can
 //! expand the entry.
 
-use crate::base::util::credentials::REMOVED;
 use crate::admin::audit::query::{Entry, Recorded};
+use crate::base::util::credentials::REMOVED;
 use crate::webhook::audit::Decision;
 use crate::webhook::audit::UNKNOWN_USER;
 

@@ -116,7 +116,9 @@ fn write_violation(html: &mut Html, field: &str, Sentence { what, help }: &Sente
     html.markup("<code class=\"path\">").short_text(field).markup(":</code> ");
     html.markup("<span class=\"problem\">").short_text(what).markup("</span> ");
     if let Some(help) = help {
-        html.markup("<span class=\"fix\"><b>Fix:</b> ").short_text(&without_mark(help)).markup("</span> ");
+        html.markup("<span class=\"fix\"><b>Fix:</b> ")
+            .short_text(&without_mark(help))
+            .markup("</span> ");
     }
 }
 
@@ -125,6 +127,9 @@ fn without_mark(fix: &str) -> Cow<'_, str> {
     let Some((before, _)) = fix.split_once("(removed") else { return fix.into() };
     match before.rsplit_once(", such as ") {
         Some((instruction, _)) => instruction.into(),
-        None => "it quotes a removed value: the sender's answer has it, and so does the rule's page".into(),
+        None => {
+            "it quotes a removed value: the sender's answer has it, and so does the rule's page"
+                .into()
+        }
     }
 }

@@ -72,7 +72,7 @@ export function etcd(poll, name, backups) {
     const operations = it.operations.map(({ type, state, message, requestedAt }) => [type, state, time(requestedAt), message]);
     const [headline, ...outage] = it.lines;
     fill(whole, printed(it.lines));
-    fill(top, it.isOutage && h('section', { role: 'alert' }, h('h2', { class: 'bad' }, headline), printed(outage)), facts(it), listed('Problems and changes under way', problems),
+    fill(top, it.isOutage && h('section', {}, h('h2', { class: 'bad' }, headline), printed(outage)), facts(it), listed('Problems and changes under way', problems),
       titled('Members', it.members.length ? [table(['State', 'Member', 'Role', 'Of', 'etcd', 'Details'], it.members.map((one) => member(it.phase === 'Hibernated' && one.of === 'own' ? { ...one, ready: null } : one)))] : []),
       titled('Operations', operations.length ? [table(['Kind', 'State', 'Requested (UTC)', 'Message'], operations)] : []));
     const event = ({ time: when, reason, message, type }) => [`${time(when)} `, h('b', { class: type === 'Warning' ? 'bad' : '' }, reason), `: ${message}`];

@@ -64,8 +64,14 @@ pub(crate) fn is_plain_url(text: &str) -> bool {
 pub(super) fn resembles_address(text: &str) -> bool {
     let text = text.trim();
     let is_domain = text.contains('.')
-        && text.split('/').take(1).all(|host| host.chars().all(is_of_host) && !host.contains(char::is_uppercase));
-    ["", "localhost"].contains(&text) || is_domain || text.contains([':', '@']) || text.contains("//")
+        && text
+            .split('/')
+            .take(1)
+            .all(|host| host.chars().all(is_of_host) && !host.contains(char::is_uppercase));
+    ["", "localhost"].contains(&text)
+        || is_domain
+        || text.contains([':', '@'])
+        || text.contains("//")
 }
 
 const fn is_of_host(character: char) -> bool {

@@ -6,8 +6,8 @@ mod urls;
 use std::borrow::Cow;
 
 use crate::base::text::replace_ranges;
-use malformed::{find_suspect_end, resembles_address};
 pub(crate) use malformed::is_plain_url;
+use malformed::{find_suspect_end, resembles_address};
 pub(crate) use urls::without_credentials;
 
 /// Replaces a value.

@@ -1,7 +1,10 @@
 //! The protection from deletion, and what a deletion does.
 
 use crate::base::text::phrase::{Phrase, bare, phrase, string};
-use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, LEAVE_FINALIZER, Operator, Status};
+use crate::etcd::{
+    ALLOW_QUORUM_LOSS, DELETION_PROTECTION, GARDENER_CONFIRMATION, LEAVE_FINALIZER, Operator,
+    Status,
+};
 use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
 use crate::rules::input::shared::{
     SharedCluster, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
@@ -49,7 +52,8 @@ pub(super) fn orphan_delete(view: &View<'_>, settings: &Settings, _: &str, repor
     if view.is_orphaning && is_run && !view.is_terminating() && view.replicas() != Some(0) {
         let draft = forbidden(NAME)
             .because("the members stop with their Etcd, even with the propagation policy Orphan");
-        report.add(draft.fix("keep the Etcd, or delete it without --cascade=orphan: its PVCs stay"));
+        report
+            .add(draft.fix("keep the Etcd, or delete it without --cascade=orphan: its PVCs stay"));
     }
 }
 

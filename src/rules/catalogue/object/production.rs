@@ -35,7 +35,8 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
 
     for port in Port::ALL {
         let found = check_tls(view, port, settings.operator());
-        let found = if is_demanded { found } else { found.map(|it| explain_default(it, view, port)) };
+        let found =
+            if is_demanded { found } else { found.map(|it| explain_default(it, view, port)) };
         // A stored Etcd without TLS may take the steps that lead to TLS.
         report.add(found.map(|it| it.same_at(port.field(TlsSource::Own), "").reads(TLS_FIELDS)));
     }

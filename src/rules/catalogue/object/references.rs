@@ -11,7 +11,6 @@ use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::secrets::{SecretReference, secret_references};
 use crate::rules::input::{IMAGE, NAMESPACE, Settings, View, items};
 
-
 /// Checks that references to Secrets are complete and stay in the Etcd's namespace: pods can't
 /// mount Secrets of other namespaces.
 pub(super) fn tls_secret_refs(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -113,7 +112,10 @@ fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
     let image = image.filter(|image| !is_image(image))?;
     let draft = invalid(field, image).because("is no reference to an image");
     if after_login(image).is_some_and(|rest| !rest.starts_with("@sha")) {
-        return Some(draft.fix("remove the login before the @, and name its Secret in spec.imagePullSecrets"));
+        return Some(
+            draft
+                .fix("remove the login before the @, and name its Secret in spec.imagePullSecrets"),
+        );
     }
     Some(draft.fix("write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case"))
 }

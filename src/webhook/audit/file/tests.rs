@@ -31,11 +31,19 @@ fn text(path: &Path) -> String {
 fn open_removes_torn_last_line() {
     let (_directory, path) = in_directory();
     let filler = "x".repeat(usize::try_from(TAIL_BYTES).unwrap());
-    for (found, kept) in
-        [("a\nto", "a\n"), ("torn", ""), ("", ""), ("a\n", "a\n"), (&format!("a\n{filler}"), "a\n")]
-    {
+    for (found, kept) in [
+        ("a\n{\"to", "a\n"),
+        ("{\"torn\":1", ""),
+        ("", ""),
+        ("a\n", "a\n"),
+        (&format!("a\n{{\"{filler}"), "a\n"),
+        // A script has saved the log.
+        ("a\n{\"whole\":1}", "a\n{\"whole\":1}\n"),
+        ("[{},{}]", "[{},{}]\n"),
+        ("[\n{}\n]", "[\n{}\n]\n"),
+    ] {
         fs::write(&path, found).unwrap();
-        let mut log = open(&path, ROTATION).unwrap();
+        let mut log = open(&path, Rotation { max_bytes: 100, ..ROTATION }).unwrap();
         assert_eq!(text(&path), kept, "{found:.20}");
         append(&mut log, "b\n");
         assert_eq!(text(&path), format!("{kept}b\n"));
@@ -53,6 +61,31 @@ fn full_file_is_rotated_and_oldest_deleted() {
 
     let old = |number| text(&rotation::numbered(&path, number));
     assert_eq!([text(&path), old(1), old(2), old(3)], ["5aaaaaa\n", "4aaaaaa\n", "3aaaaaa\n", ""]);
+}
+
+#[test]
+fn link_stays_and_its_target_is_rotated() {
+    let (_run, link) = in_directory();
+    let (_volume, target) = in_directory();
+    std::os::unix::fs::symlink(&target, &link).unwrap();
+    let mut log = open(&link, ROTATION).unwrap();
+    append(&mut log, "1aaaaaa\n");
+    append(&mut log, "2aaaaaa\n");
+
+    assert!(link.is_symlink() && !rotation::numbered(&link, 1).exists());
+    assert_eq!([text(&link), text(&rotation::numbered(&target, 1))], ["2aaaaaa\n", "1aaaaaa\n"]);
+}
+
+#[test]
+fn lower_limit_deletes_the_oldest_files() {
+    let (_directory, path) = in_directory();
+    for number in 0..=8 {
+        fs::write(rotation::numbered(&path, number), format!("{number}aaaaaa\n")).unwrap();
+    }
+    append(&mut open(&path, ROTATION).unwrap(), "newest\n");
+
+    let kept: String = (0..=9).map(|number| text(&rotation::numbered(&path, number))).collect();
+    assert_eq!(kept, "newest\n0aaaaaa\n1aaaaaa\n");
 }
 
 #[test]
