@@ -253,7 +253,7 @@ mod tests {
         let spec = json!({"storageCapacity": 17_179_869_184_i64, "etcd": {"quota": "8Gi"}});
         let spec = read(&spec, &Value::Null).unwrap().spec;
         assert_eq!(
-            (&*spec.storage_capacity.as_text(), &*spec.etcd.quota.as_text()),
+            (&*spec.storage_capacity.unwrap().as_text(), &*spec.etcd.quota.as_text()),
             ("17179869184", "8Gi")
         );
     }

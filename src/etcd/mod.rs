@@ -79,7 +79,7 @@ pub(crate) use resource::config::{
 #[cfg(test)]
 pub(crate) use resource::declared::declared;
 pub(crate) use resource::declared::{json_name, switches};
-pub(crate) use resource::object::{DEFAULT_CAPACITY, OwnedSpec};
+pub(crate) use resource::object::{DEFAULT_CAPACITY, DEFAULT_CAPACITY_OF_DRUID, OwnedSpec};
 pub(crate) use resource::operation;
 pub(crate) use resource::operation::{FormerCluster, Operation, OperationResult};
 pub(crate) use resource::security::{

@@ -65,7 +65,7 @@ impl World {
 impl Kubernetes {
     /// Whether all pods have volumes of at least the spec's size.
     pub(super) fn has_large_volumes(&self) -> bool {
-        let wanted = Quantity::read(&self.etcd.spec.storage_capacity.as_text());
+        let wanted = self.etcd.desired().capacity();
         self.pods.values().all(|pod| self.volumes[&pod.claim].capacity() >= wanted)
     }
 }

@@ -153,6 +153,16 @@ impl Attempt {
             self.stored = None;
             self.written = self.written.without("status");
             "create again"
+        } else if says("add security: {tls: {}}") {
+            self.written = self.written.with("spec.security.tls", json!({}));
+            if way.contains("use https in every") {
+                self.use_https(true);
+            }
+            "close"
+        } else if says("annotate the Etcd etcd-warden.dev/allow-insecure: \"true\"") {
+            self.written["metadata"]["annotations"]["etcd-warden.dev/allow-insecure"] =
+                json!("true");
+            "stay open"
         } else if says("remove the whole block") {
             self.written = self.written.without(BLOCK);
             "remove the block"
@@ -240,7 +250,7 @@ fn each_way_out_of_a_mistake_leads_to_acceptance() {
     }
 
     assert!(failures.is_empty(), "{}", Vec::from_iter(failures).join("\n"));
-    assert_eq!(followed.len(), 11, "{followed:?}");
+    assert_eq!(followed.len(), 13, "{followed:?}");
 }
 
 /// Returns the ways that don't lead to acceptance.
@@ -263,7 +273,13 @@ fn follow_each_way(
         }
 
         let answer = validate(operator, &next.request());
-        if answer["allowed"] != true {
+        // Without its source, an Etcd must be closed, or open on purpose.
+        let is_left_open = answer["auditAnnotations"]["rules"] == "require-tls"
+            && first.written.at(BLOCK).is_some()
+            && next.written.at(BLOCK).is_none();
+        if is_left_open {
+            failures.extend(follow_each_way(operator, &next, followed));
+        } else if answer["allowed"] != true {
             let [before, after] = [&response, &answer].map(|it| &it["status"]["message"]);
             failures.push(format!("way {choice} of {before}\n  leads to {after}"));
         }

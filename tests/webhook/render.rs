@@ -76,7 +76,7 @@ fn hold_on_evictions_is_released() {
 
 #[test]
 fn default_images_are_those_of_the_manifests() {
-    let rendered = render(&[&manifest("{replicas: 1}")]).to_string();
+    let rendered = render(&[&manifest("{replicas: 1, security: {tls: {}}}")]).to_string();
     let images: Vec<&str> = rendered
         .split(r#""image":""#)
         .skip(1)
@@ -148,7 +148,7 @@ fn edit_keeps_the_annotations_of_others() {
 
 #[test]
 fn unusable_files_are_named_and_give_no_output() {
-    let good = manifest("{replicas: 1}");
+    let good = manifest("{replicas: 1, security: {tls: {}}}");
     let object = |kind, field| {
         format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: main-0}}\n{field}\n")
     };
@@ -156,7 +156,7 @@ fn unusable_files_are_named_and_give_no_output() {
         (String::new(), "1.yaml:1: there is no object"),
         ("kind: Pod".to_owned(), "1.yaml:1: this is no whole object"),
         (good.replace("main", "other"), "--name and --namespace: main, other"),
-        (good.replace("1}", "3}"), "two versions"),
+        (good.replace("1,", "3,"), "two versions"),
         (good.replace("Etcd", "etcd"), "has no kind"),
         (format!("a: {}", "[".repeat(500)), "1.yaml:1:"),
         (object("Pod", "spec: {containers: 3}"), "wrong type (invalid type: integer `3`"),
@@ -308,7 +308,11 @@ fn files_of_the_manual_complete_a_join() {
     let rendered = render(&[&etcd, &pod]);
 
     assert!(rendered["etcd"]["status"]["bootstrapWithExistingCluster"]["joinedAt"].is_string());
-    assert_eq!(stderr("render", &[&etcd, &pod]), "");
+    let said = stderr("render", &[&etcd, &pod]);
+    assert!(
+        said.starts_with("warning[require-tls]") && said.matches("warning[").count() == 1,
+        "{said}"
+    );
     assert_eq!(condition(&render(&[&etcd]), JOINED), "False");
 }
 
@@ -385,7 +389,7 @@ fn wrong_type_in_the_status_names_its_field() {
         ("{lastErrors: [{code: a}, {code: 1}]}", "status.lastErrors[1].code", "write a string"),
         ("{autoscaling: {quota: []}}", "status.autoscaling.quota", "write a string"),
     ] {
-        let etcd = format!("{}status: {status}\n", manifest("{replicas: 1}"));
+        let etcd = format!("{}status: {status}\n", manifest("{replicas: 1, security: {tls: {}}}"));
 
         let error = stderr("render", &[&etcd]);
 

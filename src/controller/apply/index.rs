@@ -4,7 +4,7 @@ use kube::core::DynamicObject;
 use serde_json::Value;
 
 use super::cache::CacheKey;
-use crate::base::member::{ClusterRecord, MEMBER_REPORT, Report};
+use crate::base::member::{ClusterRecord, FORMER_CLUSTERS, MEMBER_REPORT, Report};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::clusters;
 use crate::etcd::MemberUrl;
@@ -31,9 +31,12 @@ pub(super) fn source_key(url: &str) -> CacheKey {
     }
 }
 
-pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<CacheKey> {
-    let id = map.data.get("data").and_then(|data| data.get(ClusterRecord::KEY)?.as_str());
-    id.map(|id| CacheKey::Cluster(id.to_owned())).into_iter().collect()
+/// Returns the cluster of a record, and those that it has succeeded, in which another Etcd may have
+/// been left behind.
+pub(super) fn recorded_clusters(map: &DynamicObject) -> Vec<CacheKey> {
+    let value = |key| map.data.get("data")?.get(key)?.as_str();
+    let values = [ClusterRecord::KEY, FORMER_CLUSTERS].into_iter().filter_map(value);
+    values.flat_map(str::split_whitespace).map(|id| CacheKey::Cluster(id.to_owned())).collect()
 }
 
 /// Returns the clusters of a pod's member, unless the member has left.

@@ -225,6 +225,16 @@ mod tests {
     }
 
     #[test]
+    fn who_has_recovered_without_this_etcd_is_still_found() {
+        let mut record = record("two", "8");
+        record.data["data"][crate::base::member::FORMER_CLUSTERS] = "5 9".into();
+
+        let two = etcd("two", "http://other:2380", &["two-0"]);
+        let found = seen(two, &[pod("two", 8, |_| {})], &[record]);
+        assert_eq!(found[0].served, Some(ClusterId(8)));
+    }
+
+    #[test]
     fn who_is_leaving_ending_or_not_ready_is_named() {
         let cases: [(&str, Change); 3] = [
             ("is not ready", |pod| pod["status"]["conditions"] = json!([])),

@@ -209,7 +209,7 @@ pub(super) fn start(
     let related = RelatedEtcds::default();
     for kind in Kind::ALL {
         let keys: KeyFunction = match kind {
-            Kind::ConfigMap => index::recorded_cluster,
+            Kind::ConfigMap => index::recorded_clusters,
             Kind::StatefulSet => host_path_keys,
             _ => |_| Vec::new(),
         };

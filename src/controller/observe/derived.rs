@@ -289,6 +289,7 @@ fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
     let pod = last.as_deref().map(|set| at(set, "spec.template"));
 
     Target {
+        storage_capacity: inputs.written_capacity(),
         storage: set.and_then(storage),
         storage_class: set.map(|set| storage_class(set).unwrap_or_default().to_owned()),
         related_members: inputs

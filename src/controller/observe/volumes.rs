@@ -4,8 +4,25 @@ use serde_json::Value;
 
 use super::claim::Claim;
 use super::derived::Derived;
+use super::inputs::Inputs;
 use crate::controller::render::{storage, storage_class};
 use crate::etcd::checks::Quantity;
+use crate::etcd::{DEFAULT_CAPACITY, IntOrText, Text};
+
+impl Inputs {
+    /// Returns the size in the spec, or else the size with which the volumes were created.
+    pub(crate) fn written_capacity(&self) -> IntOrText<'static> {
+        let kept = || {
+            let bound = self.claims.values().filter(|claim| claim.capacity.is_some());
+            let smallest = bound.min_by_key(|claim| claim.requested())?;
+            let template = self.stateful_set().and_then(|set| storage(&set.object));
+            Some(template.unwrap_or_else(|| smallest.requested.clone()))
+        };
+        self.etcd.spec.storage_capacity.clone().unwrap_or_else(|| {
+            IntOrText::Text(Text(kept().map_or(DEFAULT_CAPACITY.into(), Into::into)))
+        })
+    }
+}
 
 impl Derived {
     pub(crate) fn wanted_class(&self) -> Option<&str> {

@@ -12,6 +12,7 @@ use crate::base::member::users::Users;
 use crate::base::member::{Config, MemberId, Starts};
 use crate::controller::etcd::Etcd;
 use crate::etcd::IntOrText;
+use crate::etcd::{DEFAULT_CAPACITY, Text};
 
 /// What is rendered, next to the fields of the spec that take effect at once. Each mechanism
 /// adjusts its own fields.
@@ -81,7 +82,11 @@ impl Target {
             pods: etcd.spec.replicas,
             quota: etcd.spec.etcd.quota.clone(),
             postponed_quota: None,
-            storage_capacity: etcd.spec.storage_capacity.clone(),
+            storage_capacity: etcd
+                .spec
+                .storage_capacity
+                .clone()
+                .unwrap_or_else(|| IntOrText::Text(Text(DEFAULT_CAPACITY.into()))),
             resources: etcd.spec.etcd.resources.clone(),
             image: None,
             protection: Protection::wanted(etcd),

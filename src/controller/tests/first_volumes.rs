@@ -78,7 +78,7 @@ fn template_is_renewed_if_its_pvcs_are_rejected() {
     world.pods.clear();
     world.etcd.spec = etcd(&json!({"replicas": 3, "storageClass": "fast"})).spec;
 
-    assert_eq!(renew(&mut world), Some(json!(["fast", "16Gi"])));
+    assert_eq!(renew(&mut world), Some(json!(["fast", "24Gi"])));
 }
 
 #[test]

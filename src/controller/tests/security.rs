@@ -215,6 +215,8 @@ fn each_field_changes_the_objects_or_the_secrets() {
 
     for (before, after) in pairs {
         let mut world = secured(&before);
+        // A binding without a certificate gets the CA once that is stored.
+        write_secrets(&mut world);
         write_secrets(&mut world);
         world.make();
         let writes = |world: &World| {
@@ -260,6 +262,7 @@ fn reserved_user_gets_no_certificate_without_admission() {
         write_secrets(&mut world).into_iter().filter(|name| name.contains("binding")).collect();
     assert_eq!(bindings, ["main-binding", "main-binding-b"]);
 
+    write_secrets(&mut world);
     world.assert_message_has("AuthenticationReady", "are reserved");
 }
 

@@ -292,6 +292,18 @@ fn raised_limit_raises_the_request_that_it_implies() {
 }
 
 #[test]
+fn volumes_keep_their_size_without_one_in_the_spec() {
+    let mut world = wanting("16Gi");
+    world.etcd.spec.storage_capacity = None;
+    assert_eq!(world.decide().writes, []);
+
+    let mut new = World::new(&json!({"replicas": 3}));
+    new.make();
+    let set = new.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
+    assert_eq!(crate::controller::render::storage(&set.object).as_deref(), Some("24Gi"));
+}
+
+#[test]
 fn foreign_service_that_members_do_not_need_hinders_no_update() {
     let mut world = wanting("16Gi");
     let service = world.objects.iter_mut().find(|object| object.name == "main-members").unwrap();

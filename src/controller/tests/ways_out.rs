@@ -118,7 +118,7 @@ fn member_with_wrong_data_is_named_only_against_a_majority() {
         }
 
         let message = stalled(&world).message;
-        let command = "etcd-warden replace-member main main-1 -n shop";
+        let command = "etcd-warden replace-member main main-2 -n shop";
         assert_eq!(message.contains(command), is_named, "{message}");
     }
 }

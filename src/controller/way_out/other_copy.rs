@@ -1,6 +1,8 @@
 //! The proof that the data on a member's volume exists elsewhere.
 
-use crate::base::member::{ClusterId, Volume, quorum};
+use jiff::Timestamp;
+
+use crate::base::member::{ClusterId, StoreListing, Volume, quorum};
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::{CORRUPT, Derived, Pod};
 
@@ -45,9 +47,14 @@ impl OtherCopy {
     }
 
     /// Returns the proof that a backup has the data, and until when.
-    pub(crate) fn find_in_backup(observed: &Derived) -> Option<(Self, &str)> {
+    pub(crate) fn find_in_backup(observed: &Derived) -> Option<(Self, Timestamp)> {
         let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
-        let until = reports.filter_map(|report| report.until.as_deref()).max()?;
+        // A backup container that has started without its etcd has only listed the store.
+        let until = reports.filter_map(|report| match &report.listing {
+            Some(StoreListing::Backups(found)) => Some(found.until),
+            _ => report.until.as_ref()?.parse().ok(),
+        });
+        let until = until.max()?;
         Some((Self(()), until))
     }
 

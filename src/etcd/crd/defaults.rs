@@ -63,7 +63,6 @@ mod tests {
         fill_in(&mut object);
         assert_eq!(object["spec"]["etcd"]["quota"], "1Gi");
         assert_eq!(object["spec"]["etcd"]["metrics"], "basic");
-        assert_eq!(object["spec"]["storageCapacity"], "16Gi");
         assert_eq!(
             object["spec"]["backup"]["compression"],
             json!({"enabled": true, "policy": "gzip"})

@@ -54,7 +54,7 @@ impl<'a> Desired<'a> {
     }
 
     pub(crate) fn capacity(self) -> Option<Quantity> {
-        Quantity::read(&self.spec.storage_capacity.as_text())
+        Quantity::read(&self.spec.storage_capacity.as_ref()?.as_text())
     }
 
     /// Returns the `StorageClass` of the volumes, or `None` for the default class.

@@ -3,6 +3,8 @@
 use super::edit::Edit;
 use super::result::Effects;
 use crate::base::text::phrase::phrase;
+use crate::etcd::DEFAULT_CAPACITY;
+use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
 
@@ -12,7 +14,11 @@ const REPLACE_FIELD: &str = "spec.replaceVolumes";
 const AUTOSCALING_FIELD: &str = "spec.autoscaling.storage";
 
 pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
-    let shrinks = matches!(edit.both(Desired::capacity), [Some(old), Some(new)] if new < old);
+    let [old, new] = edit.both(Desired::capacity);
+    // Volumes without a size in the spec may have the default size.
+    let old = old
+        .or_else(|| Quantity::read(DEFAULT_CAPACITY).filter(|_| edit.new_spec().replace_volumes));
+    let shrinks = old.zip(new).is_some_and(|(old, new)| new < old);
     if !edit.new_spec().replace_volumes {
         if shrinks {
             effects.add_ineffective(

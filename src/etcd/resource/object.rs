@@ -17,7 +17,9 @@ use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint,
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
 
-pub(crate) const DEFAULT_CAPACITY: &str = "16Gi";
+/// The size of a new Etcd's volumes: a restore needs three times the default quota.
+pub(crate) const DEFAULT_CAPACITY: &str = "24Gi";
+pub(crate) const DEFAULT_CAPACITY_OF_DRUID: &str = "16Gi";
 
 read! {
     impl 'a;
@@ -108,11 +110,12 @@ resource! {
         #[effect(VolumesDeleted, Ineffective)]
         #[audit(OBJECT_NAME)]
         "storageClass" => storage_class: Text<'a>?,
-        /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that
-        /// there is room for a defragmentation.
+        /// Size of each member's volume, such as 32Gi. Choose three times the quota, so that there
+        /// is room for a restore. Without it, a new Etcd gets 24Gi, and existing volumes keep their
+        /// size.
         #[effect(VolumesDeleted, Ineffective)]
         #[validate(custom(function = checks::storage_capacity))]
-        "storageCapacity" => storage_capacity: IntOrText<'a> = DEFAULT_CAPACITY,
+        "storageCapacity" => storage_capacity: IntOrText<'a>?,
         /// Lets the controller move members to new volumes when storageClass changes or
         /// storageCapacity is lowered. It deletes the former PVCs.
         #[effect(VolumesDeleted)]

@@ -85,15 +85,19 @@ fn errors_point_at_what_is_wrong() {
     for (text, message, place) in [
         ("a: b: c", "mapping values are not allowed in this context", ":"),
         ("größe: 1\nb: 'x\n", "unclosed quote", "'"),
-        ("a: 1\n---\nb: *x\n", "no anchor &x stands before this alias in its document", "*x"),
+        (
+            "a: 1\n---\nb: *x\n",
+            "no anchor stands before this alias: write a text that begins with * in quotes",
+            "*x",
+        ),
         (
             "a: [*.example.com, b]\n",
-            "no anchor &.example.com stands before this alias in its document",
+            "no anchor stands before this alias: write a text that begins with * in quotes",
             "*.example.com",
         ),
         ("a: &a [*a]", "the anchor's value contains itself", "*a"),
-        ("a: .inf", "JSON has no number .inf: write it in quotes if a text is meant", ".inf"),
-        ("a: !!int x", "\"x\" can't be read as !!int", "x"),
+        ("a: .inf", "this value doesn't fit its tag, or JSON has no such number", ".inf"),
+        ("a: !!int x", "this value doesn't fit its tag, or JSON has no such number", "x"),
         ("~: x", "null can't be a key of a JSON object: write it in quotes", "~"),
         ("a: {<<: x}", "\"<<\" takes a mapping, or a list of mappings", "x"),
         ("\ta: 1", "a tab can't indent a block", "\t"),
@@ -112,12 +116,8 @@ fn parser_errors_have_help() {
     let json = format!("{}1{}", "{\"a\":".repeat(200), "}".repeat(200));
     let deep = "no Etcd is: look for a bracket too many";
     for (text, help) in [
-        (
-            "a: *x",
-            "write &x before the value that is meant, or \"*x\" in quotes where a text is meant",
-        ),
-        ("%YAML 3.0\n---\na: 1\n", "remove \"%YAML 3.0\": kubectl takes no such line"),
-        ("%YAML 1.2\n---\na: 1\n", "remove \"%YAML 1.2\": kubectl takes no such line"),
+        ("%YAML 3.0\n---\na: 1\n", "remove the line with %YAML: kubectl takes no such line"),
+        ("%YAML 1.2\n---\na: 1\n", "remove the line with %YAML: kubectl takes no such line"),
         (json.as_str(), deep),
         (&"[".repeat(1000), deep),
         ("a:\n\tb: 1\n", "indent with spaces"),

@@ -2,8 +2,9 @@
 //! that exists already is never kept from its Etcd.
 
 use super::Request;
+use crate::base::text::phrase::phrase;
 use crate::etcd::Operator;
-use crate::rules::finding::{EffectiveLevels, FindingOrigin, Findings, RuleLevel};
+use crate::rules::finding::{EffectiveLevels, FindingOrigin, Findings, REQUIRE_TLS, RuleLevel};
 use crate::rules::input::Settings;
 
 pub(super) fn apply(
@@ -16,18 +17,22 @@ pub(super) fn apply(
         return;
     }
 
-    let is_creation = matches!(request, Request::Create(_));
     let is_restored = matches!(request, Request::Create(new) if new.is_restored());
     for finding in &mut found.all {
-        if finding.is_inherited && is_creation {
+        let Some(level) = levels.of_safe_default(finding.id) else { continue };
+        if finding.is_inherited || (is_restored && finding.id == REQUIRE_TLS) {
             finding.origin = FindingOrigin::Warning;
             finding.level = RuleLevel::Warn;
-        } else if finding.is_unsafe
-            && !is_restored
-            && levels.of_safe_default(finding.id) == Some(RuleLevel::Reject)
-        {
+        } else if finding.is_unsafe && !is_restored && level == RuleLevel::Reject {
             finding.origin = FindingOrigin::Rule;
             finding.level = RuleLevel::Reject;
+            finding.problem = phrase!("{}, which the controller doesn't allow", &finding.problem);
         }
     }
+
+    // Each port has its own violation, so that they can be closed one by one. If both are open,
+    // they read the same.
+    found.all.dedup_by(|one, other| {
+        one.id == REQUIRE_TLS && one.origin == other.origin && one.problem == other.problem
+    });
 }

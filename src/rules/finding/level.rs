@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Without a level from the administrator, this rule checks only the Etcds of our controller.
-const REQUIRE_TLS: &str = "require-tls";
+pub(crate) const REQUIRE_TLS: &str = "require-tls";
 /// Ids of the rules that check every Etcd only where the administrator gives them a level.
 const OFF_BY_DEFAULT: [&str; 3] = [REQUIRE_TLS, "require-authentication", "require-backup"];
 

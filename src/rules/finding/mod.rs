@@ -23,7 +23,7 @@ pub(super) use draft::{
 };
 pub(crate) use findings::{Findings, Override};
 pub(super) use identity::fingerprint;
-pub(crate) use level::{EffectiveLevels, RuleLevel, SetLevels};
+pub(crate) use level::{EffectiveLevels, REQUIRE_TLS, RuleLevel, SetLevels};
 pub(crate) use report::{Report, WarningCollector};
 
 use std::fmt::Display;
@@ -78,7 +78,7 @@ pub(crate) struct Finding {
     /// Whether the warning rejects an Etcd of our controller, unless the administrator has given it
     /// a level.
     pub(super) is_unsafe: bool,
-    /// Whether a creation only gets a warning, since the cluster exists already with this fault.
+    /// Whether the violation is only a warning, since a source dictates the value.
     pub(super) is_inherited: bool,
     identity: ViolationKey,
 }
@@ -121,7 +121,7 @@ impl Finding {
         Self { is_unsafe, ..self }
     }
 
-    /// Makes a violation only warn at a creation.
+    /// Makes a violation only warn.
     pub(super) fn inherited_if(self, is_inherited: bool) -> Self {
         Self { is_inherited, ..self }
     }

@@ -6,7 +6,9 @@ use std::fmt;
 use super::node::JsonNode;
 use super::view::View;
 use crate::etcd::checks::Quantity;
-use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Operator, Path};
+use crate::etcd::{
+    DEFAULT_CAPACITY, DEFAULT_CAPACITY_OF_DRUID, DEFAULT_QUOTA, Field, IntOrText, Operator, Path,
+};
 
 pub(crate) const QUOTA: &str = "spec.etcd.quota";
 pub(crate) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
@@ -49,9 +51,13 @@ pub(crate) fn quota<'a>(view: &View<'a>) -> SizeField<'a> {
     SizeField { field, default: DEFAULT_QUOTA }
 }
 
-pub(crate) fn capacity<'a>(view: &View<'a>) -> SizeField<'a> {
+pub(crate) fn capacity<'a>(view: &View<'a>, operator: Operator) -> SizeField<'a> {
     let field = view.spec().map_or(&Field::Absent, |spec| &spec.storage_capacity);
-    SizeField { field, default: DEFAULT_CAPACITY }
+    let default = match operator {
+        Operator::Warden => DEFAULT_CAPACITY,
+        Operator::Druid => DEFAULT_CAPACITY_OF_DRUID,
+    };
+    SizeField { field, default }
 }
 
 /// Whether a StatefulSet of etcd-druid has the capacity already, and can't get another.

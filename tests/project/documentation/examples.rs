@@ -104,10 +104,25 @@ pub(crate) fn answer(page: &Page<'_>, section: &Section<'_>) -> Answer {
 
     for kind in ["create", "update", "status", "delete"] {
         if let Some((options, text)) = section.code(kind) {
-            return put(&request(kind, &stored, text), options, &others);
+            let mut review = request(kind, &stored, text);
+            if options.contains("controller-user")
+                && !page.sections[0].title.contains("require-tls")
+            {
+                allow_insecure(&mut review);
+            }
+            return put(&review, options, &others);
         }
     }
     panic!("{} has no example", section.title)
+}
+
+/// The examples for the controller leave out TLS, unless they are about it.
+fn allow_insecure(review: &mut Value) {
+    for key in ["object", "oldObject"] {
+        if let Some(metadata) = review["request"].pointer_mut(&format!("/{key}/metadata")) {
+            metadata["annotations"]["etcd-warden.dev/allow-insecure"] = json!("true");
+        }
+    }
 }
 
 fn request(kind: &str, stored: &Value, text: &str) -> Value {

@@ -233,7 +233,7 @@ mod tests {
         words.extend(
             used["hooks"][0]["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()),
         );
-        words.push("fixtures/manifests/one-member.yaml");
+        words.push("examples/cluster.yaml");
         let mut command = process::program();
         let status = command.args(words).status().unwrap();
         assert!(status.success());

@@ -153,13 +153,15 @@ async fn fixtures_of_the_readme_break_the_rule_of_their_row() {
     }
 }
 
-/// Returns the Etcds of the guides and the examples, except the broken ones.
+/// Returns the Etcds of the guides and the examples, except the broken ones and the base of the
+/// rules' examples.
 fn good_manifests() -> Vec<String> {
     let files =
         ["docs", "examples"].into_iter().flat_map(|folder| fs::read_dir(path(folder)).unwrap());
     let files = files
         .map(Result::unwrap)
-        .filter(|file| !file.file_name().to_string_lossy().contains("broken"));
+        .filter(|file| !file.file_name().to_string_lossy().contains("broken"))
+        .filter(|file| file.file_name() != "rules.md");
     let mut manifests = Vec::new();
     for text in files.filter_map(|file| fs::read_to_string(file.path()).ok()) {
         for (start, _) in
@@ -178,13 +180,7 @@ fn good_manifests() -> Vec<String> {
 async fn server_with_the_controller_accepts_what_the_guides_show() {
     let folder = tempfile::tempdir().unwrap();
     let server = spawn(folder.path(), &["--with-controller"]);
-    let mut reviews = vec![
-        read("docs/server.md")
-            .split("```")
-            .find_map(|block| block.strip_prefix("json"))
-            .unwrap()
-            .to_owned(),
-    ];
+    let mut reviews = Vec::new();
     for manifest in good_manifests() {
         fs::write(folder.path().join("etcd.yaml"), manifest).unwrap();
         reviews.push(printed(folder.path(), "review etcd.yaml"));
@@ -196,4 +192,15 @@ async fn server_with_the_controller_accepts_what_the_guides_show() {
         assert!(answer.allowed(), "{review}{}", answer.body);
         assert!(!answer.body.contains("[review-"), "{review}{}", answer.body);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn server_accepts_the_review_that_is_written_by_hand() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = spawn(folder.path(), &[]);
+    let page = read("docs/server.md");
+    let review = page.split("```").find_map(|block| block.strip_prefix("json")).unwrap();
+
+    let answer = client::post(server.https, &server.ca, "/validate", review).await;
+    assert!(answer.allowed() && !answer.body.contains("[review-"), "{}", answer.body);
 }

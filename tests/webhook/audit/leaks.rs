@@ -50,7 +50,8 @@ fn marker_in_another_document_is_in_no_format_of_lint() {
             assert!(output.contains("all.yaml"), "{text}: {output}");
             assert_no_secret(&format!("{format} of {text}"), &output);
         }
-        assert_no_secret(&format!("review of {text}"), &output_for(&text, &["review"]));
+        let output = output_for(&text, &["review"]);
+        assert!(!output.is_empty() && !output.contains(MARK), "{text}: {output}");
     }
     assert!(output_for(&secret("@a"), &["lint"]).contains("all.yaml:4:13"));
 }
@@ -100,7 +101,8 @@ async fn logins_words_and_keys_in_any_spelling_are_not_recorded() {
 async fn exit_with_unwritten_records_counts_them_and_fails() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("server.log");
-    let flags = ["--audit-log", "/dev/full", "--drain-time", "0s"];
+    std::os::unix::fs::symlink("/dev/full", directory.path().join("audit.log")).unwrap();
+    let flags = ["--drain-time", "0s"];
     let mut server = spawn_with_log(directory.path(), File::create(&path).unwrap(), &flags);
     for _ in 0..3 {
         assert!(!post(server.https, &server.ca, "/validate", &rejected()).await.allowed());

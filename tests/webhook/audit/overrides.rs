@@ -58,7 +58,11 @@ async fn request_that_needs_or_writes_an_override_is_recorded() {
         (&[], uses_up, json!([{"annotation": removed, "rule": "joined-hibernate"}])),
         (&[], unprotects.clone(), lowered.clone()),
         (&["--rule-levels=protection-lowered=off"], unprotects, lowered.clone()),
-        (&["--with-controller"], fixture("protection-lowered/accepted-tls-removed"), lowered),
+        (
+            &["--with-controller", "--rule-levels=require-tls=off"],
+            fixture("protection-lowered/accepted-tls-removed"),
+            lowered,
+        ),
     ] {
         let records = validate(flags, &review).await.records();
 

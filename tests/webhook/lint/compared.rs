@@ -245,7 +245,7 @@ fn unreadable_file_at_the_revision_is_reported() {
     let run = lint(folder.path(), &["--against", "HEAD", "sub/fixed.yaml"], "");
     assert_eq!(run.status, 0, "{run:?}");
     assert!(run.out.starts_with("warning[syntax]: "), "{run:?}");
-    assert!(run.out.contains(" --> HEAD:sub/fixed.yaml:11:"), "{}", run.out);
+    assert!(run.out.contains("--> HEAD:sub/fixed.yaml:11:"), "{}", run.out);
 
     let run =
         lint(folder.path(), &["--against", "HEAD", "--deny", "warnings", "sub/fixed.yaml"], "");

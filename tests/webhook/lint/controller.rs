@@ -4,8 +4,8 @@ use super::program::{Run, folder, lint, project, write};
 
 fn manifest(spec: &str) -> String {
     format!(
-        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: \
-         {{replicas: 3, {spec}}}\n"
+        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main, \
+         annotations: {{etcd-warden.dev/allow-insecure: 'true'}}}}\nspec: {{replicas: 3, {spec}}}\n"
     )
 }
 

@@ -57,7 +57,7 @@ fn unreadable_file_does_not_stop_the_others() {
         "error[unreadable]: can't be read: No such file or directory",
         "--> absent.yaml",
         "error[syntax]: control character U+0000 can't stand in YAML: save the file as \
-         UTF-8\n --> b.yaml:1:2",
+         UTF-8\n--> b.yaml:1:2",
         "error[replicas-range]: ",
         "3 of them not readable",
     ];

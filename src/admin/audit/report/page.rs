@@ -273,7 +273,8 @@ mod tests {
         assert!(page.contains("2 older records are not on this page"));
         assert!(page.contains("list &apos;&lt;log&gt;&apos;"));
         assert!(page.contains("2 lines of the log were no records"));
-        assert!(!page_of(3, 3).contains("on this page"));
+        assert!(!page_of(3, 3).contains("are on this page"));
+        assert!(!page_of(3, 3).contains("not on this page"));
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     let in_force = &observed.target;
     let least = bytes(&written.etcd.quota)?;
     let quota = bytes(&in_force.quota)?;
-    let smallest = bytes(&written.storage_capacity)?;
+    let smallest = bytes(&observed.written_capacity())?;
     let capacity = bytes(&in_force.storage_capacity)?;
     let database = highest(observed, |usage| usage.database_bytes);
     let is_known = all_report(observed, |usage| usage.database_bytes);

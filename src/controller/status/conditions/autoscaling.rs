@@ -29,8 +29,9 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Assessment
     let mut all = Vec::new();
     if wanted.storage.is_some() {
         let quota = scaled.quota.unwrap_or_else(|| spec.etcd.quota.as_text().into_owned());
-        let capacity =
-            scaled.storage_capacity.unwrap_or_else(|| spec.storage_capacity.as_text().into_owned());
+        let capacity = scaled
+            .storage_capacity
+            .unwrap_or_else(|| observed.written_capacity().as_text().into_owned());
         all.push(format!("quota {quota}"));
         all.push(format!("volumes {capacity}"));
     }

@@ -51,7 +51,7 @@ pub(super) fn orphan_delete(view: &View<'_>, settings: &Settings, _: &str, repor
     let is_run = settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
     if view.is_orphaning && is_run && !view.is_terminating() && view.replicas() != Some(0) {
         let draft = forbidden(NAME)
-            .because("the members stop with their Etcd, even with the propagation policy Orphan");
+            .because("the controller stops the members, even with the propagation policy Orphan");
         report
             .add(draft.fix("keep the Etcd, or delete it without --cascade=orphan: its PVCs stay"));
     }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::base::text::phrase::{Mistake, Phrase, bare, phrase, value};
 use crate::etcd::checks::{QUOTA_MAX, Quantity, above_quota_max};
 use crate::etcd::raw::at;
-use crate::etcd::{Compute, ComputeBounds, Field, IntOrText, StorageBounds};
+use crate::etcd::{Compute, ComputeBounds, Field, IntOrText, Operator, StorageBounds};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
 use crate::rules::input::{Settings, View};
@@ -92,7 +92,7 @@ fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Repo
 
 fn check_room(view: &View<'_>) -> Option<Finding> {
     let quota = WrittenSize::read(&quota(view).text())?;
-    let capacity = WrittenSize::read(&capacity(view).text())?;
+    let capacity = WrittenSize::read(&capacity(view, Operator::Warden).text())?;
     if capacity.amount > quota.amount {
         return None;
     }

@@ -2,7 +2,7 @@
 
 use crate::base::text::phrase::{bare, phrase, removal, value};
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
-use crate::etcd::{Minor, RESTORE, RESTORE_PREFIX};
+use crate::etcd::{Minor, Operator, RESTORE, RESTORE_PREFIX};
 use crate::rules::catalogue::DRUID_PREFIX;
 use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
 use crate::rules::input::replicas::{REPLICAS, hibernated_size};
@@ -100,8 +100,8 @@ pub(super) fn druid_statefulset(change: &Change<'_>, warnings: &mut WarningColle
         return;
     }
 
-    let old = capacity(change.old);
-    let new = capacity(change.new);
+    let old = capacity(change.old, Operator::Druid);
+    let new = capacity(change.new, Operator::Druid);
     if old.amount().is_some() && new.amount().is_some() && old.amount() != new.amount() {
         let problem = phrase!(
             "can't change in etcd-druid's StatefulSet, and blocks all later updates unless the \

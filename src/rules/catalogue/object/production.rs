@@ -1,7 +1,7 @@
 //! The rules that require TLS, authentication or backups. They count only what the operator that
 //! runs the cluster acts on. Only TLS for an Etcd of our controller is required by default.
 
-use crate::base::text::phrase::{choice, phrase, removal, string, value};
+use crate::base::text::phrase::{Phrase, choice, phrase, removal, string, value};
 use crate::etcd::annotations::ALLOW_INSECURE;
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{Field, Operator, Spec};
@@ -33,20 +33,23 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
         return;
     }
 
+    let is_wide_open = Port::ALL.into_iter().all(|port| view.tls(port).source.is_none());
     for port in Port::ALL {
         let found = check_tls(view, port, settings.operator());
+        let open = Some(port).filter(|_| !is_wide_open);
         let found =
-            if is_demanded { found } else { found.map(|it| explain_default(it, view, port)) };
+            if is_demanded { found } else { found.map(|it| explain_default(it, view, open)) };
         // A stored Etcd without TLS may take the steps that lead to TLS.
         report.add(found.map(|it| it.same_at(port.field(TlsSource::Own), "").reads(TLS_FIELDS)));
     }
 }
 
-/// Says what an open port means, and offers the annotation.
-fn explain_default(mut finding: Finding, view: &View<'_>, port: Port) -> Finding {
+/// Says what an open port means, and offers the annotation. `None` stands for both ports.
+fn explain_default(mut finding: Finding, view: &View<'_>, port: Option<Port>) -> Finding {
     finding.problem = match port {
-        Port::Peers => "any pod can act as a member without a certificate",
-        Port::Clients => "any pod can connect as a client without a certificate",
+        Some(Port::Peers) => "the controller would let any pod act as a member",
+        Some(Port::Clients) => "the controller would let any pod connect as a client",
+        None => "the controller would let any pod read and write all data",
     }
     .into();
 
@@ -55,14 +58,18 @@ fn explain_default(mut finding: Finding, view: &View<'_>, port: Port) -> Finding
     finding.fix = if has_source {
         phrase!("set {} once the source has left", ISSUED)
     } else {
-        phrase!(
-            "{}. To stay open, annotate the Etcd {}: {}",
-            finding.fix,
-            ALLOW_INSECURE,
-            string("true").at(ALLOW_INSECURE_FIELD)
-        )
+        let is_absent = port.is_none_or(|port| view.tls(port).source.is_none());
+        let close = if is_absent { advise_closing(view) } else { finding.fix };
+        let open = string("true").at(ALLOW_INSECURE_FIELD);
+        phrase!("{}, or annotate the Etcd {}: {} to stay open", close, ALLOW_INSECURE, open)
     };
-    finding.inherited_if(has_source || view.is_restored())
+    finding.inherited_if(has_source)
+}
+
+fn advise_closing(view: &View<'_>) -> Phrase {
+    let has_plain_urls = view.uses_scheme(Port::Peers, false);
+    let urls = if has_plain_urls { " and use https in every peer URL" } else { "" };
+    phrase!("add {}{}{} to the spec{}", "security: {tls: ", value("{}"), "}", urls)
 }
 
 fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding> {

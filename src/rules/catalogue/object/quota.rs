@@ -32,7 +32,7 @@ pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
 
 pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollector) {
     let quota = quota(view);
-    let capacity = capacity(view);
+    let capacity = capacity(view, warnings.operator);
     let Some(quota_amount) = quota.amount() else { return };
     let Some(capacity_amount) = capacity.amount() else { return };
 

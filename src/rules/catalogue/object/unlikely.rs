@@ -33,7 +33,7 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
         warnings.add(draft.fix("did you mean Gi?"));
     }
 
-    if is_below(capacity(view), 192) {
+    if is_below(capacity(view, warnings.operator), 192) {
         let draft = field_warning(CAPACITY, "is less than 192Mi, which etcd's WAL alone takes");
         let is_fixed = has_fixed_capacity(view, warnings.operator);
         let fix = if is_fixed { "expand the PVCs themselves" } else { "did you mean Gi?" };

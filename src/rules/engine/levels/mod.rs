@@ -141,14 +141,14 @@ mod tests {
             "dev/*=warn",
             "dev/labels=reject",
             "restart=reject",
-            "prod/require-tls=reject",
+            "prod/require-backup=reject",
         ];
         for _ in 0..entries.len() {
             entries.rotate_left(1);
             let levels = levels(&entries.join(",")).unwrap();
             let describe_levels = |namespace: &str| {
                 let effective = levels.in_namespace(namespace);
-                let rules = ["ports", "labels", "name", "require-tls"]
+                let rules = ["ports", "labels", "name", "require-backup"]
                     .map(|id| effective.of_rule(id).word());
                 format!("{} {}", rules.join(" "), effective.of_warning("restart").word())
             };

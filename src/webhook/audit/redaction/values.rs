@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::base::util::credentials::{is_mark, names_credential, without_url_credentials};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::annotation_content;
-use crate::etcd::image::after_login;
+use crate::etcd::image::{after_login, is_image};
 use crate::etcd::json::audit::{Content, Layout};
 use crate::etcd::settings;
 
@@ -91,9 +91,10 @@ impl<'a> ValueFilter<'_, 'a> {
         match (content, &mut *value) {
             (Content::Any | Content::Url | Content::Image, Tree::Scalar(_)) => {}
             (Content::Image, Tree::Text(text)) if let Some(rest) = after_login(text) => {
-                let clean = format!("{}{rest}", self.mark);
-                self.replace(text, clean);
-                self.clean_url(text, false);
+                // Without a path, `NAME:TAG` may as well be `USER:PASSWORD`.
+                let image = rest.trim_start_matches('@');
+                let image = if image.contains('/') && is_image(image) { image } else { self.mark };
+                self.replace(text, format!("{}@{image}", self.mark));
             }
             (Content::Any | Content::Image, Tree::Text(text)) => self.clean_url(text, false),
             (Content::Url, Tree::Text(text)) => self.clean_url(text, true),
