@@ -2124,8 +2124,11 @@ spec:
                 anyOf:
                 - type: integer
                 - type: string
-                default: 16Gi
-                description: "Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room for a defragmentation. Changing it can delete PVCs or have no effect on existing members. Default: \"16Gi\"."
+                description: >-
+                  Size of each member's volume, such as 32Gi. Choose three times the quota, so
+                  that there is room for a restore. Without it, a new Etcd gets 24Gi, and existing
+                  volumes keep their size. Changing it can delete PVCs or have no effect on existing
+                  members.
                 x-kubernetes-int-or-string: true
               storageClass:
                 description: >-

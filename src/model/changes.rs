@@ -328,7 +328,7 @@ impl Change {
             }),
             Self::GrowVolumes => {
                 site.change(|etcd| {
-                    etcd.spec.storage_capacity = from(json!(format!("{}Gi", 16 + number)));
+                    etcd.spec.storage_capacity = from(json!(format!("{}Gi", 24 + number)));
                 });
             }
             Self::Busy => site.usage.memory_bytes = 400 << 20,

@@ -114,7 +114,7 @@ fn report(ordinal: u32) -> Report {
     }
 }
 
-/// Returns a claim whose volume has the default size.
+/// Returns a claim whose volume has the size that `World::new` asks for.
 fn claim(uid: &str) -> Claim {
     let size = "16Gi".to_owned();
     Claim {
@@ -204,6 +204,9 @@ fn stop(pod: &mut Pod, report_state: ReportState) {
 
 impl World {
     fn new(spec: &Value) -> Self {
+        let mut sized = json!({"storageCapacity": "16Gi"});
+        json_patch::merge(&mut sized, spec);
+        let spec = &sized;
         let etcd = etcd(spec);
         let mut world = Self {
             etcd,

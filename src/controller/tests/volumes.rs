@@ -295,10 +295,11 @@ fn raised_limit_raises_the_request_that_it_implies() {
 fn volumes_keep_their_size_without_one_in_the_spec() {
     let mut world = wanting("16Gi");
     world.etcd.spec.storage_capacity = None;
+    world.claims =
+        world.pods.iter().map(|pod| (pod.name.clone(), pod.claim.clone().unwrap())).collect();
     assert_eq!(world.decide().writes, []);
 
-    let mut new = World::new(&json!({"replicas": 3}));
-    new.make();
+    let new = World::new(&json!({"replicas": 3, "storageCapacity": null}));
     let set = new.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
     assert_eq!(crate::controller::render::storage(&set.object).as_deref(), Some("24Gi"));
 }

@@ -3,10 +3,10 @@
 use super::edit::Edit;
 use super::result::Effects;
 use crate::base::text::phrase::phrase;
-use crate::etcd::DEFAULT_CAPACITY;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
+use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_CAPACITY_OF_DRUID};
 
 const CLASS_FIELD: &str = "spec.storageClass";
 const CAPACITY_FIELD: &str = "spec.storageCapacity";
@@ -15,9 +15,11 @@ const AUTOSCALING_FIELD: &str = "spec.autoscaling.storage";
 
 pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
     let [old, new] = edit.both(Desired::capacity);
-    // Volumes without a size in the spec may have the default size.
-    let old = old
-        .or_else(|| Quantity::read(DEFAULT_CAPACITY).filter(|_| edit.new_spec().replace_volumes));
+    // Volumes without a size in the spec have either default. Their deletion is announced if they
+    // may be larger, and a futile change if they are.
+    let assumed =
+        if edit.new_spec().replace_volumes { DEFAULT_CAPACITY } else { DEFAULT_CAPACITY_OF_DRUID };
+    let old = old.or_else(|| Quantity::read(assumed));
     let shrinks = old.zip(new).is_some_and(|(old, new)| new < old);
     if !edit.new_spec().replace_volumes {
         if shrinks {
