@@ -14,9 +14,14 @@ impl Inputs {
     pub(crate) fn written_capacity(&self) -> IntOrText<'static> {
         let kept = || {
             let bound = self.claims.values().filter(|claim| claim.capacity.is_some());
-            let smallest = bound.min_by_key(|claim| claim.requested())?;
-            let template = self.stateful_set().and_then(|set| storage(&set.object));
-            Some(template.unwrap_or_else(|| smallest.requested.clone()))
+            let sizes: Vec<String> = bound.map(|claim| claim.requested.clone()).collect();
+
+            // Without pods, no PVC is observed. Before there is a volume, the template may have a
+            // size that was just taken back.
+            let has_volumes = !sizes.is_empty() || self.cluster_record().is_some();
+            let set = self.stateful_set().filter(|_| has_volumes);
+            let template = set.and_then(|set| storage(&set.object));
+            sizes.into_iter().chain(template).min_by_key(|size| Quantity::read(size))
         };
         self.etcd.spec.storage_capacity.clone().unwrap_or_else(|| {
             IntOrText::Text(Text(kept().map_or(DEFAULT_CAPACITY.into(), Into::into)))

@@ -295,6 +295,7 @@ fn raised_limit_raises_the_request_that_it_implies() {
 fn volumes_keep_their_size_without_one_in_the_spec() {
     let mut world = wanting("16Gi");
     world.etcd.spec.storage_capacity = None;
+    assert_eq!(world.written_capacity().as_text(), "16Gi", "as while it is hibernated");
     world.claims =
         world.pods.iter().map(|pod| (pod.name.clone(), pod.claim.clone().unwrap())).collect();
     assert_eq!(world.decide().writes, []);
