@@ -3,13 +3,16 @@
 //! A successor begins after its predecessor's last sign of life. A cluster that ran earlier is a
 //! copy or a stranger, however long the owner is silent afterwards.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::catalog::Catalog;
 use super::history::{History, TimelineId};
 use super::label::Label;
 use super::restore::time_of_revision;
 use crate::base::member::ClusterId;
+
+/// A beginning has whole seconds, and may come from another machine's clock.
+const REWIND_OVERLAP_MAX: SignedDuration = SignedDuration::from_secs(10);
 
 /// A timeline that is to be backed up to a prefix.
 #[derive(Clone, Copy, Debug)]
@@ -131,6 +134,15 @@ impl History {
         is_candidate(self, other) && is_candidate(other, self)
     }
 
+    /// Whether this timeline was still backed up after the next one of its cluster id had begun. A
+    /// rewind can't do that, but two clusters that were started with the same flags can.
+    pub(super) fn has_outlived_rewind_to(&self, later: &Self) -> bool {
+        let overlap = self.end().zip(later.since()).map(|(end, since)| end.duration_since(since));
+        self.id.cluster == later.id.cluster
+            && self.id.number < later.id.number
+            && overlap.is_some_and(|overlap| overlap > REWIND_OVERLAP_MAX)
+    }
+
     fn began_before_end_of(&self, other: &Self) -> bool {
         let estimate = if self.began().is_none() { self.restored_after(other) } else { None };
         self.since().into_iter().chain(estimate).any(|began| Some(began) < other.last_alive())
@@ -148,9 +160,15 @@ impl History {
 }
 
 impl Catalog {
-    /// Returns the timelines of other clusters that ran at the same time as a timeline's cluster.
+    /// Returns the timelines of other clusters that ran at the same time as a timeline's cluster,
+    /// with its id or another.
     pub(super) fn rivals_of(&self, history: &History) -> Vec<&History> {
-        self.histories.iter().filter(|other| history.is_rival_of(other)).collect()
+        let is_rival = |other: &&History| {
+            history.is_rival_of(other)
+                || history.has_outlived_rewind_to(other)
+                || other.has_outlived_rewind_to(history)
+        };
+        self.histories.iter().filter(is_rival).collect()
     }
 }
 
@@ -246,7 +264,7 @@ mod tests {
         assert_eq!(plan_of(&catalog, Target::Latest, Some(PRODUCTION)), None);
         assert_eq!(plan_of(&catalog, Target::Time(at(500)), None), None, "before the copy");
 
-        let retention = Retention { fulls: Fulls::Newest(0), log: jiff::SignedDuration::ZERO };
+        let retention = Retention { fulls: Fulls::Newest(0), log: SignedDuration::ZERO };
         assert_eq!(retention.expired_names(&catalog, COPY, at(99_999_999)), [""; 0]);
     }
 

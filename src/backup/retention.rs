@@ -178,8 +178,7 @@ impl Retention {
         let labels = history.labels.iter().filter(|label| match label {
             Label::Unmarked(unmarked) => unmarked.after < last_deleted,
             Label::Hash(check) => check.index <= last_deleted,
-            Label::Replaced(at) => Some(*at) < history.end(),
-            Label::Asked(at) | Label::Alive(at) => Some(*at) < history.end(),
+            Label::Replaced(at) | Label::Asked(at) | Label::Alive(at) => Some(*at) < history.end(),
             Label::TimelineOf(_) | Label::Began(_) | Label::Imported => false,
         });
         (objects, labels.copied().collect())

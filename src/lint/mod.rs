@@ -237,9 +237,15 @@ fn list_etcd_spans(file: &reader::File, text: &str) -> Vec<Span> {
     let mut spans = file.broken_etcds.clone();
     let mut comments: Vec<&reader::Comment> = file.loose.iter().collect();
     for document in &file.documents {
+        // Without its `---`, another object is a part of the Etcd.
+        if document.duplicates.iter().any(|duplicate| duplicate.name == "kind") {
+            continue;
+        }
+
         comments.extend(&document.comments);
         for subject in select::subjects(document.root(text)) {
             match subject {
+                Subject::Review(part) if !reviews_only_etcds(part) => {}
                 Subject::Etcd(Manifest { part, .. })
                 | Subject::Review(part)
                 | Subject::Foreign {
@@ -267,6 +273,17 @@ fn list_etcd_spans(file: &reader::File, text: &str) -> Vec<Span> {
             .is_some_and(|it| it.is_empty() || it.trim_end_matches([' ', '\t']).ends_with('\n'))
     });
     spans.iter().copied().chain(own_lines).collect()
+}
+
+fn reviews_only_etcds(review: reader::Part<'_>) -> bool {
+    let objects = ["object", "oldObject"].map(|name| review.field("request")?.field(name));
+    let mut objects = objects.into_iter().flatten().filter(|object| !object.is_null());
+    objects.all(|object| {
+        object.field("spec").is_some()
+            && object
+                .text_of("kind")
+                .is_none_or(|kind| [crate::etcd::KIND, "Scale"].contains(&kind))
+    })
 }
 
 /// The state while one text is validated.

@@ -482,13 +482,11 @@ pub(super) fn duplicate_keys(document: &Document, part: Part<'_>, source: &Sourc
         let message = format!(
             "{name} is already in this mapping, on line {line}: kubectl uses the later one"
         );
-        at(
-            Level::Warning,
-            DUPLICATE_KEY,
-            duplicate.second,
-            message,
-            Some("remove one of the two".to_owned()),
-        )
+        let help = match duplicate.name.as_str() {
+            "kind" => "write --- between two objects, or remove one of the two",
+            _ => "remove one of the two",
+        };
+        at(Level::Warning, DUPLICATE_KEY, duplicate.second, message, Some(help.to_owned()))
     })
     .collect()
 }

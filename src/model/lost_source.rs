@@ -72,7 +72,8 @@ impl World {
     }
 
     fn advised(&self) -> Vec<Action> {
-        let ways_out = self.sites[0].stall().into_iter().flat_map(|stall| stall.ways_out());
+        let ways_out =
+            self.sites[0].stall().into_iter().flat_map(crate::controller::way_out::Stall::ways_out);
         ways_out.map(|way_out| way_out.action().clone()).collect()
     }
 

@@ -254,7 +254,7 @@ impl World {
             }
             ObjectChange::SwapVolumes(one, other) => return site.swap(*one, *other),
             ObjectChange::RenewToken(ordinal) | ObjectChange::ReleaseVolume(ordinal, _) => {
-                site.delete_pod(*ordinal)
+                site.delete_pod(*ordinal);
             }
             ObjectChange::DeleteAllPods => site.delete_pods(),
             ObjectChange::RemoveFinalizers(_) => site.release_objects(),

@@ -1,6 +1,7 @@
 //! Keeps out of every file of a bug report what the audit log's filter removes from the Etcd. The
 //! controller copies those values into objects, and conditions, events and logs quote them.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use serde_json::{Value, json};
@@ -8,6 +9,7 @@ use serde_json::{Value, json};
 use crate::base::text::replace_ranges;
 use crate::base::util::credentials::REMOVED;
 use crate::base::util::tree::Tree;
+use crate::etcd::image::{after_login, is_image};
 use crate::webhook::audit::Redacted;
 
 /// A shorter value counts only as a whole word, so that `info` spares `information`.
@@ -45,14 +47,15 @@ impl Withheld {
 
     /// Replaces each removed value in a text, which may be JSON.
     pub(super) fn remove_from(&self, text: &str) -> String {
-        let mut clean = text.to_owned();
+        let mut clean = without_image_logins(text).into_owned();
         for value in &self.0 {
             let found = clean.match_indices(value).map(|(at, _)| at..at + value.len());
             let found: Vec<_> = found
                 .filter(|range| {
                     let before = clean.get(..range.start).and_then(|it| it.chars().next_back());
                     let after = clean.get(range.end..).and_then(|it| it.chars().next());
-                    is_repeated(value, [before, after])
+                    let is_key = clean.get(range.end..).is_some_and(|it| it.starts_with("\":"));
+                    is_repeated(value, [before, after]) && !(is_key && is_field_name(value))
                 })
                 .collect();
             if !found.is_empty() {
@@ -61,6 +64,27 @@ impl Withheld {
         }
         clean
     }
+}
+
+/// Whether a value reads like `name` or `status`, which Kubernetes has as keys anyway.
+fn is_field_name(value: &str) -> bool {
+    value.len() < ANYWHERE_BYTES && value.bytes().all(|byte| byte.is_ascii_lowercase())
+}
+
+/// Removes the login before each image. Events and pods outlive the spec that had it.
+fn without_image_logins(text: &str) -> Cow<'_, str> {
+    let mut start = 0;
+    let mut logins = Vec::new();
+    for word in text.split([' ', '\n', '"', '\\']) {
+        let rest = after_login(word).filter(|_| !word.contains("://"));
+        if let Some(rest) =
+            rest.filter(|rest| rest.contains('/') && is_image(rest.trim_start_matches('@')))
+        {
+            logins.push(start..start + word.len() - rest.len());
+        }
+        start += word.len() + 1;
+    }
+    replace_ranges(text, &logins, REMOVED)
 }
 
 fn in_json(text: &str) -> String {
@@ -73,7 +97,7 @@ fn in_json(text: &str) -> String {
 fn is_repeated(value: &str, around: [Option<char>; 2]) -> bool {
     let is_common = value.len() < 4
         || ["true", "false", "null"].contains(&value)
-        || value.parse::<u16>().is_ok();
+        || value.parse::<u16>().is_ok_and(|number| number < 10_000);
     if is_common {
         return around == [Some('"'); 2] && value.contains(char::is_alphanumeric);
     }
@@ -113,6 +137,18 @@ mod tests {
         assert_eq!(
             withheld.remove_from("main-0: no key PLANTED2, 3 times; sig%3D PLANTED4 information"),
             "main-0: no key (removed), 3 times; sig%3D (removed) information"
+        );
+    }
+
+    #[test]
+    fn login_of_a_former_image_goes_and_keys_stay() {
+        let mut etcd =
+            json!({"metadata": {"annotations": {"a": "name", "b": "48213"}}, "spec": {}});
+        let text = r#"{"name": "can't pull \"kim:Zqx7@r.example/etcd:v3\", no key 48213"}"#;
+
+        assert_eq!(
+            Withheld::from_etcd(&mut etcd).remove_from(text),
+            r#"{"name": "can't pull \"(removed)@r.example/etcd:v3\", no key (removed)"}"#
         );
     }
 }

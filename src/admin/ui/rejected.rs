@@ -196,7 +196,7 @@ impl Rejected {
             "count": collected.groups.added(),
             "skipped": collected.skipped,
             "notes": collected.all_notes(),
-            "watched": Vec::from_iter(collected.watched.iter().filter(|it| !collected.missing.contains(*it))),
+            "watched": collected.watched.iter().filter(|it| !collected.missing.contains(*it)).collect::<Vec<_>>(),
         })
     }
 }

@@ -71,6 +71,7 @@ pub(crate) fn plan(
         if cluster.is_none() {
             refuse_rivals(catalog, history, target)?;
         }
+        refuse_twins(&histories, history, target)?;
         refuse_earlier_numbers(&histories, history, target)?;
         Ok(RecoveryPlan::Wal { history, fulls: choose_fulls(history, target)? })
     });
@@ -167,6 +168,24 @@ fn refuse_rivals(catalog: &Catalog, chosen: &History, target: Target) -> Result<
     rivals.push(chosen);
     rivals.sort_by_key(|rival| rival.since());
     Err(Refusal::Rivals { choices: list_choices(&rivals) })
+}
+
+/// Fails if two clusters have had the chosen one's id at once, so that any later timeline may be of
+/// either.
+fn refuse_twins(histories: &[&History], chosen: &History, target: Target) -> Result<(), Refusal> {
+    let mut own = histories.to_vec();
+    own.retain(|history| history.id.cluster == chosen.id.cluster);
+    let has_begun = |later: &&&History| match target {
+        Target::Time(time) => later.since() <= Some(time),
+        _ => true,
+    };
+
+    let mut begun = own.iter().filter(has_begun);
+    if begun.any(|later| own.iter().any(|earlier| earlier.has_outlived_rewind_to(later))) {
+        own.sort_by_key(|history| history.id.number);
+        return Err(Refusal::Rivals { choices: list_choices(&own) });
+    }
+    Ok(())
 }
 
 /// Fails if an index or a revision, which means the newest timeline, may have been taken from an

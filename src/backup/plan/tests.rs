@@ -261,3 +261,26 @@ fn marks_of_a_time_are_sought_in_overlapping_parts() {
     };
     assert_eq!((around(250), around(350)), (vec![11, 51, 80], vec![51, 91]));
 }
+
+/// Two clusters that are started with the same flags have one id, and each takes the other's
+/// uploads for a rewind.
+#[test]
+fn timelines_that_were_backed_up_at_once_are_rivals() {
+    let until = |end| {
+        [
+            full(FIRST, 10, 100),
+            part(FIRST, 11, 20, end),
+            full(REWOUND, 5, 200),
+            part(REWOUND, 6, 9, 300),
+        ]
+    };
+
+    assert_eq!(planned(&until(201), Target::Latest, None), Ok((Some(REWOUND), vec![5])));
+    refuses(&until(230), Target::Latest, "ran at the same time");
+    refuses(&until(230), Target::Time(at_second(250)), "ran at the same time");
+    assert_eq!(
+        planned(&until(230), Target::Time(at_second(150)), None),
+        Ok((Some(FIRST), vec![10]))
+    );
+    assert_eq!(latest_of(&until(230), FIRST), Ok((Some(FIRST), vec![10])));
+}

@@ -2,9 +2,11 @@
 //! cluster began, and that it has asked the owner for a sign of life.
 
 use std::path::Path;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 use super::{Link, ShipError};
 use crate::backup::catalog::Catalog;
@@ -21,6 +23,8 @@ use crate::base::util::time::next_second;
 const SEARCHED_BYTES: usize = 64 * 1024;
 /// A cluster's first request has at most this index. Only its members and elections come before.
 const FIRST_REQUEST_MAX: u64 = 32;
+/// An owner looks for questions at least every 30 s.
+const ANSWER_WAIT: Duration = Duration::from_secs(45);
 
 impl Link {
     /// Fails unless a timeline may be backed up to the prefix.
@@ -35,12 +39,17 @@ impl Link {
         let began = self.record_beginning(catalog, claimant, applied).await?;
 
         // An idle owner uploads rarely, and could be lost before its next upload.
+        let mut awaited = None;
         if catalog.select(Some(timeline.cluster)).is_empty() {
             let question = Label::Asked(began);
             for other in claimant.others(catalog) {
                 let may_be_alive = other.replaced().is_none() && other.last_alive() <= Some(began);
                 if may_be_alive && !other.labels.contains(&question) {
                     self.label(other.id, question).await?;
+                    // Without a WAL, even a long silence is normal.
+                    if other.timeline.parts.is_empty() && other.timeline.ended().is_none() {
+                        awaited = Some(other.id.cluster);
+                    }
                 }
             }
         }
@@ -48,6 +57,11 @@ impl Link {
         let store = self.store().location().to_string();
         let cluster = timeline.cluster;
         match claimant.claim(catalog, began, Timestamp::now()) {
+            Claim::Granted if let Some(rival) = awaited => {
+                tracing::info!(cluster = %rival, "waits for a sign of life of the prefix's owner");
+                sleep(ANSWER_WAIT).await;
+                Err(ShipError::Shared { store, cluster, rival })
+            }
             Claim::Granted => Ok(()),
             Claim::Undecided(rival) => Err(ShipError::Shared { store, cluster, rival }),
             Claim::Refused(owner) => Err(ShipError::Owned { store, cluster, owner }),
@@ -80,7 +94,7 @@ impl Link {
         let wal = self.backup.wal.clone();
         let now = Timestamp::now();
         let start = spawn_blocking(move || read_start(&wal, applied, now)).await?;
-        let start = start.unwrap_or(WalStart { time: next_second(now), is_first: false });
+        let start = start.unwrap_or_else(|| WalStart { time: next_second(now), is_first: false });
         let Some(began) = claimant.find_beginning(catalog, start) else {
             return Ok(known.unwrap_or(start.time));
         };

@@ -163,7 +163,8 @@ pub(crate) enum ShipError {
     /// The prefix belongs to another cluster.
     #[error(
         "{store} belongs to cluster {owner}, which was backed up there while cluster {cluster} \
-         ran. Give cluster {cluster} a prefix of its own, in an Etcd with spec.backup.store.prefix"
+         ran. Give cluster {cluster} a prefix of its own: another store for backup run, or \
+         spec.backup.store.prefix in an Etcd"
     )]
     Owned {
         /// The store.
@@ -223,13 +224,16 @@ pub(crate) struct Session {
 
 impl Session {
     /// Backs up until `stop` is cancelled, and then uploads the rest. Whatever fails is tried
-    /// again, with a new connection and freshly read credentials.
+    /// again, with a new connection and freshly read credentials, unless `is_fatal` holds for an
+    /// error before the first backup.
     pub(crate) async fn run(
         &mut self,
         connect: impl Fn() -> Result<Backup, ShipError>,
         state: &watch::Sender<State>,
         stop: &CancellationToken,
-    ) {
+        is_fatal: impl Fn(&ShipError) -> bool,
+    ) -> Result<(), ShipError> {
+        let mut has_worked = false;
         let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
         self.store_failed |= state.borrow().fault.is_some();
         while !stop.is_cancelled() {
@@ -237,8 +241,10 @@ impl Session {
             let done = AssertUnwindSafe(async { Box::pin(self.back_up(connect()?, stop)).await })
                 .catch_unwind()
                 .await;
+            has_worked |= self.timeline.is_some();
             let fault = match done {
                 Ok(Ok(())) => continue,
+                Ok(Err(error)) if !has_worked && is_fatal(&error) => return Err(error),
                 Ok(Err(error)) => {
                     self.store_failed |= matches!(error, ShipError::Store(_));
                     error.to_string()
@@ -257,6 +263,7 @@ impl Session {
             }
             stop.run_until_cancelled(sleep(backoff.failed())).await;
         }
+        Ok(())
     }
 
     async fn back_up(&mut self, backup: Backup, stop: &CancellationToken) -> Result<(), ShipError> {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::format::known;
+use crate::base::util::credentials::reads_like_password_key;
 
 /// etcd's user and role with all permissions.
 pub(crate) const ROOT: &str = "root";
@@ -27,16 +28,23 @@ pub struct PasswordRef {
     pub key: String,
 }
 
+impl PasswordRef {
+    /// Returns the key for a message, which outlives a correction of the spec.
+    fn shown_key(&self) -> &str {
+        if reads_like_password_key(&self.key) { &self.key } else { "that the spec names" }
+    }
+}
+
 /// Why a Secret has no usable password. The message names the Secret, and never the value.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum UnusablePassword {
-    #[error("the Secret {} has no key {}", .0.secret, .0.key)]
+    #[error("the Secret {} has no key {}", .0.secret, .0.shown_key())]
     Missing(PasswordRef),
-    #[error("the Secret {} has a password that isn't UTF-8 in its key {}", .0.secret, .0.key)]
+    #[error("the Secret {} has a password that isn't UTF-8 in its key {}", .0.secret, .0.shown_key())]
     NotUtf8(PasswordRef),
-    #[error("the Secret {} has an empty password in its key {}", .0.secret, .0.key)]
+    #[error("the Secret {} has an empty password in its key {}", .0.secret, .0.shown_key())]
     Empty(PasswordRef),
-    #[error("the Secret {} has a password of more than 72 bytes in its key {}", .0.secret, .0.key)]
+    #[error("the Secret {} has a password of more than 72 bytes in its key {}", .0.secret, .0.shown_key())]
     TooLong(PasswordRef),
 }
 

@@ -34,6 +34,7 @@ pub struct Stamp {
 /// What the agent has found on the member's volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct VolumeFindings {
     /// How many pods the voters in the member's data need, if the member waits and the Etcd has
     /// another number.

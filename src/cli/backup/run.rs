@@ -236,6 +236,8 @@ async fn back_up(args: Args) -> Result<(), Failure> {
         std::future::pending().await
     };
 
+    let is_in_pod = pod.is_some();
+    let is_fatal = |error: &ShipError| !is_in_pod && is_final(error);
     let mut session = Session::default();
     let reports = async {
         let Some(pod) = pod else { return std::future::pending().await };
@@ -247,7 +249,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     };
 
     tokio::select! {
-        () = Box::pin(session.run(connect, &state, &stop)) => Ok(()),
+        ended = Box::pin(session.run(connect, &state, &stop, is_fatal)) => ended.map_err(failed),
         () = reports => Ok(()),
         failure = Box::pin(late_check) => failure,
         number = signals.end(|| stop.cancel()) => Err(Failure::Signal(number)),
@@ -425,6 +427,15 @@ async fn check_member(backup: &Backup) -> Result<Option<Fault>, Failure> {
         }));
     }
     Ok(None)
+}
+
+/// Whether the same flags would fail in the same way again.
+fn is_final(error: &ShipError) -> bool {
+    match error {
+        ShipError::Store(error) => error.is_rejection(),
+        ShipError::Owned { .. } => true,
+        _ => false,
+    }
 }
 
 fn is_rejected(fault: &Fault) -> bool {

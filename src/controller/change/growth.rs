@@ -9,7 +9,6 @@ use crate::controller::observe::{Claim, Observed, Pod};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::problem::ProblemCode;
 use crate::controller::way_out::{Cause, Stall, WayOut};
-use crate::etcd::checks::Quantity;
 
 /// How long other volumes wait for a volume whose node has yet to expand it. The node may be down.
 const NODE_EXPANSION_TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
@@ -28,7 +27,7 @@ pub(crate) struct GrowthPlan<'a> {
 
 /// Decides which volumes grow next.
 pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
-    let Some(wanted) = Quantity::read(&observed.target.storage_capacity.as_text()) else {
+    let Some(wanted) = observed.demanded_size() else {
         return GrowthPlan::default();
     };
 

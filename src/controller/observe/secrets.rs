@@ -49,11 +49,13 @@ pub(crate) enum SecretError {
     BindingHost { secret: String, flaw: Flaw },
     #[error(
         "members wouldn't trust each other while they change over: add the CA of the Secret \
-         {secret} to the Secret {ca} first, or switch TLS off in between"
+         {secret} to the Secret {ca} first, or switch TLS off in between, with the \
+         annotation etcd-warden.dev/allow-insecure"
     )]
     NoMutualTrust { secret: String, ca: String },
     #[error(
-        "peers with automatic TLS and peers with a CA reject each other: switch TLS off in between"
+        "peers with automatic TLS and peers with a CA reject each other: switch TLS off in \
+         between, with the annotation etcd-warden.dev/allow-insecure"
     )]
     MixedWithAutomaticTls,
     #[error("the Secret {secret} has another username than {ROOT}: correct it, or remove that key")]

@@ -10,21 +10,19 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::{DEFAULT_CAPACITY, IntOrText, Text};
 
 impl Inputs {
-    /// Returns the size in the spec, or else the size with which the volumes were created.
+    /// Returns the size in the spec, or else the size that the volumes have.
     pub(crate) fn written_capacity(&self) -> IntOrText<'static> {
         let kept = || {
             let bound = self.claims.values().filter(|claim| claim.capacity.is_some());
-            let sizes: Vec<String> = bound.map(|claim| claim.requested.clone()).collect();
+            let smallest = bound.min_by_key(|claim| claim.requested());
 
-            // Without pods, no PVC is observed. Before there is a volume, the template may have a
+            // Without pods, no PVC is observed. Before there is a cluster, the template may have a
             // size that was just taken back.
-            let has_volumes = !sizes.is_empty() || self.cluster_record().is_some();
-            let set = self.stateful_set().filter(|_| has_volumes);
-            let template = set.and_then(|set| storage(&set.object));
-            sizes.into_iter().chain(template).min_by_key(|size| Quantity::read(size))
+            let set = self.stateful_set().filter(|_| self.cluster_record().is_some());
+            smallest.map(|claim| claim.requested.clone()).or_else(|| storage(&set?.object))
         };
         self.etcd.spec.storage_capacity.clone().unwrap_or_else(|| {
-            IntOrText::Text(Text(kept().map_or(DEFAULT_CAPACITY.into(), Into::into)))
+            IntOrText::Text(Text(kept().map_or_else(|| DEFAULT_CAPACITY.into(), Into::into)))
         })
     }
 }
@@ -38,6 +36,14 @@ impl Derived {
         Quantity::read(&self.target.storage_capacity.as_text())
     }
 
+    /// Returns the size to which existing volumes are brought. Without a size from the spec or from
+    /// autoscaling, each keeps its own.
+    pub(crate) fn demanded_size(&self) -> Option<Quantity> {
+        let scaled = self.etcd.status.autoscaling.as_ref();
+        let is_scaled = scaled.is_some_and(|scaled| scaled.storage_capacity.is_some());
+        self.wanted_size().filter(|_| is_scaled || self.etcd.spec.storage_capacity.is_some())
+    }
+
     /// Returns the PVC of a pod if the PVC is to be replaced. Without a class in the spec, every
     /// class fits.
     pub(crate) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
@@ -46,7 +52,7 @@ impl Derived {
         }
 
         let claim = self.claims.get(pod)?;
-        let is_larger = self.wanted_size().is_some_and(|wanted| claim.requested() > Some(wanted));
+        let is_larger = self.demanded_size().is_some_and(|wanted| claim.requested() > Some(wanted));
         let is_elsewhere =
             self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
         (is_larger || is_elsewhere).then_some(claim)
@@ -71,10 +77,12 @@ impl Derived {
         if !self.etcd.spec.replace_volumes || self.target.members == 0 {
             return false;
         }
+        let is_larger =
+            if self.demanded_size().is_some() { Quantity::gt } else { |_: &_, _: &_| false };
         let mut staying = self.pods.iter().filter(|pod| !self.is_to_leave(pod));
         staying.any(|pod| self.claim_to_replace(&pod.name).is_some())
             || self
                 .stateful_set()
-                .is_some_and(|set| self.creates_other_claims(&set.object, Quantity::gt))
+                .is_some_and(|set| self.creates_other_claims(&set.object, is_larger))
     }
 }

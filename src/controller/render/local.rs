@@ -92,7 +92,8 @@ impl LocalStores {
             "isn't a directory of its own: write a container, and a prefix without .."
         } else if !self.allows(container, namespace) {
             "isn't this namespace's (--local-stores=namespace): name the container after the \
-             namespace, or NAMESPACE.ANYTHING"
+             namespace, or NAMESPACE.ANYTHING. If it has this Etcd's backups, first move it on the \
+             nodes, or have the administrator set --local-stores=exclusive"
         } else if foreign.iter().any(|other| other.starts_with(wanted) || wanted.starts_with(other))
         {
             "overlaps the backups of another namespace: write another container or prefix"

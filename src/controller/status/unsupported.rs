@@ -10,7 +10,6 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::Target;
-use crate::etcd::checks::Quantity;
 use crate::etcd::effects;
 use crate::etcd::extras::reserved;
 use crate::etcd::settings::faults;
@@ -153,7 +152,7 @@ fn explain_larger_volume(observed: &Observed, pod: &Pod) -> Option<String> {
         return None;
     }
 
-    let wanted = Quantity::read(&observed.target.storage_capacity.as_text())?;
+    let wanted = observed.demanded_size()?;
     let claim = pod.claim.as_ref()?;
     let is_larger = claim.capacity()? >= wanted && claim.requested()? > wanted;
     if !is_larger {

@@ -300,6 +300,15 @@ fn volumes_keep_their_size_without_one_in_the_spec() {
         world.pods.iter().map(|pod| (pod.name.clone(), pod.claim.clone().unwrap())).collect();
     assert_eq!(world.decide().writes, []);
 
+    world.etcd.spec.replace_volumes = true;
+    for pod in &mut world.pods[1..] {
+        let claim = pod.claim.as_mut().unwrap();
+        (claim.requested, claim.capacity) = ("100Gi".to_owned(), Some("100Gi".to_owned()));
+        world.claims.insert(pod.name.clone(), claim.clone());
+    }
+    let decided = world.decide();
+    assert_eq!((decided.writes, decided.status.operations), (vec![], vec![]), "grown volumes");
+
     let new = World::new(&json!({"replicas": 3, "storageCapacity": null}));
     let set = new.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
     assert_eq!(crate::controller::render::storage(&set.object).as_deref(), Some("24Gi"));

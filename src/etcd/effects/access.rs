@@ -244,7 +244,7 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Eff
             PeerTrust,
             field,
             sentence,
-            "otherwise switch peer TLS off in between",
+            "otherwise switch peer TLS off in between, with etcd-warden.dev/allow-insecure",
         );
     }
 

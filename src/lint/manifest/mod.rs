@@ -108,7 +108,10 @@ impl SyntaxError {
 
     /// Removes what the error quotes of a document, which may be a Secret.
     fn without_quotes(self) -> Self {
-        self.unquoted.map_or(self.clone(), |message| Self::new(self.span, message))
+        match self.unquoted {
+            Some(message) => Self::new(self.span, message),
+            None => self,
+        }
     }
 
     /// Returns an error at one character.
@@ -177,7 +180,8 @@ fn calls_itself_etcd(text: &str) -> bool {
     } else {
         text.lines().filter_map(|line| line.strip_prefix("kind:")).collect()
     };
-    !kinds.is_empty() && kinds.into_iter().all(is_etcd)
+    let versions = text.lines().filter(|line| line.starts_with("apiVersion:")).count();
+    versions <= 1 && !kinds.is_empty() && kinds.into_iter().all(is_etcd)
 }
 
 /// Whether a text was meant as JSON. YAML's own braces seldom contain quoted keys.

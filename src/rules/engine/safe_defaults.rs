@@ -4,6 +4,7 @@
 use super::Request;
 use crate::base::text::phrase::phrase;
 use crate::etcd::Operator;
+use crate::etcd::annotations::ALLOW_INSECURE;
 use crate::rules::finding::{EffectiveLevels, FindingOrigin, Findings, REQUIRE_TLS, RuleLevel};
 use crate::rules::input::Settings;
 
@@ -15,6 +16,14 @@ pub(super) fn apply(
 ) {
     if settings.operator() != Operator::Warden {
         return;
+    }
+
+    // The stored Etcd's violations count in any case, so that it may lose the annotation again.
+    if let Request::Create(new) | Request::Update { new, .. } = request
+        && new.annotation(ALLOW_INSECURE) == Some("true")
+        && levels.of_safe_default(REQUIRE_TLS).is_some()
+    {
+        found.all.retain(|finding| finding.id != REQUIRE_TLS);
     }
 
     let is_restored = matches!(request, Request::Create(new) if new.is_restored());

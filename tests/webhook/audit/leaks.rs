@@ -42,6 +42,14 @@ fn marker_in_another_document_is_in_no_format_of_lint() {
         let list = json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string();
         texts.extend([list.replace("-1", "-1,,"), list]);
     }
+    let mut review = create(&item);
+    review["request"]["kind"] = json!({"group": "", "version": "v1", "kind": "Secret"});
+    texts.push(format!("{review}\n---\n{etcd}\n"));
+    texts.push(format!(
+        "apiVersion: v1\nknd: Secret\ndata:\n  a: @{MARK}\napiVersion: a\nkind: Etcd\n"
+    ));
+    let without_separator = "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nspec: {}\n";
+    texts.push(format!("kind: Secret\nstringData: {{password: {MARK}}}\n{without_separator}"));
     texts.push(format!("kind: Etcd\n{}", secret(&format!("@{MARK}"))));
 
     for text in texts {
@@ -81,8 +89,10 @@ async fn logins_words_and_keys_in_any_spelling_are_not_recorded() {
         image(&format!("kim@corp.example:{MARK}")),
         image(&format!("kim:{MARK}/{MARK}")),
         image(MARK),
+        json!({"spec": {"etcd": {"image": format!("kim:{MARK} r.example/etcd")}}}),
         json!({"spec": {"etcd": {"bootstrapWithExistingCluster": endpoints}}}),
         json!({"spec": {"labels": {"access.key": MARK, "api.key": MARK, "example.com/private.key": MARK}}}),
+        json!({"spec": {"labels": {"encryption-key": MARK, format!("password={MARK}"): ""}}}),
         json!({"spec": {"labels": {"a\u{9b}\u{202e}": "b"}}}),
     ];
     let reviews =

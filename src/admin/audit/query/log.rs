@@ -47,6 +47,8 @@ const STDIN: &str = "-";
 #[derive(Debug)]
 pub(crate) struct Log {
     path: PathBuf,
+    /// The link that led to `path`.
+    link: Option<PathBuf>,
     current: Option<CurrentFile>,
     waiting: VecDeque<OpenedFile>,
     /// Ids of the log's files that were already opened, as far as those files still exist.
@@ -159,10 +161,12 @@ impl Log {
     pub(crate) fn open(path: &Path) -> Result<Self, LogError> {
         // The server rotates the target of a link.
         let target = path.canonicalize().ok().filter(|it| path.is_symlink() && it.is_file());
+        let link = target.is_some().then(|| path.to_owned());
         let path = target.as_deref().unwrap_or(path);
         let unreadable = |cause| LogError::unreadable(path, cause);
         let mut log = Self {
             path: path.to_owned(),
+            link,
             current: None,
             waiting: VecDeque::new(),
             known: Vec::new(),
@@ -300,9 +304,10 @@ impl Log {
         self.extractor.unreadable
     }
 
-    /// Whether no file has the log's name now.
+    /// Whether no file has the log's name now, or its link no longer leads to it.
     pub(crate) fn is_missing(&self) -> bool {
-        !self.is_stream && !self.path.exists()
+        let is_astray = |link: &PathBuf| !link.canonicalize().is_ok_and(|now| now == self.path);
+        !self.is_stream && (!self.path.exists() || self.link.as_ref().is_some_and(is_astray))
     }
 
     /// Whether the log is a pipe or a device.

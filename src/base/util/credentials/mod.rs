@@ -22,12 +22,28 @@ pub(crate) fn is_mark(text: &str) -> bool {
 
 /// Whether a key says that its value is a credential.
 pub(crate) fn names_credential(key: &str) -> bool {
-    const WORDS: [&str; 8] =
-        ["pass", "pwd", "token", "secret", "credential", "apikey", "accesskey", "privatekey"];
+    const WORDS: [&str; 10] = [
+        "pass",
+        "pwd",
+        "token",
+        "secret",
+        "credential",
+        "apikey",
+        "accesskey",
+        "privatekey",
+        "encryptionkey",
+        "signingkey",
+    ];
 
     let mut key = key.to_ascii_lowercase();
     key.retain(|character| character.is_ascii_alphanumeric());
     WORDS.iter().any(|word| key.contains(word))
+}
+
+/// Whether the key of a password in a Secret reads like `root-password`. People mistake that field
+/// for the password itself, and most passwords are valid keys.
+pub(crate) fn reads_like_password_key(key: &str) -> bool {
+    names_credential(key) && !key.contains(|character: char| character.is_ascii_digit())
 }
 
 /// Replaces the credentials of the URLs in a manifest's value by `mark`. Returns `None` if there

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::base::util::credentials::{is_plain_url, names_credential};
+use crate::base::util::credentials::{is_plain_url, reads_like_password_key};
 use crate::etcd::names::is_container;
 use crate::etcd::{
     StoreType, is_host, is_key, is_label_value, is_qualified_name, is_rfc1123_subdomain,
@@ -51,11 +51,8 @@ pub(crate) const ANNOTATIONS: Content = Content::Annotations;
 pub(crate) const OBJECT_NAME: Content = IfValid(is_rfc1123_subdomain);
 /// A key of a Secret, or a name with the same characters.
 pub(crate) const KEY: Content = IfValid(is_key);
-/// The key of a password in a Secret. People mistake this field for the password itself, and most
-/// passwords are valid keys, so the value must also read like `root-password`.
-pub(crate) const PASSWORD_KEY: Content = IfValid(|key| {
-    is_key(key) && names_credential(key) && !key.contains(|it: char| it.is_ascii_digit())
-});
+/// The key of a password in a Secret.
+pub(crate) const PASSWORD_KEY: Content = IfValid(|key| is_key(key) && reads_like_password_key(key));
 pub(crate) const BUCKET: Content = IfValid(is_container);
 /// A path in a store, in a container, or among etcd's keys. These fields accept nearly any text.
 /// Without upper case, a path is no key in Base64.

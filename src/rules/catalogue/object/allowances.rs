@@ -76,9 +76,8 @@ fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding
 
     let problem = "spec.backup.store: no backups are taken, since the controller's --local-stores \
                    doesn't allow this Local store";
-    Some(
-        warning(STORE, problem).fix(or_ask_administrator("write an object store")).reads(&["./**"]),
-    )
+    let finding = warning(STORE, problem).fix(or_ask_administrator("write an object store"));
+    Some(finding.reads(&["./**"]).unsafe_if(true))
 }
 
 fn or_ask_administrator(fix: impl Into<Phrase>) -> Phrase {

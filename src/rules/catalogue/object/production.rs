@@ -26,10 +26,8 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
         return;
     }
 
-    // An author can't lift what the administrator demands.
     let is_demanded = report.is_level_set();
-    let is_open_on_purpose = view.annotation(ALLOW_INSECURE) == Some("true");
-    if !is_demanded && (settings.operator() == Operator::Druid || is_open_on_purpose) {
+    if !is_demanded && settings.operator() == Operator::Druid {
         return;
     }
 
@@ -53,17 +51,23 @@ fn explain_default(mut finding: Finding, view: &View<'_>, port: Option<Port>) ->
     }
     .into();
 
-    // A join must match its source.
-    let has_source = view.bootstrap().is_some();
-    finding.fix = if has_source {
-        phrase!("set {} once the source has left", ISSUED)
+    // A join must match its source, which needs plainClients only for endpoints with http.
+    let is_absent = port.is_none_or(|port| view.tls(port).source.is_none());
+    let is_own_choice = finding.field == PLAIN_CLIENTS && !view.uses_scheme(Port::Clients, false);
+    let is_dictated = view.bootstrap().is_some() && !is_own_choice;
+
+    let close = match (is_absent, is_dictated) {
+        (true, true) => phrase!("set {}", ISSUED),
+        (true, false) => advise_closing(view),
+        (false, _) => finding.fix,
+    };
+    finding.fix = if is_dictated {
+        phrase!("{} once the source has left", close)
     } else {
-        let is_absent = port.is_none_or(|port| view.tls(port).source.is_none());
-        let close = if is_absent { advise_closing(view) } else { finding.fix };
         let open = string("true").at(ALLOW_INSECURE_FIELD);
         phrase!("{}, or annotate the Etcd {}: {} to stay open", close, ALLOW_INSECURE, open)
     };
-    finding.inherited_if(has_source)
+    finding.inherited_if(is_dictated)
 }
 
 fn advise_closing(view: &View<'_>) -> Phrase {

@@ -111,7 +111,8 @@ fn check_name_or_empty(field: impl Display, name: &Field<Text<'_>>) -> Option<Fi
 fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
     let image = image.filter(|image| !is_image(image))?;
     let draft = invalid(field, image).because("is no reference to an image");
-    if after_login(image).is_some_and(|rest| !rest.starts_with("@sha")) {
+    if after_login(image).is_some_and(|rest| rest.contains(['/', ':']) && !rest.starts_with("@sha"))
+    {
         return Some(
             draft
                 .fix("remove the login before the @, and name its Secret in spec.imagePullSecrets"),

@@ -112,7 +112,9 @@ fn resolve_levels(settings: &[Setting], namespace: Option<&str>) -> EffectiveLev
             levels.insert(id, setting.level);
             named.insert(id);
         } else {
-            levels.values_mut().for_each(|level| *level = setting.level.min(*level));
+            for level in levels.values_mut() {
+                *level = setting.level.min(*level);
+            }
             highest = highest.min(setting.level);
         }
     }

@@ -72,10 +72,19 @@ pub(super) fn delete_surplus(
     log: &Path,
     max_files: u32,
 ) -> io::Result<()> {
-    let paths = (u64::from(max_files) + 1..).map(|number| numbered(log, number));
-    let surplus: Vec<PathBuf> = paths.take_while(|path| path.symlink_metadata().is_ok()).collect();
-    for path in surplus.iter().rev() {
-        match directory.delete(path) {
+    // A person may have taken some files away, so the numbers can have gaps.
+    let folder = log.parent().filter(|parent| !parent.as_os_str().is_empty());
+    let entries = fs::read_dir(folder.unwrap_or_else(|| Path::new("."))).into_iter().flatten();
+    let number = |entry: fs::DirEntry| {
+        let number = entry.path().extension()?.to_str()?.parse().ok()?;
+        (numbered(log, number).file_name()? == entry.file_name()).then_some(number)
+    };
+    let mut surplus: Vec<u64> = entries.flatten().filter_map(number).collect();
+    surplus.retain(|number| *number > u64::from(max_files));
+    surplus.sort_unstable();
+
+    for path in surplus.iter().rev().map(|number| numbered(log, *number)) {
+        match directory.delete(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(explain(&error, &format!("can't delete {}", path.display())));
             }

@@ -69,11 +69,13 @@ impl<'a> ValueFilter<'_, 'a> {
                 for (key, entry) in entries {
                     let content = if names_credential(key) { Content::Unknown } else { *content };
                     self.filter_scalar(content, entry);
+                    self.clean_key(key);
                 }
             }
             (Layout::Annotations, Tree::Object(entries)) => {
                 for (key, entry) in entries {
                     self.filter_scalar(annotation_content(key), entry);
+                    self.clean_key(key);
                 }
             }
             (Layout::Settings, Tree::Object(entries)) => {
@@ -87,6 +89,15 @@ impl<'a> ValueFilter<'_, 'a> {
         }
     }
 
+    /// `NAME=VALUE`, as kubectl's flags take it, is one key in YAML.
+    fn clean_key(&mut self, key: &mut Cow<'a, str>) {
+        if let Some((name, _)) = key.split_once('=')
+            && names_credential(name)
+        {
+            self.replace(key, format!("{name}={}", self.mark));
+        }
+    }
+
     fn filter_scalar(&mut self, content: Content, value: &mut Tree<'a>) {
         match (content, &mut *value) {
             (Content::Any | Content::Url | Content::Image, Tree::Scalar(_)) => {}
@@ -95,6 +106,10 @@ impl<'a> ValueFilter<'_, 'a> {
                 let image = rest.trim_start_matches('@');
                 let image = if image.contains('/') && is_image(image) { image } else { self.mark };
                 self.replace(text, format!("{}@{image}", self.mark));
+            }
+            // Any of several words may be a login.
+            (Content::Image, Tree::Text(text)) if text.split_whitespace().nth(1).is_some() => {
+                self.remove(value);
             }
             (Content::Any | Content::Image, Tree::Text(text)) => self.clean_url(text, false),
             (Content::Url, Tree::Text(text)) => self.clean_url(text, true),
