@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::format::known;
-use crate::base::util::credentials::reads_like_password_key;
+use crate::base::text::key_names::reads_like_password_key;
 
 /// etcd's user and role with all permissions.
 pub(crate) const ROOT: &str = "root";

@@ -1,6 +1,7 @@
 //! Escapes and shortens untrusted text for messages, hashes text, and reads text files.
 
 pub(crate) mod file;
+pub(crate) mod key_names;
 pub(crate) mod known_fields;
 pub(crate) mod phrase;
 pub(crate) mod placeholder;

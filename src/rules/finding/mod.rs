@@ -28,8 +28,9 @@ pub(crate) use report::{Report, WarningCollector};
 
 use std::fmt::Display;
 
-use crate::base::text::phrase::Phrase;
+use crate::base::text::phrase::{Phrase, quote};
 use identity::ViolationKey;
+use message::printable;
 
 /// What a rule or a warning has found at a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -196,6 +197,15 @@ impl Finding {
     /// Whether the message quotes the manifest.
     pub(crate) fn has_quotes(&self) -> bool {
         self.value.has_quotes() || self.problem.has_quotes() || self.fix.has_quotes()
+    }
+
+    /// Returns a copy of a finding about an entry of a map, for the same entry with another key.
+    pub(crate) fn at_key(&self, map: &str, key: &str) -> Self {
+        Self {
+            field: printable(format!("{map}[{key}]")),
+            value: if self.is_at_key { quote(key) } else { self.value.clone() },
+            ..self.clone()
+        }
     }
 
     /// Returns a copy in which each quote is replaced by the text that `replace` returns for the

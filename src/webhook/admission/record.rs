@@ -175,12 +175,18 @@ fn redact<'a>(
 
 /// Returns a copy of a finding without the quotes of removed values, or `None` if it has none.
 fn clean_quotes(finding: &Finding, objects: &Redacted<'_>) -> Option<Finding> {
-    if objects.is_whole() || !finding.has_quotes() {
+    if objects.is_whole() {
         return None;
     }
 
+    let renamed = objects.find_cut_key(&finding.field).map(|(map, key)| finding.at_key(map, &key));
+    let finding = renamed.as_ref().unwrap_or(finding);
+    if !finding.has_quotes() {
+        return renamed;
+    }
+
     let field = finding.found_at.as_ref().unwrap_or(&finding.field);
-    finding.replace_quotes(objects.quote_filter(field))
+    finding.replace_quotes(objects.quote_filter(field)).or_else(|| renamed.clone())
 }
 
 /// Returns the message of a rejection that names no rule and no field.

@@ -1,7 +1,8 @@
 //! Finds what may be a credential in a malformed URL. The syntax of such a URL says nothing, so a
 //! value is only kept up to the first part that isn't plainly harmless.
 
-use super::{REMOVED, REMOVED_OLD, names_credential};
+use super::{REMOVED, REMOVED_OLD};
+use crate::base::text::key_names::names_credential;
 
 /// What stands around a URL in a sentence or in a list.
 const PUNCTUATION: [char; 11] = ['"', '\'', '`', '(', ')', '<', '>', '[', ']', '.', '!'];

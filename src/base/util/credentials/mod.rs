@@ -20,32 +20,6 @@ pub(crate) fn is_mark(text: &str) -> bool {
     [REMOVED, REMOVED_OLD].contains(&text)
 }
 
-/// Whether a key says that its value is a credential.
-pub(crate) fn names_credential(key: &str) -> bool {
-    const WORDS: [&str; 10] = [
-        "pass",
-        "pwd",
-        "token",
-        "secret",
-        "credential",
-        "apikey",
-        "accesskey",
-        "privatekey",
-        "encryptionkey",
-        "signingkey",
-    ];
-
-    let mut key = key.to_ascii_lowercase();
-    key.retain(|character| character.is_ascii_alphanumeric());
-    WORDS.iter().any(|word| key.contains(word))
-}
-
-/// Whether the key of a password in a Secret reads like `root-password`. People mistake that field
-/// for the password itself, and most passwords are valid keys.
-pub(crate) fn reads_like_password_key(key: &str) -> bool {
-    names_credential(key) && !key.contains(|character: char| character.is_ascii_digit())
-}
-
 /// Replaces the credentials of the URLs in a manifest's value by `mark`. Returns `None` if there
 /// are none. A URL keeps its form, so that rules still find a user or a query in it.
 /// `is_url_field` is whether the value's field takes only a URL.

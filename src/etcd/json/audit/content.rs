@@ -2,7 +2,8 @@
 
 use jiff::Timestamp;
 
-use crate::base::util::credentials::{is_plain_url, reads_like_password_key};
+use crate::base::text::key_names::reads_like_password_key;
+use crate::base::util::credentials::is_plain_url;
 use crate::etcd::names::is_container;
 use crate::etcd::{
     StoreType, is_host, is_key, is_label_value, is_qualified_name, is_rfc1123_subdomain,

@@ -3,7 +3,8 @@
 
 use serde_json::Value;
 
-use crate::base::util::credentials::{REMOVED, is_mark, names_credential, without_url_credentials};
+use crate::base::text::key_names::names_credential;
+use crate::base::util::credentials::{REMOVED, is_mark, without_url_credentials};
 
 /// Length from which a text in Base64 can hold a manifest. A checksum in Base64 is shorter.
 const ENCODED_MIN: usize = 100;

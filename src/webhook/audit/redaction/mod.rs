@@ -18,7 +18,7 @@ use jsonptr::Pointer;
 
 use super::before::{Before, differences};
 use crate::base::text::phrase::{bare, quote};
-use crate::base::text::{VALUE_MAX, is_plain};
+use crate::base::text::{VALUE_MAX, escaped, is_plain};
 use crate::base::util::credentials::{REMOVED, REMOVED_OLD, is_mark};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::etcd_layout;
@@ -132,6 +132,15 @@ impl<'a> Redacted<'a> {
             }
             replacement.or_else(|| (!self.is_harmless(quote)).then_some(REMOVED))
         }
+    }
+
+    /// If a field is an entry of a map, and its key has lost a credential, returns the path of the
+    /// map, and the key as it is recorded.
+    pub(crate) fn find_cut_key<'f>(&self, field: &'f str) -> Option<(&'f str, String)> {
+        self.removed.cut_keys.iter().find_map(|start| {
+            let (map, _) = field.split_once(&format!("[{}", escaped(start)))?;
+            Some((map, format!("{start}{REMOVED}")))
+        })
     }
 
     /// Whether a quote is a punctuation mark, or is the object's name or namespace.

@@ -5,7 +5,8 @@ use std::mem;
 
 use serde_json::Value;
 
-use crate::base::util::credentials::{is_mark, names_credential, without_url_credentials};
+use crate::base::text::key_names::names_credential;
+use crate::base::util::credentials::{is_mark, without_url_credentials};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::annotation_content;
 use crate::etcd::image::{after_login, is_image};
@@ -27,6 +28,8 @@ pub(super) struct RemovedValues<'a> {
     /// The strings that have failed the check of their field. Unlike unknown fields, these are
     /// values that rules read.
     pub(super) invalid: Vec<Cow<'a, str>>,
+    /// The keys that have lost what follows their `=`, up to that sign.
+    pub(super) cut_keys: Vec<String>,
 }
 
 /// Filters objects in place. Keys, lists and objects stay, and so do the values that can't hold a
@@ -91,9 +94,11 @@ impl<'a> ValueFilter<'_, 'a> {
 
     /// `NAME=VALUE`, as kubectl's flags take it, is one key in YAML.
     fn clean_key(&mut self, key: &mut Cow<'a, str>) {
-        if let Some((name, _)) = key.split_once('=')
+        if let Some((name, value)) = key.split_once('=')
             && names_credential(name)
         {
+            self.removed.cut_keys.push(format!("{name}="));
+            self.removed.invalid.push(value.to_owned().into());
             self.replace(key, format!("{name}={}", self.mark));
         }
     }
