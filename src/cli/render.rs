@@ -1,4 +1,18 @@
 //! `render`: prints what the controller would do with an Etcd.
+//!
+//! A manifest is first checked as by `lint --with-controller`. An Etcd with `metadata.uid` or a
+//! status counts as stored, so the rules that it breaks are only warnings. The command then
+//! reconciles until the controller has to wait for a member or for Kubernetes.
+//!
+//! The same files, flags and `--now` give the same output: a Secret's values are `(hidden)`, and
+//! checksums of new keys and passwords are `(random)`. The output can be read again, but has only
+//! the objects that have changed, and its Secrets count as missing.
+//!
+//! A recording has its time as `recordedAt` next to its `items`. In `fixtures/recorded-join`, two
+//! new members join a cluster of one: only the Etcd exists, the first member is a learner, both
+//! members vote, and a pod was deleted afterwards. The controller was stopped during each
+//! recording, so `render` makes its next decision. The third has the time of the real controller's
+//! next reconciliation. The recordings leave out the pods' specs.
 
 use std::path::{Path, PathBuf};
 

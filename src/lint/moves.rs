@@ -3,6 +3,8 @@
 //! An Etcd has moved if one file has lost the Etcd, and another file has a new Etcd with the same
 //! name. Environments often use the same names, so the file paths decide which is which. Content
 //! decides only if none of the Etcds has changed.
+//!
+//! Paths are paired by their ending, such as `prod/etcd.yaml`, then by folder, then by file name.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsStr;

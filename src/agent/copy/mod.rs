@@ -1,5 +1,9 @@
 //! Watches the snapshot that a learner receives, and the leader that sends the snapshot. `transfer`
 //! has the decisions.
+//!
+//! On a slow link, etcd may send one snapshot after another. After each snapshot, the leader
+//! repeats up to 1 MB of entries for every linearizable read, until the first copy arrives. These
+//! repeats can block the link until the leader has discarded the next entries.
 
 mod transfer;
 

@@ -1,5 +1,7 @@
 //! Probes the voters of other owners while this member doesn't serve. A recovery without these
 //! voters needs the proof that none of them runs, and only a member's pod is sure to reach them.
+//!
+//! The peer and client URLs are probed until the new cluster's data is ready.
 
 use std::time::{Duration, Instant};
 

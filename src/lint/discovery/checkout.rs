@@ -3,6 +3,9 @@
 //! Git gives a hook variables that describe one repository, relative to the hook's working
 //! directory. With these variables, a command in another folder would take that folder for the top
 //! of the checkout.
+//!
+//! So `GIT_DIR` and similar variables are ignored, unless `GIT_WORK_TREE` points to a checkout
+//! without its own `.git`.
 
 use std::env;
 use std::path::{Path, PathBuf};

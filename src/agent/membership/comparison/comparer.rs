@@ -1,5 +1,10 @@
 //! Runs an agent's comparison in the background, and repeats the comparison with backoff until the
 //! members are equal.
+//!
+//! A member that lags, or a compaction, only causes another attempt. A difference is checked again
+//! after 30 s at the earliest, and the time between attempts doubles. Equal members count as equal
+//! for a day, or for the rest of a join, unless the spec changes, or a voter joins or returns. The
+//! equal result of a requested comparison stays for as long as the annotation does.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -5,6 +5,11 @@
 //! nothing during the computation of that hash. So `ranges` reads the keys in small pages, and
 //! `sample` adds the hash only for a small database, or with a person's consent. `verdict` says
 //! what the answers prove.
+//!
+//! The first learner of a join is compared with all healthy voters, and later ones with a new
+//! member that was found equal. Above 8 MiB and without consent, members with equal present keys
+//! count as equal, even if an earlier hash had found their histories different. The status and the
+//! events never contain a key.
 
 mod comparer;
 mod cursor;
