@@ -3,6 +3,9 @@
 //! StatefulSet is created again, and then each PVC that was never bound.
 //!
 //! Bound PVCs stay. Once the cluster is complete, they grow, or `replaceVolumes` replaces them.
+//!
+//! For an unbound PVC that a person has created, the status only shows the command. The same holds
+//! for a PVC of an earlier Etcd, unless `replaceVolumes` is set.
 
 use jiff::Timestamp;
 

@@ -1,5 +1,10 @@
 //! Rolls out changes: one pod at a time, the leader last, and only while the cluster can do without
 //! the pod.
+//!
+//! Leadership goes to the newest pod, so it moves only once in a rollout.
+//!
+//! CPU and memory change in place, unless the pod can't be resized. A pod is also replaced if the
+//! new requests exceed its node's capacity, or the node has had no room for five minutes.
 
 use jiff::Timestamp;
 

@@ -1,5 +1,9 @@
 //! The pod template of a cluster changes only if pods can be created from the next template.
 //! Otherwise a member that is evicted, or whose node fails, wouldn't return.
+//!
+//! The dry run applies the namespace's `LimitRanges`, Pod Security level and webhooks, and quotas
+//! that are defined outside the namespace. Each `ResourceQuota` must have room for the new pods of
+//! all members, once the old pods are gone.
 
 use serde_json::{Value, json};
 

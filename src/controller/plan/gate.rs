@@ -19,6 +19,15 @@
 //!   nothing.
 //! - The successor of a pod has passed its trial.
 //! - The data outlasts the write, on volumes that Kubernetes will keep.
+//!
+//! A budget holds evictions back by raising `minAvailable` to the number of members. The hold ends
+//! once the member is back and clients have had time to reconnect, or after five minutes. A member
+//! that finds its request later leaves or defragments only if the others are a quorum. A proposal
+//! that waits for a healthy cluster holds nothing back. If the API server keeps rejecting the
+//! write, evictions are allowed for 30 s before each retry.
+//!
+//! After a member has returned, a planned change also waits for the clients, since DNS may still
+//! return the pod's former address.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,26 @@
 //! `status.recommendations`: what a person should do to prevent harm, each with evidence and a
 //! command.
+//!
+//! | type | evidence |
+//! |---|---|
+//! | `QuorumLost` | too many members have lost their node or data, or `spec.replicas` is too low |
+//! | `NodeLost` | a member has lost its node, and the others have a quorum |
+//! | `KnownDataFault` | a member's etcd release has a known fault |
+//! | `UsersNotIsolated` | a member's etcd release doesn't isolate the declared users |
+//! | `CertificateExpires` | two thirds of a certificate's lifetime have passed |
+//! | `QuotaNearlyFull` | a database is near its quota |
+//! | `UnnamedVoter` | the source has gained or renamed a voter since the join |
+//! | `SourceInManifest` | the source has left, and the spec still names it |
+//! | `VotersOnOneNode` | losing one node would break the quorum |
+//! | `EvenVoters` | the number of voters is even |
+//! | `CompactionOff` | the source has left, and the retention is still `"0"` |
+//! | `NoBackup`, `BackupNotVerified` | there is no store, or nothing verifies the backups |
+//! | `Unprotected` | TLS or authentication is missing |
+//! | `OldPassword` | the password of `root` is over a year old |
+//! | `SlowDisk` | a member's writes to its WAL are slow |
+//! | `Memory` | usage is above the request or near the limit, or over 1Gi and 75 % are unused |
+//!
+//! `stall` adds the types `WayOut` and `MemberWayOut`.
 
 use std::collections::BTreeMap;
 

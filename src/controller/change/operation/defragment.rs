@@ -1,4 +1,8 @@
 //! `defragment`: each member rewrites its database, one after the other.
+//!
+//! The leader is last, and first transfers leadership, since a defragmenting leader can't renew
+//! leases. A member first sends its clients to the others, by a restart with its client port
+//! closed, unless it has less than 16 MiB of keys. A second restart opens the port again.
 
 use serde::Deserialize;
 

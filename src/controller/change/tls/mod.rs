@@ -4,6 +4,9 @@
 //!
 //! At the middle level, a member has certificates and still listens without TLS. The members'
 //! ConfigMap stores the level.
+//!
+//! When peer TLS changes, one member restarts first. The others wait until it has completed a
+//! handshake with each voter, in both directions.
 
 mod port;
 mod stored_dormancy;
