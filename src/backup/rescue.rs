@@ -3,6 +3,12 @@
 //! A *base* is a state that the WAL can be replayed on: the database, the tree of one of the
 //! database's meta pages, another database in the same directory, or the empty state of a new
 //! member. The base that leads furthest wins. In a tie, an exact base wins.
+//!
+//! The tree of the older meta page helps if the disk has lost a page of the last commit. The other
+//! databases are a received `.snap.db`, and the `db.tmp` of a defragmentation. The empty state
+//! needs a WAL with the cluster's whole history.
+//!
+//! If `db` is damaged but the result doesn't depend on it, a salvage only warns.
 
 use std::cmp::Reverse;
 use std::fs::{self, File};

@@ -3,6 +3,16 @@
 //!
 //! A readable value shows where its prefix ends. The prefixes then show how to read the keys of
 //! opaque values.
+//!
+//! | key | control plane |
+//! |---|---|
+//! | `/tenant-a/secrets/shop/db` | `/tenant-a`, the API server's `--etcd-prefix` |
+//! | `/openshift.io/routes/shop/web` | `/kubernetes.io`, which has the built-in objects |
+//! | `/garden/core.gardener.cloud/shoots/shop/a` | the only cluster, or the one with that group |
+//! | `/registry/core/secrets/root/shop/db` | `/registry@root`, a workspace of kcp |
+//!
+//! In kcp, `/registry` selects all workspaces, and an object needs its `LogicalCluster` and its
+//! `APIBinding`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

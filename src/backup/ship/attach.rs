@@ -1,5 +1,10 @@
 //! Decides where a backup continues. The WAL in the store is continued only with proof that this
 //! WAL is the member's own.
+//!
+//! The last uploaded request is looked up in the member's WAL. If it is there, the timeline
+//! continues. If the WAL has another request at that index, or ends earlier, a new timeline starts.
+//! Without a comparison, the backup takes a snapshot. That snapshot starts a new timeline, unless
+//! entries are missing before it: such a gap already keeps a restore from mixing two histories.
 
 use std::time::Duration;
 

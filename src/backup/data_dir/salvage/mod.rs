@@ -1,5 +1,9 @@
 //! Reads what is left of a damaged database, and writes that to a new database. A salvage keeps
 //! only the positions of the changes in memory, not the values.
+//!
+//! etcd stores changes in revision order, so a lost page leaves a range of revisions missing. The
+//! file is read twice. If the newer meta page leads to no data, the older meta page is used. The
+//! new database has no alarms.
 
 mod detached;
 mod loss;

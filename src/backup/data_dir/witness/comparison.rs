@@ -3,6 +3,9 @@
 //!
 //! The WAL has requests, and no results. So only a request that can't have failed counts against
 //! the database.
+//!
+//! The comparison covers the last writes of keys, leases and users. With authentication, it covers
+//! only the requests of `root`, since etcd may have rejected those of other users.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};

@@ -2,6 +2,9 @@
 //!
 //! A later record can replace an entry. So a first pass notes which records count, and a second
 //! pass returns those entries. Neither pass keeps an entry in memory.
+//!
+//! The WAL counts up to its first hole. Unconfirmed entries just before a hole don't count if the
+//! lost part may have overwritten them.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,12 @@
 //! Finds the objects whose restoration would do harm, whatever else is written.
+//!
+//! The garbage collector remembers deleted UIDs until kube-controller-manager restarts. That
+//! endangers an object with several owners, of which one was deleted. It also endangers a custom
+//! resource with dependents, if its owner and its CRD were deleted.
+//!
+//! An encryption key, or an alpha or beta API version, counts as known to the API server if an
+//! existing object of the same kind uses it. A custom resource needs a version that its CRD
+//! defines.
 
 use super::needs::{Cluster, scoped, storage};
 use super::{Later, UndoStep};

@@ -4,6 +4,9 @@
 //! The exception is a namespace, which comes last unless the namespace owns an object. Until the
 //! namespace exists, no controller can create a namesake of an object that is still to come, such
 //! as the `ServiceAccount` `default` or a Deployment's `ReplicaSet`.
+//!
+//! A Deployment or StatefulSet follows its `ReplicaSets`, `ControllerRevisions` and PVCs, so that
+//! it adopts them and resumes a rollout. A Service is written together with its `IPAddress`.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,4 +1,7 @@
 //! Decides which version of a deleted key is restored.
+//!
+//! If an object has a `deletionTimestamp` at the earlier moment, its last version from before that
+//! deletion is restored, unless that version is compacted.
 
 use super::needs::is_replaceable;
 use super::{Options, UndoPlan, UndoStep};
