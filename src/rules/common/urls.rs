@@ -1,5 +1,8 @@
 //! Checks lists of URLs: a source cluster's URLs, and the URLs that the Etcd's own members
 //! advertise.
+//!
+//! A DNS name must be in ASCII. A URL without a port never equals a URL with a port. Rules about
+//! changes compare addresses, not spelling.
 
 use std::fmt::Display;
 

@@ -1,4 +1,9 @@
 //! Runs the rules that apply to each kind of request.
+//!
+//! A mistake that an update leaves unchanged is a warning, and only if something in `spec` changes.
+//! A value that moves within its list counts as unchanged. A terminating Etcd whose `spec` doesn't
+//! change gets only the rules that compare it with the stored one, so that its finalizers can be
+//! removed. Deleting it again is always allowed.
 
 use super::{fields, fixes};
 use crate::etcd::json::path::is_within;

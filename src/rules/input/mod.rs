@@ -1,5 +1,8 @@
 //! What rules read: an Etcd, its change, the administrator's settings, and derived values. Nothing
 //! here reports a finding.
+//!
+//! `null` is the same as an absent field, except for the check of bare keys. `""` counts as set,
+//! except in a Secret reference's `namespace`.
 
 pub(super) mod additional_urls;
 mod change;

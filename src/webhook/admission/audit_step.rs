@@ -2,6 +2,15 @@
 //!
 //! `/validate` records each of its own rejections. For a tolerated request, it believes no mark but
 //! the one for this very request and its findings.
+//!
+//! If a controller writes the Etcd during a rejected update, the API server tries that update again
+//! on the new version. Each attempt is recorded, with its own `resourceVersion`.
+//!
+//! A tolerated request has a second record in three cases. `/validate` finds a further mistake,
+//! which a generated name or another webhook has added. The request is a Scale or a status update,
+//! which `/mutate` records as `found`. Or the sender has written a mark, or a server of 0.7.0 has
+//! answered one of the calls. Without `--audit-after-mutation`, each faulty request has a record
+//! `found`.
 
 use json_patch::{AddOperation, PatchOperation, RemoveOperation};
 use jsonptr::PointerBuf;

@@ -1,5 +1,6 @@
 //! Lets `/mutate` decide only after the other mutating webhooks have had their turn, since a later
-//! webhook may repair a mistake.
+//! webhook may repair a mistake. Under Gardener, for example, gardenlet removes `spec.storageClass`
+//! at each reconciliation, and the provider's webhook restores it.
 //!
 //! The API server calls a webhook once more, after all others, if a later one has changed the
 //! object. So `/mutate` is registered twice, and for a request with a mistake the second entry
@@ -15,6 +16,9 @@
 //!
 //! The sender can write a mark too. That only shifts the calls, since each call replaces the mark
 //! that it gets.
+//!
+//! A dry run's output shows the mark if a mistake is tolerated. An update of an outdated
+//! `resourceVersion` gets the API server's conflict, as usual.
 
 use serde::Deserialize;
 

@@ -1,6 +1,11 @@
 //! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the
 //! canonical one. Mutation also notes the size of a cluster that etcd-druid hibernates, and keeps
 //! the deletion protection.
+//!
+//! A URL that has other errors stays as it is. The stored spelling is that of a URL with the same
+//! scheme and address, and members are matched by name, not by position. An update then loses the
+//! duplicates in `peerUrls` and `clientEndpoints`. They arise when server-side apply adds the
+//! manifest's spelling next to the stored one.
 
 use super::hibernation::note_size;
 use super::protection::keep_protection;

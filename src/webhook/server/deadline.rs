@@ -1,4 +1,7 @@
 //! Computes how long a request may take: the API server's `?timeout=`, less a margin.
+//!
+//! At the deadline, `/validate` rejects with code 504, and `/mutate` allows the request unchanged.
+//! A request whose body is incomplete by then gets HTTP 408.
 
 use std::time::Duration;
 

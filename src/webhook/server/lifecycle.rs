@@ -1,4 +1,10 @@
 //! Runs a server, and shuts it down without losing a request.
+//!
+//! After the shutdown signal the server isn't ready. It keeps serving for `--drain-time`, and
+//! closes each connection after its next answer. Then it stops accepting connections, waits up to
+//! 20 s for handshakes and first requests, answers the remaining requests, and waits 1 s for the
+//! audit log. The exit status is 1 if those requests take longer than `--shutdown-grace`, or if
+//! records are lost.
 
 use std::io;
 use std::pin::pin;

@@ -162,7 +162,7 @@ fn check_works_with_both_crds_of_etcd_druid() {
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn servers_page_leads_to_a_rejection_by_kubectl() {
-    let page = include_str!("../../../docs/server.md");
+    let page = include_str!("../../../docs/register.md");
     let (_, section) = page.split_once("## Register a server on your machine\n").unwrap();
     let (section, _) = section.split_once("\n## ").unwrap();
     let start = "    cargo run -- serve --listen 192.0.2.10:9443 ";

@@ -1,4 +1,4 @@
-//! Follows the README and the server's page as a new user does, and shows there what the program
+//! Follows the README and the page on reviews as a new user does, and shows there what the program
 //! answers.
 
 use std::fmt::Write;
@@ -116,7 +116,7 @@ fn readme_shows_the_manifest_that_it_sends() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn servers_page_shows_both_answers() {
+async fn reviews_page_shows_both_answers() {
     let folder = tempfile::tempdir().unwrap();
     let server = spawn(folder.path(), &[]);
     for (part, fixture, verdict) in [
@@ -126,7 +126,7 @@ async fn servers_page_shows_both_answers() {
         let shown =
             exchange(&server, &format!("fixtures/bootstrap-peer-url-scheme/{fixture}")).await;
         assert!(shown.contains(verdict), "{shown}");
-        check_part("docs/server.md", part, &shown);
+        check_part("docs/reviews.md", part, &shown);
     }
 }
 
@@ -198,7 +198,7 @@ async fn server_with_the_controller_accepts_what_the_guides_show() {
 async fn server_accepts_the_review_that_is_written_by_hand() {
     let folder = tempfile::tempdir().unwrap();
     let server = spawn(folder.path(), &[]);
-    let page = read("docs/server.md");
+    let page = read("docs/reviews.md");
     let review = page.split("```").find_map(|block| block.strip_prefix("json")).unwrap();
 
     let answer = client::post(server.https, &server.ca, "/validate", review).await;

@@ -1,4 +1,4 @@
-//! The image of etcd.
+//! The image of etcd. A tag is a version of etcd if it looks like `v3.5.21`, `3.6.1-0` or `3.6`.
 
 use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote};
 use crate::base::text::quoted;

@@ -1,4 +1,12 @@
 //! The medium of an audit log: standard output, or a file with rotation, a lock and re-opening.
+//!
+//! If the log is a link, its target is rotated. If another tool moves the log, it is opened again
+//! without a signal.
+//!
+//! A rotation can fail, for example if the file is append-only or mounted by itself. No file is
+//! deleted then, and each record tries the rotation again. The open file grows to the size that all
+//! files may have together, and beyond that behaves like a full disk. The rotated files may
+//! meanwhile have the next higher numbers.
 
 mod rotation;
 

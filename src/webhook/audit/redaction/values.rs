@@ -1,4 +1,11 @@
 //! Replaces each value of an object by a mark, unless its field's layout allows the value.
+//!
+//! A key names a credential if it contains `pass`, `pwd`, `token`, `secret`, `credential`,
+//! `api-key`, `access-key`, `private-key`, `encryption-key` or `signing-key`, in any spelling. Such
+//! a key also loses what follows a `=` in it.
+//!
+//! A URL keeps its path. A malformed URL loses everything from the first part that may be a
+//! credential, such as a port that is no number, or words after the URL.
 
 use std::borrow::Cow;
 use std::mem;
