@@ -20,6 +20,21 @@
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't
 //! know, since the controller and the agents are of different releases while an upgrade is rolled
 //! out or rolled back.
+//!
+//! RBAC can't restrict single annotations, so `manifests/standalone/policies.yaml` lets only the
+//! controller write permits and requests, and only a pod's own token write that pod's reports. The
+//! readers also limit what a forged annotation can do:
+//!
+//! - A permit could create a second cluster. An agent accepts one only for its own Etcd, only if
+//!   that has no source and no recorded cluster, and only on a volume that never had a WAL.
+//! - Requests for removals and evictions could reduce a cluster to one voter. An agent removes only
+//!   the named member, and only if the other voters keep a quorum.
+//! - Requests for tasks and snapshots could slow down or stop a member, compact the history, delete
+//!   former data, or disable authentication. An agent clears the alarm `CORRUPT` only if all voters
+//!   have the same keys.
+//! - A report could falsify the status, and delay an update or a removal. The controller reads at
+//!   most 4 KiB, and only from the Etcd's own pods. Before a change of the membership, agents ask
+//!   etcd itself.
 
 mod backup_report;
 mod cluster_record;
