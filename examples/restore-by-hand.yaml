@@ -1,4 +1,4 @@
-# Restores a file of snapshots.yaml into a new PVC for the first member: see docs/restore-new.md#restore-a-snapshot-file. Replace SNAPSHOT, and adapt:
+# Restores a file of snapshots.yaml into a new PVC for the first member: see docs/recover.md#without-any-object-store. Replace SNAPSHOT, and adapt:
 # - the PVC to storageCapacity and storageClass. Its name is <volumeClaimTemplate>-<pod>;
 # - the member's name to memberNamePrefix, as in p-main-0. Its URL stays the same;
 # - the URL to https:// with peerUrlTls or security.tls, and the user to 0 with runAsRoot.
@@ -15,7 +15,7 @@ spec:
   accessModes: [ReadWriteOnce]
   resources:
     requests:
-      storage: 16Gi
+      storage: 24Gi
 ---
 apiVersion: v1
 kind: Pod

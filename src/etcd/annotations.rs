@@ -154,7 +154,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         name: ALLOW_SOURCE_REMOVAL,
         values: "names of source members, such as \"old-0,old-1\"",
         effect: "Lets these members leave once the spec no longer lists them, even if [their data \
-                 differs, or can't be compared](members-differ.md).",
+                 differs, or can't be compared](migrate.md#members-differ).",
         needs_controller: true,
         accepts: |value| {
             !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*")
@@ -165,7 +165,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: COMPARE,
         values: "\"keys\" or \"allow-pause\"",
-        effect: "[Compares all voters](members-differ.md#request-a-comparison) of a joined Etcd, \
+        effect: "[Compares all voters](migrate.md#request-a-comparison) of a joined Etcd, \
                  until its source has left. `\"allow-pause\"` adds etcd's own hash, during which \
                  each member in turn stops serving.",
         needs_controller: true,
@@ -187,7 +187,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         name: RESTORE,
         values: "\"latest\", \"latest-or-empty\", a time, or a revision or an index with its \
                  cluster",
-        effect: "A new cluster is [restored from this moment of its backup](restore-new.md).",
+        effect: "A new cluster is [restored from this moment of its backup](recover.md#create-an-etcd-from-a-backup).",
         needs_controller: true,
         // The rule `restore` checks the value.
         accepts: |_| true,
@@ -207,7 +207,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: RESTART,
         values: TIME_VALUES,
-        effect: "[Restarts](operations.md) the members that are older than this time, one at a time.",
+        effect: "[Restarts](operate.md#run-an-operation) the members that are older than this time, one at a time.",
         needs_controller: true,
         accepts: is_time,
         lifts_safeguard: |_| false,
@@ -216,7 +216,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: DEFRAGMENT,
         values: TIME_VALUES,
-        effect: "[Defragments](operations.md#defragment) all members, unless this time is over an \
+        effect: "[Defragments](operate.md#defragment) all members, unless this time is over an \
                  hour ago.",
         needs_controller: true,
         accepts: is_time,

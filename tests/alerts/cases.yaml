@@ -224,7 +224,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: etcd-warden can't answer all reviews in time.
-        runbook: docs/server.md#run-it
+        runbook: docs/server-failures.md#size-the-server
         description: >-
           Add replicas, or find out in the API server's audit log who writes so many Etcds.
 - name: reviews are not validated in time
@@ -384,7 +384,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning}
       exp_annotations:
         summary: The Etcd shop/main needs more than autoscaling can give it.
-        runbook: docs/tune.md#autoscaling
+        runbook: docs/operate.md#autoscaling
         description: >-
           If that is storage, it will reject writes when its database is full. etcd-warden status main -n shop names the
           bound to raise, or the volume that doesn't grow.

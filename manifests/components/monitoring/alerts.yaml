@@ -106,7 +106,7 @@ spec:
         severity: warning
       annotations:
         summary: etcd-warden can't answer all reviews in time.
-        runbook: docs/server.md#run-it
+        runbook: docs/server-failures.md#size-the-server
         description: >-
           Add replicas, or find out in the API server's audit log who writes so many Etcds.
     # A panic is always a bug in etcd-warden.
@@ -227,7 +227,7 @@ spec:
         severity: warning
       annotations:
         summary: The Etcd {{ $labels.namespace }}/{{ $labels.etcd }} needs more than autoscaling can give it.
-        runbook: docs/tune.md#autoscaling
+        runbook: docs/operate.md#autoscaling
         description: >-
           If that is storage, it will reject writes when its database is full. etcd-warden status {{ $labels.etcd }} -n
           {{ $labels.namespace }} names the bound to raise, or the volume that doesn't grow.

@@ -149,7 +149,7 @@ impl Migration {
             line(Mark::Waiting, format!("  keep the source's members running{until}"));
         if self.has_difference {
             let halt = line(Mark::Bad, "  halted: the members have different data");
-            let page = "etcd-warden explain docs/members-differ.md";
+            let page = "etcd-warden explain docs/migrate.md#members-differ";
             let choose = instruction("next: choose the right copy before any other step", page);
             return [halt, keep_running].into_iter().chain(choose).collect();
         }

@@ -82,7 +82,7 @@ impl Restored {
         }
 
         let remedy = if self.voters.others > 0 {
-            "see docs/restore-new.md#a-shared-cluster"
+            "see docs/recover.md#a-shared-cluster"
         } else {
             "recover without it"
         };

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::member::id::MemberId;
 
 /// The page that says what to do about a difference, as a command.
-pub(crate) const SEE_PAGE: &str = "See etcd-warden explain docs/members-differ.md";
+pub(crate) const SEE_PAGE: &str = "See etcd-warden explain docs/migrate.md#members-differ";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

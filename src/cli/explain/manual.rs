@@ -15,15 +15,13 @@ macro_rules! pages {
 /// measurements are left out.
 const PAGES: &[(&str, &str)] = pages!(
     "README" "alerts" "annotations" "audit" "audit-record" "back-up" "backup-format" "backup-stores"
-    "bitnami" "ci" "clients" "comparison" "compatibility" "control-plane" "damaged" "database-full"
+    "bitnami" "clients" "comparison" "compatibility" "control-plane" "damaged" "database-full"
     "delete" "deleted-pvc" "expired-certificate" "fields" "flags" "how-it-works" "install"
-    "install-settings" "join" "json" "lint" "lint-reference" "lost-nodes" "member-down"
-    "members-differ" "metrics" "migrate" "namespaces" "operate" "operations" "permissions"
-    "prepare-join" "read-keys" "reasons" "recover" "render" "restore-namespace" "restore-new"
-    "rollouts" "rule-details" "rules" "rules/crd" "safety" "salvage-report" "security" "server"
-    "server-failures" "server-tls" "start" "start-druid" "status" "takeover" "threats" "tls"
-    "troubleshooting" "tune" "undo" "undo-kubernetes" "uninstall" "upgrade" "upgrade-steps" "users"
-    "verify-backups" "webhook-down"
+    "install-settings" "join" "join-rules" "json" "lint" "lint-reference" "lost-nodes" "member-down"
+    "metrics" "migrate" "operate" "read-keys" "reasons" "recover" "register" "render"
+    "restore-namespace" "reviews" "rollouts" "rule-details" "rules" "rules/crd" "safety" "security"
+    "server" "server-failures" "server-tls" "start" "start-druid" "status" "takeover" "tls"
+    "troubleshooting" "undo" "uninstall" "upgrade" "users" "verify-backups" "webhook-down"
 );
 
 /// A page, or a section with subsections. The field names are the format of
@@ -199,13 +197,13 @@ mod tests {
     #[test]
     fn links_are_relative_to_their_page() {
         for (page, target, expected) in [
-            ("tune.md", "#sizes", Some("docs/tune.md#sizes")),
-            ("tune.md", "operate.md#scale", Some("docs/operate.md#scale")),
-            ("tune.md", "rules/ports.md", Some("ports")),
+            ("tls.md", "#rotate-the-cas", Some("docs/tls.md#rotate-the-cas")),
+            ("tls.md", "operate.md#scale", Some("docs/operate.md#scale")),
+            ("tls.md", "rules/ports.md", Some("ports")),
             ("rules/crd.md", "ports.md", Some("ports")),
             ("rules/crd.md", "../install.md", Some("docs/install.md")),
-            ("tune.md", "https://example.com/README.md", None),
-            ("tune.md", "performance.md", None),
+            ("tls.md", "https://example.com/README.md", None),
+            ("tls.md", "performance.md", None),
         ] {
             assert_eq!(resolve(page, target).as_deref(), expected, "{target}");
         }

@@ -133,7 +133,7 @@ mod tests {
                         - if: a\n  then: b | c\n    etcd-warden explain docs/tls.md\n\
                         - then: d\n\nSee also\n    etcd-warden explain \
                         docs/operate.md#scale\n";
-        assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 20), expected);
+        assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tls.md" }, 20), expected);
     }
 
     #[test]
@@ -142,7 +142,7 @@ mod tests {
                     >\n> Really.\n";
         let expected =
             "Picture: A pod\n\n| Warning\n| Keep the key and the\n| certificate.\n|\n| Really.\n";
-        assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 22), expected);
+        assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tls.md" }, 22), expected);
     }
 
     #[test]

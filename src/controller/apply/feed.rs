@@ -83,7 +83,7 @@ impl Feed {
             tracing::debug!(%error, "a watch is forbidden");
             let fault = format!(
                 "the namespace {namespace} is missing, or the controller lacks permissions there: \
-                 see etcd-warden explain docs/namespaces.md#a-namespace-is-missing"
+                 see etcd-warden explain docs/install-settings.md#a-namespace-is-missing"
             );
             self.health.record_fault(resource, extent, &fault);
 

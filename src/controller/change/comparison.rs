@@ -53,7 +53,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     match observed.requested_comparison() {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
             draft.stalling_verdict = Some(Verdict::NoHash);
-            let steps = WayOut::repair(Cause::Manual("members-differ.md#nothing-was-compared"));
+            let steps = WayOut::repair(Cause::Manual("migrate.md#nothing-was-compared"));
             let allow = WayOut::allow_source_removal(observed, &held)
                 .saying("Or check the data yourself, and let the source leave");
             Stall::new(message, steps).or(allow).into()

@@ -174,7 +174,7 @@ fn explain_replaced_time(etcd: &Etcd, time: Timestamp, backups: &FoundBackups) -
             WayOut::edit(etcd, Edit::Restore(format!("{time} of {id}")))
                 .saying("To give up all later writes instead, name the cluster of that time")
         }
-        None => WayOut::repair(Cause::Manual("restore-new.md#if-the-etcd-waits"))
+        None => WayOut::repair(Cause::Manual("recover.md#if-the-etcd-waits"))
             .saying("To go back to that time instead"),
     };
     Some(Stall::new(cause, restore_latest(etcd)).or(go_back))

@@ -138,7 +138,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
         if let Some(recover) = recover_from_silence(observed) {
             return Some(recover);
         }
-        let steps = WayOut::repair(Cause::Manual("restore-new.md#a-shared-cluster"));
+        let steps = WayOut::repair(Cause::Manual("recover.md#a-shared-cluster"));
         return Some(steps.saying("If the other voters won't get a quorum, delete nothing"));
     }
     let has_usable_data =

@@ -50,7 +50,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::Certificate => (CERTIFICATE_PAGE,
             "One side rejects a certificate, and the message quotes the TLS error. Renew or \
              correct the certificate, or let each side trust the other's CA."),
-        WaitReason::Authentication => ("prepare-join.md#tls-and-authentication",
+        WaitReason::Authentication => ("migrate.md#tls-and-authentication",
             "The cluster demands a user with the role `root`, and the member has none. Name root's \
              password in `spec.etcd.authSecretRef`."),
         WaitReason::SourceMismatch => ("migrate.md",
@@ -64,7 +64,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
              source, compact and defragment it, and run `etcdctl alarm disarm`. If a join's \
              learner is withdrawn, no voter is broken: its copy would fill the source's quota. \
              Defragment the source, or raise its quota: see \
-             `etcd-warden explain docs/prepare-join.md#room-in-the-quota`."),
+             `etcd-warden explain docs/migrate.md#room-in-the-quota`."),
         WaitReason::OtherLearner => ("",
             "Another member is joining, and a cluster takes one learner at a time. If no pod or \
              machine runs that learner, remove it with `etcdctl member remove`."),
@@ -74,7 +74,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::Version => ("operate.md#upgrade-etcd",
             "The image's etcd doesn't fit the cluster. Use the minor in `status.clusterVersion`, \
              or the next one."),
-        WaitReason::Space => ("tune.md#larger-volumes-other-cpu-and-memory",
+        WaitReason::Space => ("operate.md#larger-volumes-other-cpu-and-memory",
             "The quota or the volume is smaller than the database, or the volume is full. Raise \
              `spec.etcd.quota` or `spec.storageCapacity`."),
         WaitReason::Collision => ("",
@@ -106,7 +106,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
              with data starts after 10 s."),
         WaitReason::Restoring => ("recover.md#replace-the-cluster",
             "The member prepares the data of a new cluster, and the message shows how far it is."),
-        WaitReason::RestoreFailed => ("restore-new.md",
+        WaitReason::RestoreFailed => ("recover.md#create-an-etcd-from-a-backup",
             "The backup can't be restored. Correct the credentials, the store, or the moment in \
              the annotation `etcd-warden.dev/restore`. If there is no backup yet, write \
              `latest-or-empty`. The member tries again every 10 s."),

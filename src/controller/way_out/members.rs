@@ -224,7 +224,7 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
             return Some(Stall::new(cause, without_source()).or(WayOut::new_volume(observed, pod)));
         }
         WaitReason::Unhealthy if pod.is_withdrawn() => {
-            WayOut::repair(Cause::Manual("prepare-join.md#room-in-the-quota"))
+            WayOut::repair(Cause::Manual("migrate.md#room-in-the-quota"))
         }
         WaitReason::AwaitingBootstrap
         | WaitReason::Unreachable

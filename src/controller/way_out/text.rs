@@ -270,7 +270,7 @@ impl Cause {
             Self::Quota(quota) => format!("kubectl describe resourcequota {quota} -n {namespace}"),
             Self::RejectedRequest => explain("troubleshooting.md#a-change-makes-no-progress"),
             Self::Secret => format!("kubectl get secrets -n {namespace}"),
-            Self::DifferentKeys => explain("members-differ.md"),
+            Self::DifferentKeys => explain("migrate.md#members-differ"),
             Self::Release => explain("upgrade.md"),
             Self::Manual(page) => explain(page),
         }

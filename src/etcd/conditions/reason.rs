@@ -114,7 +114,7 @@ reasons! {
     DeadlineExceeded: True, [Stalled], CHANGE_PAGE,
         "A wait that normally ends by itself has passed its deadline. The message says what the \
          Etcd waits for, and `etcd-warden status NAME` shows more.";
-    MembersDisagree: True, [Stalled], "members-differ.md",
+    MembersDisagree: True, [Stalled], "migrate.md#members-differ",
         "A migration has stopped, because the members in the message have different keys.";
     NotWritable: True, [Stalled], FULL_PAGE,
         "etcd rejects writes, and the controller can't repair that. The condition `Writable` names \
@@ -167,15 +167,15 @@ reasons! {
         "etcd rejects the password in a Secret. Request the operation `syncAuthentication`.";
     WithinBounds: True, [Autoscaling], "",
         "The cluster gets the storage, CPU and memory that it needs.";
-    AtUpperBound: False, [Autoscaling], "tune.md#autoscaling",
+    AtUpperBound: False, [Autoscaling], "operate.md#autoscaling",
         "The cluster needs more than a bound in `spec.autoscaling` allows. Raise that bound.";
-    NamespaceLimit: False, [Autoscaling], "tune.md#autoscaling",
+    NamespaceLimit: False, [Autoscaling], "operate.md#autoscaling",
         "The members need more than their limits, a LimitRange or a ResourceQuota allow.";
-    RateLimited: False, [Autoscaling], "tune.md#autoscaling",
+    RateLimited: False, [Autoscaling], "operate.md#autoscaling",
         "The requests have changed four times in a day, so the next change waits.";
-    VolumeNotGrown: False, [Autoscaling], "tune.md#larger-volumes-other-cpu-and-memory",
+    VolumeNotGrown: False, [Autoscaling], "operate.md#larger-volumes-other-cpu-and-memory",
         "A volume doesn't grow, so the quota can't rise.";
-    OtherAutoscaler: False, [Autoscaling], "tune.md#autoscaling",
+    OtherAutoscaler: False, [Autoscaling], "operate.md#autoscaling",
         "A VerticalPodAutoscaler changes the same pods. Use only one of the two.";
     NoScaleOperation: True, [ScaleOperationComplete], "",
         "No member is joining or leaving.";
@@ -194,21 +194,21 @@ reasons! {
         "The members of the source are leaving, one at a time.";
     BootstrapSucceeded: True, [Bootstrapped], "",
         "Every new member has a vote in the source's cluster.";
-    BootstrapInProgress: False, [Bootstrapped], "prepare-join.md",
+    BootstrapInProgress: False, [Bootstrapped], "migrate.md#if-the-move-waits",
         "The message counts the members that have joined, and says what each of the others waits \
          for.";
     HashesEqual: True, [MembersAgree], "",
         "At the revision in the message, the members of a migration had the same keys.";
-    DataDiffers: False, [MembersAgree], "members-differ.md",
+    DataDiffers: False, [MembersAgree], "migrate.md#members-differ",
         "The members have different keys, so the source stays, and a learner that finds this gets \
          no vote. You must choose the right copy.";
-    HashesDiffer: False, [MembersAgree], "members-differ.md#request-a-comparison",
+    HashesDiffer: False, [MembersAgree], "migrate.md#request-a-comparison",
         "A comparison with `allow-pause` has found a difference, perhaps only in old revisions. \
          Only another such comparison ends it.";
-    NotCompared: Unknown, [MembersAgree], "members-differ.md#nothing-was-compared",
+    NotCompared: Unknown, [MembersAgree], "migrate.md#nothing-was-compared",
         "A member is down, or can't be compared without stopping it. The join goes on, but that \
          member doesn't leave yet.";
-    LeftUncompared: Unknown, [MembersAgree], "members-differ.md#when-a-source-member-leaves",
+    LeftUncompared: Unknown, [MembersAgree], "migrate.md#when-a-source-member-leaves",
         "A source member was dead, and left without a comparison. Keep its data directory until \
          you have checked your keys.";
     EqualOnRequest: True, [MembersAgree], "",

@@ -200,7 +200,7 @@ impl Finding {
     }
 
     /// Returns a copy of a finding about an entry of a map, for the same entry with another key.
-    pub(crate) fn at_key(&self, map: &str, key: &str) -> Self {
+    pub(crate) fn with_key(&self, map: &str, key: &str) -> Self {
         Self {
             field: printable(format!("{map}[{key}]")),
             value: if self.is_at_key { quote(key) } else { self.value.clone() },

@@ -179,7 +179,8 @@ fn clean_quotes(finding: &Finding, objects: &Redacted<'_>) -> Option<Finding> {
         return None;
     }
 
-    let renamed = objects.find_cut_key(&finding.field).map(|(map, key)| finding.at_key(map, &key));
+    let renamed =
+        objects.find_cut_key(&finding.field).map(|(map, key)| finding.with_key(map, &key));
     let finding = renamed.as_ref().unwrap_or(finding);
     if !finding.has_quotes() {
         return renamed;

@@ -1,4 +1,4 @@
-//! The properties of a source. `docs/compatibility.md` lists them.
+//! The properties of a source. `CONTRIBUTING.md` lists them.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Backups to a real object store, and a cluster that is recovered as `docs/back-up.md` and
-//! `docs/restore-new.md` say.
+//! `docs/recover.md` say.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
@@ -51,10 +51,8 @@ pub(super) fn store(shop: &Namespace<'_>) -> String {
 
 /// Returns the manifests of the documentation, adapted to the test's namespace, images and storage.
 fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
-    let page = concat!(
-        include_str!("../../../docs/back-up.md"),
-        include_str!("../../../docs/restore-new.md")
-    );
+    let page =
+        concat!(include_str!("../../../docs/back-up.md"), include_str!("../../../docs/recover.md"));
     let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     let changes = [
         ("namespace: shop", format!("namespace: {}", shop.name)),

@@ -93,7 +93,7 @@ fn diverged_source_stalls_and_moves_after_its_restore() {
     println!("{}", main.shown());
     assert_eq!(source.voters(), ["old-0.example.org"]);
 
-    let page = include_str!("../../../docs/members-differ.md");
+    let page = include_str!("../../../docs/migrate.md");
     let block = |words| {
         page.split("```").find(|block| block.starts_with("sh") && block.contains(words)).unwrap()
             [2..]

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// The names of the checks. ../README.md explains them, and docs/safety.md cites them.
+// The names of the checks. ../README.md explains them.
 const (
 	noLostWrite        = "no-lost-write"
 	lastCopyKept       = "last-copy-kept"

@@ -219,7 +219,7 @@ mod tests {
     /// The page's configuration of pre-commit must name this repository and one of its hooks.
     #[test]
     fn pre_commit_hook_of_the_page_exists() {
-        let page = fs::read_to_string(path("docs/ci.md")).unwrap();
+        let page = fs::read_to_string(path("docs/lint.md")).unwrap();
         let (_, rest) = page.split_once("# .pre-commit-config.yaml\n").unwrap();
         let shown: Value = serde_saphyr::from_str(rest.split("```").next().unwrap()).unwrap();
         let hooks = fs::read_to_string(path(".pre-commit-hooks.yaml")).unwrap();

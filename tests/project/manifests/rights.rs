@@ -82,7 +82,7 @@ fn documented_name(resource: &str) -> &str {
 /// limited.
 #[test]
 fn every_right_is_explained() {
-    let page = fs::read_to_string(path("docs/permissions.md")).expect("a page").to_lowercase();
+    let page = fs::read_to_string(path("docs/security.md")).expect("a page").to_lowercase();
     let rows: Vec<&str> = page.lines().filter(|line| line.starts_with("| ")).collect();
     let mut checked = 0;
     for file in ["base/identity.yaml", "base/certificates.yaml", "standalone/rights.yaml"] {

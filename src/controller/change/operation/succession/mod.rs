@@ -35,7 +35,7 @@ use switch::{start, switch};
 
 /// What would become of the members of others.
 const SPLIT_WARNING: &str = "which would continue as a second cluster: \
-                             `etcd-warden explain docs/restore-new.md#a-shared-cluster` says \
+                             `etcd-warden explain docs/recover.md#a-shared-cluster` says \
                              what to do";
 pub(super) const NO_DATA: &str = "ERR_NO_DATA";
 
