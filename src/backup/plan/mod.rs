@@ -58,6 +58,7 @@ pub(crate) fn plan(
 
     let chosen = match target {
         Target::Latest if let (None, Some(other)) = (cluster, catalog.overshadowed_by(newest)) => {
+            refuse_rivals(catalog, newest, target)?;
             let until = other.end().unwrap_or_default();
             return Err(Refusal::Overshadowed { newest: newest.id, other: other.id, until });
         }

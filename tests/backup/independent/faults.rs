@@ -357,7 +357,8 @@ impl World {
         drop(backup);
         let backup = self.back_up(&copy, 0, &mut Dice(0));
         until("the copy has tried", || {
-            ["uploads the log", "interrupted"].iter().any(|line| backup.log().contains(line))
+            let endings = ["uploads the log", "interrupted", "belongs to cluster"];
+            endings.iter().any(|line| backup.log().contains(line))
         });
         if backup.log().contains("uploads the log") {
             self.tally.wrong.push("the copy has taken the prefix".to_owned());
