@@ -159,7 +159,7 @@ fn two_users_are_kept_apart_with_every_part_of_their_secrets() {
     // Only a restart ends the watches of billing.
     eventually(3 * SOON, "the member has restarted", || {
         main.pod(0)["metadata"]["uid"].as_str().is_some_and(|uid| uid != pod)
-            && orders.etcdctl(CERTIFICATE, "get /orders/1").attempt().is_some()
+            && orders.etcdctl(CERTIFICATE, "get /orders/1").attempt().is_ok()
     });
     for login in &logins {
         billing.is_denied(login, "get /billing/1");
