@@ -191,6 +191,45 @@ fn upgrade_from_178b864b_keeps_every_write() {
     upgrade_from("178b864b");
 }
 
+/// That release took open Etcds without an annotation.
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn etcds_of_178b864b_stay_usable_under_the_new_defaults() {
+    let installed = install_release("178b864b");
+    let shop = installed.namespace();
+    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
+    let open = Etcd::create(&shop, "open", &spec(1, IMAGE_3_6));
+    let asleep = Etcd::create(&shop, "asleep", &spec(1, IMAGE_3_6));
+    let joined = Etcd::create(&shop, "joined", &joining(2, IMAGE_3_6, &source.bootstrap()));
+    let closed = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
+    let all = [&open, &asleep, &joined, &closed];
+    joined.until_joined();
+    for etcd in all {
+        etcd.until_ready();
+        let annotations = etcd.object()["metadata"]["annotations"].take();
+        assert!(!annotations.to_string().contains("allow-insecure"), "{annotations}");
+    }
+
+    asleep.etcdctl(0, &["put", "kept", "yes"]).ok();
+    asleep.change(&json!({"replicas": 0}));
+    shop.kubectl(&["wait", "pod/asleep-0", "--for=delete", "--timeout=180s"]).ok();
+    let running = [(&open, 1), (&joined, 2)];
+    let writers = running.map(|(etcd, _)| Writer::for_etcd(etcd, 1));
+
+    upgrade_keeps_secrets(&installed, &closed, "178b864b");
+    for ((etcd, size), writer) in running.into_iter().zip(writers) {
+        until_upgraded(etcd, size, &writer);
+    }
+
+    for etcd in all {
+        let patch = r#"--patch={"spec": {"etcd": {"defragmentationSchedule": "0 3 * * 0"}}}"#;
+        shop.kubectl(&["patch", "etcd", &etcd.name, "--type=merge", patch]).ok();
+    }
+    shop.kubectl(&["scale", "etcd", "asleep", "--replicas=1"]).ok();
+    asleep.until_ready();
+    assert_eq!(asleep.get(0, "kept"), "yes");
+}
+
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn move_that_eac4e661_ended_keeps_its_writes_after_an_upgrade() {
