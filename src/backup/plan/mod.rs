@@ -71,6 +71,7 @@ pub(crate) fn plan(
     let own = chosen.and_then(|history| {
         if cluster.is_none() {
             refuse_rivals(catalog, history, target)?;
+            refuse_later_numbers(catalog, history, target)?;
         }
         refuse_twins(&histories, history, target)?;
         refuse_earlier_numbers(&histories, history, target)?;
@@ -187,6 +188,31 @@ fn refuse_twins(histories: &[&History], chosen: &History, target: Target) -> Res
         return Err(Refusal::Rivals { choices: list_choices(&own) });
     }
     Ok(())
+}
+
+/// Fails if an index or a revision may have been taken from a successor that has no backup yet.
+fn refuse_later_numbers(
+    catalog: &Catalog,
+    newest: &History,
+    target: Target,
+) -> Result<(), Refusal> {
+    let wanted = match target {
+        Target::Latest | Target::Time(_) => return Ok(()),
+        Target::Before(index) => format!("entry {index}"),
+        Target::Revision(revision) => format!("revision {revision}"),
+    };
+
+    let mut choices = vec![newest];
+    choices.extend(
+        catalog
+            .histories
+            .iter()
+            .filter(|history| history.end().is_none() && history.began() >= newest.last_alive()),
+    );
+    if choices.len() == 1 {
+        return Ok(());
+    }
+    Err(Refusal::Ambiguous { wanted, choices: list_choices(&choices) })
 }
 
 /// Fails if an index or a revision, which means the newest timeline, may have been taken from an

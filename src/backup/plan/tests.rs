@@ -196,6 +196,21 @@ fn replaced_timeline_is_never_the_newest_state() {
 }
 
 #[test]
+fn number_may_be_of_a_successor_without_a_backup() {
+    let began_at = |second| {
+        let began = Label::Began(at_second(second)).name(RECOVERED.directory());
+        [full(FIRST, 10, 100), part(FIRST, 11, 90, 200), vec![began]]
+    };
+    let first = Ok((Some(FIRST), vec![10]));
+
+    refuses(&began_at(201), Target::Before(37), "in several timelines");
+    assert_eq!(planned(&began_at(201), Target::Before(37), Some(FIRST.cluster)), first);
+    assert_eq!(planned(&began_at(201), Target::Latest, None), first);
+    // A cluster that ran next to the owner is a copy.
+    assert_eq!(planned(&began_at(150), Target::Before(37), None), first);
+}
+
+#[test]
 fn cluster_that_began_empty_hides_no_other_one() {
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(RECOVERED, 8, 300)];
     refuses(&names, Target::Latest, "which may have begun empty");
