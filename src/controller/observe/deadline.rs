@@ -70,6 +70,12 @@ impl Streak {
     pub(crate) fn has_lasted(self) -> bool {
         self.times.is_some_and(|(first, last)| last.duration_since(first) >= PATIENCE)
     }
+
+    /// Returns the time until the streak will have lasted, if it is still seen then.
+    fn time_left(self, now: Timestamp) -> Option<SignedDuration> {
+        let (first, _) = self.times?;
+        Some(PATIENCE - now.duration_since(first))
+    }
 }
 
 impl Waits {
@@ -104,6 +110,7 @@ impl Waits {
     pub(crate) fn time_to_deadline(&self, now: Timestamp) -> Option<Duration> {
         let left =
             self.since.iter().map(|(wait, since)| wait.deadline() - now.duration_since(*since));
-        left.filter_map(|left| left.try_into().ok()).min()
+        let patience = [self.failures, self.hindrances].map(|streak| streak.time_left(now));
+        left.chain(patience.into_iter().flatten()).filter_map(|left| left.try_into().ok()).min()
     }
 }
