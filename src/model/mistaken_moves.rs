@@ -113,13 +113,23 @@ fn first_manifest_starts_the_moved_cluster() {
         let first = run.world.borrow().spec.clone();
         run.world.borrow_mut().foreign = stranger;
         create_again(&mut run, &first);
-        let is_back = settle(&mut run);
+        let mut is_back = settle(&mut run);
+
+        // Another cluster may be the real source, and the volumes those of a rehearsal.
+        let needs_person = stranger.is_some_and(|id| id != SOURCE);
+        if needs_person {
+            assert!(!is_back && run.follow_advice(), "{replicas}: nothing is left to decide");
+            is_back = settle(&mut run);
+        }
         assert_eq!(violations(&run), "");
         assert!(is_back, "{replicas}, {stranger:?}: {}", run.world.borrow().history.join("\n"));
 
         let world = &mut *run.world.borrow_mut();
         let status = &world.sites[0].etcd.status;
         assert_eq!(world.sites[0].formed(), Some(SOURCE));
+        if needs_person {
+            continue;
+        }
         assert!(status.holds(ConditionType::SourcesLeft));
         assert!(status.recommendations.iter().any(|advice| advice.kind == "SourceInManifest"));
         retire_source(world, 0);

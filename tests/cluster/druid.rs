@@ -38,7 +38,7 @@ fn druids_examples_are_accepted_unchanged() {
 }
 
 /// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/rules/crd.md`.
-const ADDED: [&str; 33] = [
+const ADDED: [&str; 34] = [
     "spec.serviceAccountName",
     "spec.imagePullSecrets",
     "spec.schedulingConstraints.nodeSelector",
@@ -50,6 +50,7 @@ const ADDED: [&str; 33] = [
     "spec.etcd.settings",
     "spec.etcd.allowDowngrade",
     "status.autoscaling",
+    "status.clusterVersion",
     "status.upgrade",
     "status.recommendations",
     "status.passwordsChangedAt",

@@ -134,6 +134,11 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
         if !at(patch, "spec.sharedConfig").is_null() {
             json_patch::merge(&mut manifest, &json!({"spec": {"sharedConfig": null}}));
         }
+        // Secrets in the spec would take the place of the issued certificates.
+        if !at(patch, "spec.security.tls").is_null() {
+            let without_secrets = json!({"clientUrlTls": null, "peerUrlTls": null});
+            json_patch::merge(&mut manifest, &json!({"spec": {"etcd": without_secrets}}));
+        }
         json_patch::merge(&mut manifest, patch);
     }
 
@@ -490,6 +495,25 @@ mod tests {
             let advised = ["etcdctl defrag", "raise --quota"].map(|words| notes.contains(words));
             assert_eq!(advised, [defragment, raise], "{notes}");
         }
+    }
+
+    #[test]
+    fn issued_certificates_need_no_secrets_by_hand() {
+        let mut survey = survey();
+        for member in &mut survey.members {
+            for url in member.peer_urls.iter_mut().chain(&mut member.client_urls) {
+                *url = url.replace("http:", "https:");
+            }
+        }
+        let endpoints = vec!["https://127.0.0.1:2379".to_owned()];
+        let patch = Some(json!({"spec": {"security": {"tls": {"caSecretName": "old-ca"}}}}));
+
+        let Import { manifest, notes, faults } =
+            plan(&survey, &Wish { patch, endpoints, ..wish() });
+
+        assert_eq!(faults, [""; 0]);
+        assert!(!manifest.to_string().contains("UrlTls"), "{manifest}");
+        assert!(!notes.join("\n").contains("create the Secret"), "{notes:?}");
     }
 
     #[test]

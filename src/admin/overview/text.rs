@@ -10,6 +10,7 @@ use crate::base::text::{counted, escaped, size};
 use crate::base::util::table::aligned;
 use crate::controller::status::Phase;
 use crate::controller::status::explanations;
+use crate::controller::status::stall::WAY_OUT;
 use crate::etcd::conditions::explanation::Explanation;
 use crate::etcd::operation::OpState;
 use crate::etcd::{
@@ -339,13 +340,26 @@ pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
 /// Returns the advice about a disaster, or else the way out of a lasting stall.
 fn next_step(summary: &Summary) -> Vec<Line> {
     let disasters = advice(summary, /* about_disaster */ true);
-    match summary.way_out() {
-        Some(way_out) if is_stalled(summary) && disasters.is_empty() => vec![
-            line(Mark::Waiting, format!("  {}", clean(&way_out.action))),
-            line(Mark::Plain, format!("    {}", escaped(&way_out.command))),
-        ],
-        _ => disasters,
+    let Some(way_out) = summary.way_out() else { return disasters };
+    if !disasters.is_empty() {
+        return disasters;
     }
+
+    let mut lines = Vec::new();
+    if !is_stalled(summary) {
+        // An obstacle may pass, and a hasty step could harm a cluster. Before the bootstrap there
+        // is none, and no member's line has this cause.
+        let is_new =
+            summary.phase.as_deref().unwrap_or_default().parse() == Ok(Phase::Bootstrapping);
+        if !is_new || !summary.clusters.is_empty() || way_out.kind != WAY_OUT {
+            return lines;
+        }
+        lines.push(line(Mark::Bad, format!("  {}", clean(&way_out.evidence))));
+    }
+
+    lines.push(line(Mark::Waiting, format!("  {}", clean(&way_out.action))));
+    lines.push(line(Mark::Plain, format!("    {}", escaped(&way_out.command))));
+    lines
 }
 
 /// Lists the advice about a disaster, or all other advice.

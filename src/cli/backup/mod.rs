@@ -242,6 +242,12 @@ impl StoreArgs {
             StoreName::At(location) => return self.access.open(location).map_err(failed),
             StoreName::Of(name) => name,
         };
+        if self.access.endpoint_url.is_some() {
+            return Err(Failure::Usage(format!(
+                "--endpoint-url needs a store's URL, such as s3://BUCKET/PREFIX: the Etcd {name} \
+                 names its own endpoint"
+            )));
+        }
         let (named, etcd) = self.find_etcd(name).await?;
 
         named.store(&etcd).await?.ok_or_else(|| {

@@ -104,6 +104,20 @@ fn volume_is_deleted_only_if_others_serve_its_data() {
     }
 }
 
+#[test]
+fn source_whose_members_have_all_left_is_to_be_deleted() {
+    let mut world = at_rest(&three());
+    step(&mut world, 0);
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        lose_role(pod, WaitReason::Removed);
+    }
+
+    let advice = world.decide().status.recommendations;
+    let way_out = advice.iter().find(|it| it.kind.ends_with("WayOut")).unwrap();
+    assert!(way_out.action.contains("delete this one"), "{way_out:?}");
+}
+
 /// etcd blames a member only if a majority agrees, and otherwise the id 0.
 #[test]
 fn member_with_wrong_data_is_named_only_against_a_majority() {

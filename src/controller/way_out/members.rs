@@ -257,6 +257,14 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         }
         WaitReason::Collision => return Some(for_collision(observed, report, cause)),
         WaitReason::Removed if observed.is_to_leave(pod) => return None,
+        WaitReason::Removed if are_all_removed(observed) => {
+            let way_out = WayOut::new_volume(observed, pod);
+            let instruction = format!(
+                "If all members have moved to another Etcd, delete this one, and skip this step. {}",
+                way_out.instruction()
+            );
+            way_out.saying(instruction)
+        }
         WaitReason::Removed => WayOut::new_volume(observed, pod),
         // A member that leaves stops its etcd.
         WaitReason::EtcdCrashLooping if pod.is_leaving() => return None,
@@ -268,6 +276,10 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::Other => WayOut::repair(Cause::Release),
     };
     Some(Stall::new(cause, way_out))
+}
+
+fn are_all_removed(observed: &Derived) -> bool {
+    observed.pods.iter().all(|pod| pod.wait_reason() == Some(WaitReason::Removed))
 }
 
 fn remove(observed: &Derived, member: &Listed) -> WayOut {

@@ -190,6 +190,9 @@ fn manifest_after_a_disaster_serves_no_wrong_data() {
     let replaced = format!("{:.0}", Timestamp::now() - Duration::from_secs(1));
 
     apply_after_disaster(&main, &wanted, None);
+    main.until("Stalled", "Unknown", "no empty cluster starts");
+    let shown = main.shown();
+    assert!(shown.contains("has backups") && shown.contains("restore=latest"), "{shown}");
     take_way_out(&main, "no empty cluster starts", 0);
     repaint(&main, "red", "green");
 

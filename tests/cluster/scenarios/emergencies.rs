@@ -228,8 +228,8 @@ fn report_has_no_planted_secret() {
         "security": {"authentication": {"passwordKey": "planted1"}},
         "backup": {"store": {"prefix": "p?sv=2022-11-02&sig=planted2"}},
     }));
-    eventually(SOON, "the status quotes the key", || {
-        main.object()["status"].to_string().contains("planted1")
+    eventually(SOON, "the status says that the key is missing", || {
+        main.object()["status"].to_string().contains("has no key")
     });
 
     let folder = tempfile::tempdir().unwrap();

@@ -120,8 +120,8 @@ fn wrong_storage_is_corrected_before_a_cluster_exists() {
     too_large["storageCapacity"] = "64Gi".into();
 
     let large = Etcd::create(&limited, "large", &too_large);
-    let misspelt = ["edited", "default", "again"]
-        .map(|name| Etcd::create(&shop, name, &with_class("standrad")));
+    let misspelt =
+        ["edited", "unset", "again"].map(|name| Etcd::create(&shop, name, &with_class("standrad")));
     for etcd in &misspelt {
         eventually(SOON, "the status names the class", || {
             let status = etcd.object()["status"].to_string();
@@ -130,9 +130,9 @@ fn wrong_storage_is_corrected_before_a_cluster_exists() {
     }
     limited.kubectl(&["get", "statefulset", "large"]).ok();
 
-    let [edited, default, again] = misspelt;
+    let [edited, unset, again] = misspelt;
     edited.change(&json!({"storageClass": "standard", "replaceVolumes": true}));
-    default.change(&json!({"storageClass": null, "replaceVolumes": true}));
+    unset.change(&json!({"storageClass": null, "replaceVolumes": true}));
     large.change(&json!({"storageCapacity": "64Mi"}));
     again.delete();
     again.until_gone();
@@ -145,7 +145,7 @@ fn wrong_storage_is_corrected_before_a_cluster_exists() {
     });
     shop.kubectl(&["delete"].into_iter().chain(command.split(' ')).collect::<Vec<_>>()).ok();
 
-    for etcd in [edited, default, again, large] {
+    for etcd in [edited, unset, again, large] {
         etcd.until_ready();
     }
     assert_eq!(claims(&shop), "standard 64Mi;".repeat(3));

@@ -153,7 +153,9 @@ fn source_whose_root_has_no_password_moves_and_stays_closed() {
     main.until_joined();
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     main.until("SourcesLeft", "True", "");
-    source.delete();
+    eventually(SOON, "the source knows that it has left", || {
+        shop.kubectl(&["delete", "etcd/src", "--wait=false"]).attempt()
+    });
     source.until_gone();
     main.until_ready();
     let authentication = || etcdctl(&main, &["auth", "status"]).ok();

@@ -196,11 +196,12 @@ fn upgrade_from_178b864b_keeps_every_write() {
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn etcds_of_178b864b_stay_usable_under_the_new_defaults() {
     let installed = install_release("178b864b");
-    let shop = installed.namespace();
-    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
-    let open = Etcd::create(&shop, "open", &spec(1, IMAGE_3_6));
+    // Each writer needs a namespace of its own.
+    let [shop, second, third] = [(); 3].map(|()| installed.namespace());
+    let source = Source::serving(&third, "old", 1, IMAGE_3_6);
+    let open = Etcd::create(&second, "open", &spec(1, IMAGE_3_6));
     let asleep = Etcd::create(&shop, "asleep", &spec(1, IMAGE_3_6));
-    let joined = Etcd::create(&shop, "joined", &joining(2, IMAGE_3_6, &source.bootstrap()));
+    let joined = Etcd::create(&third, "joined", &joining(2, IMAGE_3_6, &source.bootstrap()));
     let closed = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     let all = [&open, &asleep, &joined, &closed];
     joined.until_joined();
@@ -223,7 +224,7 @@ fn etcds_of_178b864b_stay_usable_under_the_new_defaults() {
 
     for etcd in all {
         let patch = r#"--patch={"spec": {"etcd": {"defragmentationSchedule": "0 3 * * 0"}}}"#;
-        shop.kubectl(&["patch", "etcd", &etcd.name, "--type=merge", patch]).ok();
+        etcd.shop.kubectl(&["patch", "etcd", &etcd.name, "--type=merge", patch]).ok();
     }
     shop.kubectl(&["scale", "etcd", "asleep", "--replicas=1"]).ok();
     asleep.until_ready();
