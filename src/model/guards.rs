@@ -300,14 +300,14 @@ const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
             Formed(3),
             RestoreNamespace { has_data: true },
             Change::Nothing,
-            "names no step that works",
+            "needs DeleteEarlierObjects",
         ),
         (
             "Adopt statuses",
             Formed(3),
             RestoreNamespace { has_data: false },
             Change::Nothing,
-            "names no step that works",
+            "the advised deletion never ends",
         ),
         (
             "RecreateAsItWas orphans",

@@ -246,7 +246,14 @@ groups:
   values:
     storageClass: [fast, slow]
     storageCapacity: [12Gi]
+
+- with: {replaceVolumes: true, storageCapacity: 24Gi}
+  values:
     autoscaling.storage: [{maxQuota: 16Gi}]
+
+- with: {storageCapacity: 24Gi}
+  values:
+    replaceVolumes: [true]
 
 - with: {etcd.allowDowngrade: true}
   values:

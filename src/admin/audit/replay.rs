@@ -3,12 +3,12 @@
 use std::cell::LazyCell;
 use std::collections::HashSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::admin::audit::query::{Entry, Evidence};
 use crate::base::util::tree::Tree;
 use crate::etcd::raw::at;
-use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, RuleLevel};
+use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, ORPHAN_DELETE, RuleLevel};
 use crate::webhook::admission::{EtcdRequest, Policy, Unchecked, check_review, rejecting_rules};
 use crate::webhook::audit::{
     Decision, RecordedLevels, Redacted, Stage, is_removed_within, restored,
@@ -202,5 +202,12 @@ fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> 
         object: &object,
         old_object: &old_object,
     };
-    Ok(request.to_review())
+    let mut review = request.to_review();
+
+    // A record has no options, but only this policy breaks that rule.
+    if entry.rules().contains(&ORPHAN_DELETE) {
+        let options = json!({"request": {"options": {"propagationPolicy": "Orphan"}}});
+        json_patch::merge(&mut review, &options);
+    }
+    Ok(review)
 }

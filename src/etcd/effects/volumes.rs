@@ -32,13 +32,17 @@ pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
     }
 
     // Admission doesn't see the PVCs, which earlier specs and autoscaling have shaped.
+    // Without a size in the spec or from autoscaling, each volume keeps its own.
+    let [was_scaled, is_scaled] = edit.both(|desired| desired.spec.autoscaling.storage.is_some());
+    let has_size = new.is_some() || is_scaled;
+    let has_class = edit.both(Desired::storage_class)[1].is_some();
     let (field, who) = match edit.change(Desired::storage_class) {
         Some([_, Some(_)]) => (CLASS_FIELD, "every member on another storage class"),
         _ if shrinks => (CAPACITY_FIELD, "every member"),
-        _ if edit.changes(|desired| desired.spec.replace_volumes) => {
+        _ if (has_size || has_class) && edit.changes(|desired| desired.spec.replace_volumes) => {
             (REPLACE_FIELD, "every member with a larger PVC, or one of another class,")
         }
-        _ if edit.both(|desired| desired.spec.autoscaling.storage.is_some()) == [true, false] => {
+        _ if was_scaled && !is_scaled && has_size => {
             (AUTOSCALING_FIELD, "every member whose PVC has grown")
         }
         Some(_) => {

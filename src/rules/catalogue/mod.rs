@@ -23,6 +23,8 @@ pub(crate) use row::{WarningCheck, WarningRule};
 pub(crate) const TYPE: &str = "type";
 /// Id of the rule about two Etcds.
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
+/// The rule that reads the options of a deletion.
+pub(crate) const ORPHAN_DELETE: &str = "orphan-delete";
 /// Id of the warning that mutation gives for each URL whose spelling was changed.
 pub(crate) const CANONICAL_URL: &str = "canonical-url";
 /// Id of the warning about a key without a value, which only kubectl's copy of the manifest may

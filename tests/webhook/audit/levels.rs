@@ -381,7 +381,8 @@ async fn each_rule_follows_its_own_level_alone() {
             .iter()
             .filter(|other| other.id != rule.id)
             .map(|other| format!("{}=off,", other.id));
-        let others: String = others.collect();
+        // With the controller, these two warnings reject a store that gets no backups.
+        let others = others.collect::<String>() + "store-without-provider=off,field-ignored=off,";
 
         for level in ["reject", "warn"] {
             let levels = format!("--rule-levels={others}{}={level}", rule.id);

@@ -55,6 +55,7 @@ fn valid_cases(step: usize) -> Vec<Case> {
     let all = [samples(|group| &group.values), samples(|group| &group.edges)].concat().concat();
     let of_values = all.iter().map(|sample| {
         let mut new = crate::support::reviews::etcd();
+        new["metadata"]["annotations"] = json!({"etcd-warden.dev/allow-insecure": "true"});
         new["spec"] = spec_with([sample]);
         let settings =
             Settings { controller_user: Some("controller".to_owned()), ..Settings::default() };

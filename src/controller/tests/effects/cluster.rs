@@ -73,6 +73,15 @@ impl Cluster {
         }
     }
 
+    /// Gives the members PVCs of this class, as an earlier spec may have.
+    pub(super) fn set_class(&mut self, class: &str) {
+        for pod in &mut self.world.pods {
+            let claim = pod.claim.as_mut().unwrap();
+            claim.class = Some(class.to_owned());
+            self.world.claims.insert(pod.name.clone(), claim.clone());
+        }
+    }
+
     /// Reconciles until nothing changes.
     pub(super) fn run(&mut self) {
         self.world.installation.platform.allowances.service_accounts = vec!["other".to_owned()];
@@ -280,6 +289,7 @@ impl Cluster {
             report.security.logins = has_token_key.then(Logins::default);
             report.security.authentication = has_token_key.then_some(authentication);
             report.etcd_version = image(&set).unwrap().strip_prefix("etcd:v").map(str::to_owned);
+            report.usage.database_bytes = 20_480;
             (report.members, report.holds_v2) = (listed.clone(), Some(false));
         }
     }

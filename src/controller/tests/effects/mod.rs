@@ -59,8 +59,10 @@ fn spec_schema() -> Value {
 /// Returns the warnings about a change or a creation, or `None` if it is rejected.
 fn review(old: Option<(&Value, &World)>, new: &Value) -> Option<Vec<Warning>> {
     let text = |spec: &Value| {
-        let metadata =
-            json!({"name": "main", "namespace": "shop", "finalizers": [LEAVE_FINALIZER]});
+        let metadata = json!({
+            "name": "main", "namespace": "shop", "finalizers": [LEAVE_FINALIZER],
+            "annotations": {"etcd-warden.dev/allow-insecure": "true"},
+        });
         json!({
             "metadata": metadata,
             "spec": spec,
@@ -105,6 +107,10 @@ impl Trial {
         if new["replaceVolumes"] == true && (old["replaceVolumes"] != true || ends_growth) {
             after.set_volumes("1Ti");
         }
+        let begins_to_replace = new["replaceVolumes"] == true && old["replaceVolumes"] != true;
+        if begins_to_replace && new["storageClass"].as_str().is_some_and(|it| !it.is_empty()) {
+            after.set_class("former");
+        }
         (after.world.etcd.spec, after.world.etcd.generation) = (etcd(new).spec, 3);
         after.run();
 
@@ -116,16 +122,19 @@ impl Trial {
                 .flat_map(|warning| [&warning.text, " "])
                 .collect()
         };
-        // These changes take effect later: when members are busy or trust both CAs, or when the
-        // source has left.
+        // These changes take effect later: when members are busy or trust both CAs, when the
+        // source has left, or when autoscaling has chosen a size.
         let is_shared = before.members.iter().any(|name| name.starts_with("src"));
         let is_about_users = |id| {
             ["authentication is", "password", "the user "]
                 .iter()
                 .any(|word| said(id).contains(word))
         };
+        let awaits_scaled_size =
+            new["storageCapacity"].is_null() && new["autoscaling"]["storage"].is_object();
         let is_due_later = |id| {
             id == "restart" && said(id).contains("may be")
+                || id == "volumes-replaced" && awaits_scaled_size
                 || after.refuses_peer_ca()
                 || is_shared && (is_about_users(id) || !said("downgrade").is_empty())
         };

@@ -7,11 +7,14 @@ use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{Field, Operator, Spec};
 use crate::rules::finding::{Finding, Report, forbidden, required, unsupported};
 use crate::rules::input::security::{
-    AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_CLIENTS, TLS_FIELDS,
+    AUTH_SECRET, AUTHENTICATION, CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TLS_FIELDS,
 };
-use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
+use crate::rules::input::{CLIENT_TLS, PEER_TLS, STORE, STORE_PROVIDER, Settings, View};
 
 const ALLOW_INSECURE_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-insecure]";
+/// The fields that decide whether the default demands TLS.
+const DEFAULT_FIELDS: &[&str] =
+    &[PEER_TLS, CLIENT_TLS, ISSUED, PEER_AUTO_TLS, CLIENT_AUTO_TLS, ALLOW_INSECURE_FIELD];
 const MOVE_CLIENTS_TO_TLS_FIX: &str = "write \"tls: {}\" and \"plainClients: true\", move the \
                                        clients to https, and then remove plainClients";
 
@@ -38,7 +41,8 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
         let found =
             if is_demanded { found } else { found.map(|it| explain_default(it, view, open)) };
         // A stored Etcd without TLS may take the steps that lead to TLS.
-        report.add(found.map(|it| it.same_at(port.field(TlsSource::Own), "").reads(TLS_FIELDS)));
+        let reads = if is_demanded { TLS_FIELDS } else { DEFAULT_FIELDS };
+        report.add(found.map(|it| it.same_at(port.field(TlsSource::Own), "").reads(reads)));
     }
 }
 
