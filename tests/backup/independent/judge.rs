@@ -259,9 +259,9 @@ impl World {
         }
 
         let verdict = match result {
-            Ok(found) => {
-                self.judge_state(wanted, &found, is_offered).map(|how| format!("{how}: by {kind}"))
-            }
+            Ok(found) => self
+                .judge_state(wanted, &found, is_offered, offered)
+                .map(|how| format!("{how}: by {kind}")),
             Err(refusal) if is_offered && is_promised => {
                 Err(format!("list offers it, but: {refusal}"))
             }
@@ -284,6 +284,7 @@ impl World {
         wanted: &Wanted,
         found: &Found,
         is_offered: bool,
+        offered: &[(Timestamp, Timestamp)],
     ) -> Result<&'static str, String> {
         let (steps, state, (from, until)) = (&self.record.steps, &found.state, found.printed);
         // A printed time has whole seconds.
@@ -315,6 +316,15 @@ impl World {
             Wanted::Latest | Wanted::Time(_) => false,
         };
 
+        // If the backups end before a rewind, nothing in the store shows that timeline.
+        let is_never_uploaded = match *wanted {
+            Wanted::Index(place, _) | Wanted::Revision(place) => {
+                let first = steps.iter().find(|step| step.branch == steps[place].branch).unwrap();
+                first.branch > 0 && offered.iter().all(|(_, until)| *until < first.acknowledged)
+            }
+            Wanted::Latest | Wanted::Time(_) => false,
+        };
+
         match (is_wanted, is_of_printed_time) {
             _ if !found.is_newest_or_named
                 && !matches!(wanted, Wanted::Time(_) | Wanted::Latest) =>
@@ -324,6 +334,9 @@ impl World {
             (true, true) => Ok("exact"),
             (false, true) if is_of_later_branch && !is_offered => {
                 Ok("exact for the newest timeline, which alone has the number")
+            }
+            (false, true) if is_never_uploaded => {
+                Ok("exact for the store's newest timeline, since a later one has no backup")
             }
             _ if steps.iter().any(is_unknown) && steps.iter().all(|step| step.state != *state) => {
                 Ok("unknown to the clients")

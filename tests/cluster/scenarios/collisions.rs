@@ -64,7 +64,7 @@ fn etcd_with_the_name_of_its_source_is_told_to_take_another() {
 
     // The webhook would recognize the name of the Service.
     let mut bootstrap = source.bootstrap();
-    let address = shop.kubectl(&["get", "pod", &source.member(0), "-o=jsonpath={.status.podIP}"]);
+    let address = shop.kubectl(&["get", "pod", "src-0", "-o=jsonpath={.status.podIP}"]);
     bootstrap["clientEndpoints"] = json!([format!("http://{}:2379", address.ok())]);
     let mut spec = joining(1, IMAGE_3_6, &bootstrap);
     spec["memberNamePrefix"] = json!("new");
