@@ -3,11 +3,11 @@
 
 use serde_json::{Value, json};
 
-use super::changes::RESCUE;
+use super::changes::{RESCUE, from};
 use super::kubernetes::{Kubernetes, task};
 use super::pairs::until;
 use super::run::Run;
-use super::world::World;
+use super::world::{SOURCE, World};
 use crate::base::member::MemberId;
 use crate::controller::observe::node::Placement;
 use crate::controller::way_out::{Action, Cause, Command, Edit, ObjectChange, Stall};
@@ -90,9 +90,11 @@ impl Run {
             | Edit::MoveBackups(_) => {
                 world.update(at, |manifest| json_patch::merge(manifest, &patch_of(edit).unwrap()))
             }
-            Edit::Recreate | Edit::RecreateWithoutSource | Edit::StartEmpty(_) | Edit::Rename => {
-                world.delete(at)
-            }
+            Edit::Recreate
+            | Edit::RecreateWithoutSource
+            | Edit::ImportAgain
+            | Edit::StartEmpty(_)
+            | Edit::Rename => world.delete(at),
         };
         if !is_admitted {
             world.violation(format!("admission rejects the way out {edit:?}"));
@@ -103,14 +105,28 @@ impl Run {
             world.create_under_another_name(at);
         }
         drop(world);
-        let keeps_claims = matches!(edit, Edit::Recreate | Edit::RecreateWithoutSource);
+        let keeps_claims =
+            matches!(edit, Edit::Recreate | Edit::RecreateWithoutSource | Edit::ImportAgain);
         if keeps_claims || matches!(edit, Edit::StartEmpty(_) | Edit::JoinAgain(_)) {
             self.create_again(at, keeps_claims);
         }
         if *edit == Edit::RecreateWithoutSource {
             self.world.borrow_mut().sites[at].etcd.spec.etcd.bootstrap_with_existing_cluster = None;
         }
+        if *edit == Edit::ImportAgain {
+            self.import_source(at);
+        }
         true
+    }
+
+    /// Writes the source's present members into the spec.
+    fn import_source(&self, at: usize) {
+        let world = &mut *self.world.borrow_mut();
+        let members = world.members(SOURCE).into_iter();
+        let members = members.map(|member| json!({"name": member.name, "peerUrls": member.urls}));
+        if let Some(source) = &mut world.sites[at].etcd.spec.etcd.bootstrap_with_existing_cluster {
+            source.members = from(members.collect());
+        }
     }
 
     /// Waits for the deletion of an Etcd, and applies its manifest again.
@@ -161,6 +177,7 @@ pub(super) fn patch_of(edit: &Edit) -> Option<Value> {
         Edit::Correct(_)
         | Edit::Recreate
         | Edit::RecreateWithoutSource
+        | Edit::ImportAgain
         | Edit::Rename
         | Edit::JoinAgain(_)
         | Edit::StartEmpty(_) => None,

@@ -67,6 +67,19 @@ fn lose_source_member(run: &mut Run) {
 }
 
 #[test]
+fn manifest_that_lacks_a_source_member_is_imported_again() {
+    let outdated = || {
+        let run = begin(&one(3, 3, None), "");
+        run.world.borrow_mut().sites[0].change(|etcd| {
+            etcd.spec.etcd.bootstrap_with_existing_cluster.as_mut().unwrap().members.pop();
+        });
+        run
+    };
+    let taken = take_each(outdated, |world| world.sites[0].formed() == Some(SOURCE));
+    assert_eq!(taken, [Action::Edit(Edit::ImportAgain)]);
+}
+
+#[test]
 fn cancellation_with_a_dead_source_member_ends() {
     let cancel = |run: &mut Run| {
         lose_source_member(run);

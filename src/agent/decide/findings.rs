@@ -4,6 +4,7 @@
 use super::entry::places;
 use super::facts::Facts;
 use super::peer::PeerMember;
+use crate::agent::membership::preflight::mistake_in_source;
 use crate::base::member::Report;
 use crate::etcd::{Minor, Release};
 
@@ -25,6 +26,8 @@ pub(crate) fn add_findings(report: &mut Report, facts: &Facts, stored: &StoredCl
     volume.source_left = origin.is_none() && has_source_left(facts, stored);
     report.stamp.cluster.cluster_version =
         cluster_version(facts, stored).map(|version| version.to_string());
+    report.stamp.cluster.misnames_source = facts.identity().is_none()
+        && facts.live().is_some_and(|live| mistake_in_source(&facts.config, live).is_some());
 
     // A copy has the id of the original's member.
     if origin.is_some() || is_foreign {

@@ -126,6 +126,11 @@ pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Opt
         .or_else(|| check_source_members(config, live))
 }
 
+/// Returns what the spec has wrong about its source. Only a new Etcd can correct that.
+pub(crate) fn mistake_in_source(config: &Config, live: &Live) -> Option<Blocked> {
+    another_cluster(config, live).or_else(|| check_source_members(config, live))
+}
+
 /// Checks that the image isn't too new for the source cluster.
 fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;

@@ -323,6 +323,7 @@ pub(crate) fn describe_volume(
     // `add_findings` sets these while etcd doesn't run.
     report.stamp.volume.is_foreign = false;
     report.stamp.volume.source_left = false;
+    report.stamp.cluster.misnames_source = false;
 
     let identity = data.identity().or_else(|| own?.identity());
     (report.id, report.cluster) =

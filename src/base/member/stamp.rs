@@ -107,6 +107,9 @@ pub(crate) struct ClusterFindings {
     /// Whether the member that the agent is to remove isn't the one that the request describes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rejects_eviction: bool,
+    /// Whether the member is yet to join, and the spec doesn't describe the cluster that answers.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) misnames_source: bool,
     /// Which voters of other owners answer, while this member doesn't serve.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) probe: Option<VoterProbe>,

@@ -30,6 +30,8 @@ pub(crate) enum Edit {
     Recreate,
     /// The same, and the new Etcd names no source.
     RecreateWithoutSource,
+    /// The same, and the new Etcd names the source's present members.
+    ImportAgain,
     /// The Etcd is deleted, and created under another name.
     Rename,
     /// The Etcd is deleted, and created again without these volumes.

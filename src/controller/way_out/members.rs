@@ -235,6 +235,9 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::ApiServer => WayOut::repair(Cause::ApiServer(pod.name.clone())),
         WaitReason::Certificate => WayOut::repair(Cause::Secret),
         WaitReason::Authentication => correct(observed, "spec.etcd.authSecretRef"),
+        WaitReason::SourceMismatch if report.stamp.cluster.misnames_source => {
+            WayOut::edit(&observed.etcd, Edit::ImportAgain)
+        }
         WaitReason::SourceMismatch => WayOut::repair(Cause::Manual("migrate.md#if-the-move-waits")),
         WaitReason::OtherLearner => {
             let mut learners = report.members.iter().filter(|member| member.learner);

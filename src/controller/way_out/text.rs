@@ -72,6 +72,10 @@ impl Edit {
                  keeps them, and create it again without spec.etcd.bootstrapWithExistingCluster",
                 delete,
             ),
+            Self::ImportAgain => with_command(
+                "Delete the Etcd, which keeps its PVCs, and import the source again",
+                delete,
+            ),
             Self::Rename => {
                 with_command("Delete this Etcd, and create it under another name", delete)
             }

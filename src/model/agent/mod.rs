@@ -16,7 +16,7 @@ use crate::agent::decide::{
 };
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{awaits_list, blocker_of_leave, id_to_remove};
-use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
+use crate::agent::membership::preflight::{Room, blocker_of_rejoin, mistake_in_source};
 use crate::agent::report::reporter::describe_volume;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::base::member::stamp::RestoredVolume;
@@ -718,6 +718,9 @@ impl Agent {
         if self.endpoints.sees_foreign {
             self.world.borrow_mut().violation("a member joins a foreign cluster".to_owned());
             return None;
+        }
+        if let Some(blocked) = mistake_in_source(&facts.config, live) {
+            return Some(blocked);
         }
 
         pause().await;

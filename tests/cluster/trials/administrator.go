@@ -172,6 +172,9 @@ func (a *administrator) followCommands(hindered object) bool {
 			err := a.runAdvice(words)
 			return err != nil && err != errPrepared
 		})
+		if !hasFailed && strings.Contains(message, "import the source again") {
+			a.importSource()
+		}
 		a.attempts.record(fmt.Sprint(sequence), hasFailed)
 		return true
 	}

@@ -133,13 +133,17 @@ func (t *trial) createSource(main object, s shape) {
 	} else {
 		t.createEtcd(source)
 	}
+	main.set("spec.etcd.bootstrapWithExistingCluster", t.describeSource(scheme, s.sourceMembers))
+}
+
+// describeSource returns the part of a spec that names a source with so many members.
+func (t *trial) describeSource(scheme string, count int) object {
 	var members []object
-	for ordinal := range s.sourceMembers {
+	for ordinal := range count {
 		name := fmt.Sprint(t.source, "-", ordinal)
 		members = append(members, parse(`{name: %s, peerUrls: ["%s://%s:2380"]}`, name, scheme, t.sourceHost(name)))
 	}
-	join := parse(`clientEndpoints: ["%s://%s-client.%s.svc:2379"]`, scheme, t.source, t.namespace)
-	main.set("spec.etcd.bootstrapWithExistingCluster", join.set("members", members))
+	return parse(`clientEndpoints: ["%s://%s-client.%s.svc:2379"]`, scheme, t.source, t.namespace).set("members", members)
 }
 
 func (t *trial) addStore(main object) {

@@ -33,6 +33,20 @@ func (t *trial) upgradeDuringMove(random *rand.Rand) error {
 	return nil
 }
 
+// importSource waits for the deletion of `main`, and gives its manifest the source's present members.
+func (t *trial) importSource() {
+	manifest := t.manifests["main"]
+	if !within(3*time.Minute, func() bool { return etcds.named(t.namespace, "main") == nil }) {
+		return
+	}
+	scheme := "http"
+	if manifest.get("spec.security.tls") != nil {
+		scheme = "https"
+	}
+	t.note("etcds/main: import the source again")
+	manifest.set("spec.etcd.bootstrapWithExistingCluster", t.describeSource(scheme, len(t.sourceMembers())))
+}
+
 // applyFirstManifest does what `kubectl apply --force` does with the manifest that began the move. Mostly the move has ended.
 func (t *trial) applyFirstManifest(random *rand.Rand) error {
 	if random.IntN(4) > 0 && t.endMigration(random) == nil {
