@@ -80,6 +80,23 @@ fn manifest_that_lacks_a_source_member_is_imported_again() {
 }
 
 #[test]
+fn join_goes_on_with_a_new_volume_if_the_disk_fails() {
+    let mut run = begin(&one(3, 1, None), "");
+    assert!(until(&mut run, |world| world.sites[0].claims.contains_key(&0)));
+    {
+        let site = &mut run.world.borrow_mut().sites[0];
+        site.read_only = site.claims.get(&0).cloned();
+    }
+
+    let actions = await_stall(&mut run);
+    let [Action::Repair(Cause::Storage), new_volume] = &actions[..] else { panic!("{actions:?}") };
+    assert!(matches!(new_volume, Action::Change(ObjectChange::SetVolumeAside { .. })));
+    assert!(run.carry_out(0, new_volume));
+    assert!(until(&mut run, |world| world.sites[0].formed() == Some(SOURCE)), "it doesn't join");
+    conclude(&run, "a failing disk").unwrap_or_else(|found| panic!("{found}"));
+}
+
+#[test]
 fn cancellation_with_a_dead_source_member_ends() {
     let cancel = |run: &mut Run| {
         lose_source_member(run);

@@ -272,7 +272,12 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         // A member that leaves stops its etcd.
         WaitReason::EtcdCrashLooping if pod.is_leaving() => return None,
         WaitReason::EtcdCrashLooping => WayOut::repair(Cause::Member),
-        WaitReason::Configuration if pod.has_failing_disk() => WayOut::repair(Cause::Storage),
+        // Once the cluster is recorded, `change::returning` advises on the volume.
+        WaitReason::Configuration if pod.has_failing_disk() => {
+            let can_join = observed.is_joining() && observed.record.is_none();
+            let new_volume = can_join.then(|| WayOut::new_volume(observed, pod));
+            return Some(Stall::new(cause, WayOut::repair(Cause::Storage)).or(new_volume));
+        }
         WaitReason::Configuration => correct(observed, "spec.etcd")
             .saying("Correct the spec, or the image, Secret or storage that it names"),
         WaitReason::Restoring | WaitReason::RestoreFailed => WayOut::repair(Cause::BackupStore),

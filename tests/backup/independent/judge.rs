@@ -95,7 +95,10 @@ impl World {
 
     fn list(&mut self) -> Vec<(Timestamp, Timestamp)> {
         let listed = String::from_utf8(self.command("list", &[]).stdout).unwrap();
-        let periods = listed.lines().filter_map(|line| line.strip_prefix("  ")?.split_once(" to "));
+        // A warning about rivals also has periods, each after its flag.
+        let rows = listed.lines().filter_map(|line| line.strip_prefix("  "));
+        let periods =
+            rows.filter(|row| !row.starts_with("--")).filter_map(|row| row.split_once(" to "));
         periods.map(|(from, until)| (parse_time(from), parse_time(until))).collect()
     }
 
