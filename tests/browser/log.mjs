@@ -30,7 +30,7 @@ export function record(number, count) {
     manifest: {
       apiVersion: 'druid.gardener.cloud/v1alpha1',
       kind: 'Etcd',
-      metadata: { name: `etcd-${number % 500}`, namespace, annotations: { note: number === 1 ? HOSTILE : 'none' } },
+      metadata: { name: `etcd-${number % 500}`, namespace, ...(number === 1 && { annotations: { note: HOSTILE } }) },
       spec: { replicas: -number, labels: { app: 'etcd' }, backup: {}, etcd: { quota: '8Gi', serverPort: 2380 } },
     },
     ...(update ? { before: [{ path: '/spec/replicas', value: 3 }] } : {}),

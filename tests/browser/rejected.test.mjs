@@ -111,7 +111,7 @@ test('a page whose input has ended watches nothing', async (t) => {
   await page.getByText('Watching standard input').waitFor();
   program.stdin.end();
   await page.getByText('The input has ended').waitFor();
-  assert.equal(await page.locator('.empty:visible').innerText(), 'No rejections');
+  assert.equal(await page.locator('.empty:visible').innerText(), 'No rejection was read');
   await close();
 });
 
@@ -154,7 +154,7 @@ test('new records leave filter, open entry, focus and scroll position alone', as
     isSelected: String(it.ownerDocument.getSelection()).includes('replicas: -40'),
     filters: [...it.ownerDocument.querySelectorAll('input, select')].map((filter) => filter.value),
   }));
-  const wanted = { isOpen: true, hasFocus: true, top: 0, isSelected: true, filters: ['negative', 'ports', ''] };
+  const wanted = { isOpen: true, hasFocus: true, top: 0, isSelected: true, filters: ['negative', 'ports', '', '', ''] };
   const assertUndisturbed = async () => {
     const { top, ...rest } = await state();
     assert.deepEqual({ ...rest, top: Math.abs(top) <= 1 ? 0 : top }, wanted);
@@ -185,7 +185,7 @@ test('a chosen filter stays when its last record is dropped', async (t) => {
   await page.getByLabel('Text').focus();
   await append(many(200, (at) => attempt(3 + 40 * at)));
   assert.equal(await status(page), '0 of 200 entries shown');
-  assert.equal(await page.locator('.empty:visible').innerText(), 'No entry matches these filters.');
+  assert.match(await page.locator('.empty:visible').innerText(), /^No entry matches these filters\. Older records aren't on this page/);
   assert.deepEqual(await page.getByLabel('Namespace').locator('option').allTextContents(), ['all', 'team-2', 'team-3']);
   assert.equal(await page.locator('input:focus').count(), 1);
   await close();
@@ -241,7 +241,7 @@ test('a log that was not read has no headline about its rejections', async (t) =
 });
 
 test('a removed value is explained once, is in no fix, and may differ', async (t) => {
-  const { page, append, close } = await follow(t, 2);
+  const { page, append, close } = await follow(t, 1);
   assert.equal(await page.getByText('stands for a value').isVisible(), false);
   const message = 'Invalid value: "(removed)": is no size; write a whole number, such as "(removed)"';
   await append(many(3, () => ({ ...attempt(7), violations: [{ rule: 'env', field: 'spec.replicas', cause: 'FieldValueInvalid', message }] })));

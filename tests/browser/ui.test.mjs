@@ -28,7 +28,8 @@ function etcd(number) {
   const at = '2026-12-20T10:00:00Z';
   const isDown = number % 500 === 499;
   const text = isDown ? HOSTILE : 'fine';
-  const conditions = [{ type: 'Ready', status: isDown ? 'False' : 'True', reason: text, message: text, lastTransitionTime: at, lastUpdateTime: at }];
+  const condition = (type, reason) => ({ type, status: isDown ? 'False' : 'True', reason, message: text, lastTransitionTime: at, lastUpdateTime: at });
+  const conditions = [condition('Ready', isDown ? 'QuorumLost' : text), condition('AllMembersUpdated', text)];
   return {
     apiVersion: 'druid.gardener.cloud/v1alpha1',
     kind: 'Etcd',
