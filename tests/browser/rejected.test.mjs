@@ -43,7 +43,7 @@ async function follow(t, count) {
   const append = async (records) => {
     appendFileSync(path, records.map((it) => `${JSON.stringify(it)}\n`).join(''));
     total += records.length;
-    await started.page.getByText(new RegExp(`^${total.toLocaleString('en')} requests`)).waitFor();
+    await started.page.getByText(new RegExp(`^${total.toLocaleString('en')} ${total === 1 ? 'request\\b' : 'requests'}`)).waitFor();
   };
   await append([]);
   return { ...started, append };
