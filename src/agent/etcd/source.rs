@@ -1,8 +1,9 @@
-//! Detects mistakes in the client endpoints of a source cluster, by what answers there and what
-//! doesn't.
+//! Detects mistakes in the client endpoints and the members of a source cluster, by what answers
+//! there and what doesn't.
 
-use crate::base::member::{Config, WaitReason};
+use crate::base::member::{Config, Source, WaitReason};
 use crate::etcd::MemberUrl;
+use crate::etcd::source_names::needs_alias;
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::entry::{is_sibling, urls};
@@ -10,7 +11,7 @@ use crate::agent::decide::facts::{Live, Member, Unseen};
 
 /// How to correct the spec before the join is complete: the admission rules freeze the part about
 /// the source cluster.
-pub(crate) const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
+const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
     one, whose members and endpoints are frozen while it joins";
 
 /// Returns why the observed cluster is not the cluster to join, or `None`. The cluster must have a
@@ -39,6 +40,53 @@ pub(crate) fn another_cluster(config: &Config, live: &Live) -> Option<Blocked> {
         spec.join(", ")
     );
     Some(Blocked::new(WaitReason::SourceMismatch, message))
+}
+
+/// Returns what the spec has wrong about its source. Only a new Etcd can correct that.
+pub(crate) fn mistake_in_source(config: &Config, live: &Live) -> Option<Blocked> {
+    another_cluster(config, live).or_else(|| check_source_members(config, live))
+}
+
+/// Checks that the spec has every member of the source cluster. This must hold until the join is
+/// complete.
+pub(crate) fn check_source_members(config: &Config, live: &Live) -> Option<Blocked> {
+    let source = config.source.as_ref()?;
+    let mut others = live.members.iter().filter(|member| !is_sibling(config, member));
+    let fault = others.find_map(|member| describe_member_mistake(source, member))?;
+    Some(Blocked::new(WaitReason::SourceMismatch, format!("{fault}{RECREATE_ETCD}")))
+}
+
+/// Describes what the spec has wrong about a live member.
+fn describe_member_mistake(source: &Source, member: &Member) -> Option<String> {
+    let live = urls(&member.peer_urls);
+    let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live));
+    match (source.members.get(&member.name), by_url) {
+        (_, Some((_, listed))) if needs_alias(&member.name) => {
+            describe_url_mismatch(member, listed)
+        }
+        (Some(listed), _) => describe_url_mismatch(member, listed),
+        (None, Some((name, _))) => {
+            Some(format!("the spec calls {} by the name {name}: correct it", member.title()))
+        }
+        (None, None) => Some(format!("{} is not in the spec's members: add it", member.title())),
+    }
+}
+
+/// Describes how the spec's URLs of a member differ from the live URLs. Live URLs that the spec
+/// leaves out may be private.
+fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
+    let live = urls(&member.peer_urls);
+    let unknown = listed.iter().find(|url| !live.contains(&MemberUrl::read(url)));
+    match unknown {
+        Some(url) => Some(format!(
+            "the spec has {url} for {}, which it does not advertise: correct it",
+            member.title()
+        )),
+        None if listed.is_empty() => {
+            Some(format!("the spec has no peer URL of {}: add one", member.title()))
+        }
+        None => None,
+    }
 }
 
 /// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port

@@ -1,15 +1,13 @@
 //! Checks that etcd itself would do too late. Before a member is added, these checks compare the
 //! spec with the live cluster, and the cluster with what this pod can hold.
 
-use crate::base::member::{Config, Source, WaitReason};
-use crate::etcd::MemberUrl;
+use crate::base::member::{Config, WaitReason};
 
-use crate::agent::decide::entry::{is_sibling, urls};
+use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::{Facts, Live, Member};
 use crate::agent::decide::findings::StoredCluster;
 use crate::agent::decide::{Blocked, obstacles_to_add};
-use crate::agent::etcd::source::{RECREATE_ETCD, another_cluster};
-use crate::etcd::source_names::needs_alias;
+use crate::agent::etcd::source::{another_cluster, check_source_members};
 use crate::etcd::{Minor, Release};
 
 /// The size of the cluster's data, and the space that this pod has for the data.
@@ -126,11 +124,6 @@ pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Opt
         .or_else(|| check_source_members(config, live))
 }
 
-/// Returns what the spec has wrong about its source. Only a new Etcd can correct that.
-pub(crate) fn mistake_in_source(config: &Config, live: &Live) -> Option<Blocked> {
-    another_cluster(config, live).or_else(|| check_source_members(config, live))
-}
-
 /// Checks that the image isn't too new for the source cluster.
 fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
@@ -243,48 +236,6 @@ fn version_mismatch(own: Release, other: &str, Release { minor, .. }: Release) -
         minor.next()
     );
     Blocked::new(WaitReason::Version, message)
-}
-
-/// Checks that the spec has every member of the source cluster. This must hold until the join is
-/// complete.
-fn check_source_members(config: &Config, live: &Live) -> Option<Blocked> {
-    let source = config.source.as_ref()?;
-    let mut others = live.members.iter().filter(|member| !is_sibling(config, member));
-    let fault = others.find_map(|member| describe_member_mistake(source, member))?;
-    Some(Blocked::new(WaitReason::SourceMismatch, format!("{fault}{RECREATE_ETCD}")))
-}
-
-/// Describes what the spec has wrong about a live member.
-fn describe_member_mistake(source: &Source, member: &Member) -> Option<String> {
-    let live = urls(&member.peer_urls);
-    let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live));
-    match (source.members.get(&member.name), by_url) {
-        (_, Some((_, listed))) if needs_alias(&member.name) => {
-            describe_url_mismatch(member, listed)
-        }
-        (Some(listed), _) => describe_url_mismatch(member, listed),
-        (None, Some((name, _))) => {
-            Some(format!("the spec calls {} by the name {name}: correct it", member.title()))
-        }
-        (None, None) => Some(format!("{} is not in the spec's members: add it", member.title())),
-    }
-}
-
-/// Describes how the spec's URLs of a member differ from the live URLs. Live URLs that the spec
-/// leaves out may be private.
-fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
-    let live = urls(&member.peer_urls);
-    let unknown = listed.iter().find(|url| !live.contains(&MemberUrl::read(url)));
-    match unknown {
-        Some(url) => Some(format!(
-            "the spec has {url} for {}, which it does not advertise: correct it",
-            member.title()
-        )),
-        None if listed.is_empty() => {
-            Some(format!("the spec has no peer URL of {}: add one", member.title()))
-        }
-        None => None,
-    }
 }
 
 /// etcd allocates the current and the next WAL file in advance.

@@ -14,9 +14,10 @@ use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::{
     Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
 };
+use crate::agent::etcd::source::mistake_in_source;
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{awaits_list, blocker_of_leave, id_to_remove};
-use crate::agent::membership::preflight::{Room, blocker_of_rejoin, mistake_in_source};
+use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
 use crate::agent::report::reporter::describe_volume;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::base::member::stamp::RestoredVolume;
