@@ -4,7 +4,7 @@
 use super::entry::places;
 use super::facts::Facts;
 use super::peer::PeerMember;
-use crate::agent::etcd::source::mistake_in_source;
+use super::source::mistake_in_source;
 use crate::base::member::Report;
 use crate::etcd::{Minor, Release};
 

@@ -17,6 +17,7 @@ mod removal;
 pub(crate) mod restored;
 mod rollback;
 pub(crate) mod running;
+pub(crate) mod source;
 
 use std::time::Duration;
 

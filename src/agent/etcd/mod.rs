@@ -6,6 +6,5 @@ pub(crate) mod local;
 pub(crate) mod observe;
 pub(crate) mod peer;
 pub(crate) mod prober;
-pub(crate) mod source;
 pub(crate) mod tls;
 mod watches;

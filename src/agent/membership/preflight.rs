@@ -6,8 +6,8 @@ use crate::base::member::{Config, WaitReason};
 use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::{Facts, Live, Member};
 use crate::agent::decide::findings::StoredCluster;
+use crate::agent::decide::source::{another_cluster, check_source_members};
 use crate::agent::decide::{Blocked, obstacles_to_add};
-use crate::agent::etcd::source::{another_cluster, check_source_members};
 use crate::etcd::{Minor, Release};
 
 /// The size of the cluster's data, and the space that this pod has for the data.

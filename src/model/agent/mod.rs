@@ -11,10 +11,10 @@ use crate::agent::decide::findings::add_findings;
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::restored::{Restored, StoredVoters};
 use crate::agent::decide::running::Withdrawal;
+use crate::agent::decide::source::mistake_in_source;
 use crate::agent::decide::{
     Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
 };
-use crate::agent::etcd::source::mistake_in_source;
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{awaits_list, blocker_of_leave, id_to_remove};
 use crate::agent::membership::preflight::{Room, blocker_of_rejoin};
