@@ -1,7 +1,7 @@
 # `docker build .` or `podman build .` gives the image: one static program, its licence notices, and no shell.
 
 # Any image with Rust, bash, a C compiler and glibc's static library.
-ARG BUILDER=docker.io/library/rust:1.95-slim-bookworm
+ARG BUILDER=docker.io/library/rust:1.100-slim-bookworm
 
 FROM $BUILDER AS builder
 WORKDIR /src

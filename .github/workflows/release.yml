@@ -22,7 +22,7 @@ jobs:
     - uses: actions/checkout@v5
       with:
         persist-credentials: false
-    - run: rustup toolchain install 1.95 --profile minimal --component llvm-tools && rustup default 1.95
+    - run: rustup toolchain install 1.100 --profile minimal --component llvm-tools && rustup default 1.100
     - run: sudo apt-get update && sudo apt-get install -y --no-remove buildah skopeo gcc-aarch64-linux-gnu libc6-dev-arm64-cross
     - name: Rehearse
       if: github.ref_type != 'tag'

@@ -37,7 +37,7 @@ jobs:
       run: |
         sudo rm -rf /usr/local/lib/android /usr/share/dotnet
         sudo iptables -P FORWARD ACCEPT
-    - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+    - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt && rustup default 1.100
     - if: contains(matrix.tiers, 'fuzz')
       run: rustup toolchain install nightly --profile minimal
     - name: Download etcd-druid's CRDs and examples
@@ -54,7 +54,7 @@ jobs:
         echo "ETCD_WARDEN_DRUID_DATA=$PWD/druid" >>"$GITHUB_ENV"
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.26"
+        go-version: "1.27"
         cache: false
     - uses: mamba-org/setup-micromamba@v3
     - uses: Swatinem/rust-cache@v2

@@ -1,6 +1,6 @@
 module etcd-warden.dev/benches/peer
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/gardener/etcd-druid/api v0.39.2

@@ -77,7 +77,7 @@ impl ProxyVariables {
                 .trim_start_matches('*');
             let wants_subdomain =
                 name.strip_prefix('.').is_some_and(|domain| domain.eq_ignore_ascii_case(host));
-            let matcher = Matcher::builder().https("proxy.invalid").no(name).build();
+            let matcher = Matcher::builder().https("proxy.invalid").no(name).build_lossy();
             entry == "*" || (!wants_subdomain && matcher.intercept(server).is_none())
         })
     }

@@ -127,21 +127,20 @@ impl<'t> Builder<'t> {
     /// Returns the next event that isn't a comment.
     fn next_event(&mut self) -> Result<SpannedEvent<'t>, SyntaxError> {
         loop {
-            let next = self
-                .parser
-                .next_event()
-                .unwrap_or_else(|| Ok((Event::StreamEnd, granit_parser::Span::default())));
+            let next = self.parser.next_event().ok_or_else(|| {
+                SyntaxError::new(Span::new(self.chunk.end, self.chunk.end), "no value stands here")
+            })?;
             let (event, place) = next.map_err(|error| self.scan_error(&error))?;
             let bytes = place.byte_range().unwrap_or_default();
             let span = Span::new(self.chunk.start + bytes.start, self.chunk.start + bytes.end);
 
             match event {
                 _ if self.budget.values > VALUES_MAX => return Err(self.too_many_values(span)),
-                Event::Comment(text, _) => {
+                Event::Comment { value: text, .. } => {
                     self.budget.values += 1;
                     self.comments.push(Comment { span, text: text.into_owned() });
                 }
-                Event::Anchor(_, name) => {
+                Event::Anchor { name, .. } => {
                     if name.contains(|it: char| !it.is_ascii_alphanumeric() && !"-_".contains(it)) {
                         let message = "kubectl takes only letters, digits, - and _ in an anchor";
                         return Err(SyntaxError::new(span, message)
@@ -190,8 +189,8 @@ impl<'t> Builder<'t> {
     fn read_document(&mut self) -> Result<Option<Rc<Node>>, SyntaxError> {
         loop {
             match self.next_event()? {
-                (Event::StreamStart | Event::DocumentStart(..), _) => {}
-                (Event::StreamEnd, _) => return Ok(None),
+                (Event::StreamStart { .. } | Event::DocumentStart { .. }, _) => {}
+                (Event::StreamEnd { .. }, _) => return Ok(None),
                 (event, span) => {
                     self.check_no_tab_before(span)?;
                     return self.read_child(event, span, None).map(|child| Some(child.node));
@@ -219,8 +218,8 @@ impl<'t> Builder<'t> {
     fn read_rest(&mut self, root: &Node) -> Result<Option<Span>, SyntaxError> {
         let start = loop {
             match self.next_event() {
-                Ok((Event::DocumentEnd, _)) => {}
-                Ok((Event::StreamEnd, _)) => return Ok(None),
+                Ok((Event::DocumentEnd { .. }, _)) => {}
+                Ok((Event::StreamEnd { .. }, _)) => return Ok(None),
                 Ok((_, span)) => break span.start,
                 // Mostly `name value` instead of `name: value`. The parser reads such a line as a
                 // whole document, but not as an object.
@@ -250,7 +249,7 @@ impl<'t> Builder<'t> {
     ) -> Result<Child, SyntaxError> {
         self.written += 1;
         self.budget.values += 1;
-        if let Event::Alias(id) = event {
+        if let Event::Alias { anchor_id: id, .. } = event {
             let node = self.anchors.get(&id).cloned();
             let node =
                 node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
@@ -262,16 +261,16 @@ impl<'t> Builder<'t> {
         let anchor = event.anchor_id();
         let is_flow = matches!(
             event,
-            Event::SequenceStart(StructureStyle::Flow, ..)
-                | Event::MappingStart(StructureStyle::Flow, ..)
+            Event::SequenceStart { style: StructureStyle::Flow, .. }
+                | Event::MappingStart { style: StructureStyle::Flow, .. }
         );
         self.flow_depth += usize::from(is_flow);
         let node = Rc::new(match event {
-            Event::Scalar(text, style, _, tag) => {
+            Event::Scalar { value: text, style, tag, .. } => {
                 self.read_scalar(&text, style, tag.as_deref(), span)?
             }
-            Event::SequenceStart(style, ..) => self.read_list(style, span)?,
-            Event::MappingStart(style, ..) => self.read_object(style, span)?,
+            Event::SequenceStart { style, .. } => self.read_list(style, span)?,
+            Event::MappingStart { style, .. } => self.read_object(style, span)?,
             _ => return Err(SyntaxError::new(span, "no value stands here")),
         });
 
@@ -313,9 +312,9 @@ impl<'t> Builder<'t> {
         tag: Option<&Tag>,
         span: Span,
     ) -> Result<Node, SyntaxError> {
-        // The parser returns `~` for a missing value.
-        let text = if span.is_empty() && style == ScalarStyle::Plain { "" } else { text };
-        if style == ScalarStyle::Plain && self.flow_depth > 0 {
+        let text =
+            if matches!(style, ScalarStyle::Plain { implicit: true, .. }) { "" } else { text };
+        if matches!(style, ScalarStyle::Plain { .. }) && self.flow_depth > 0 {
             self.check_plain_in_flow(text, span)?;
         }
 
@@ -346,7 +345,7 @@ impl<'t> Builder<'t> {
         let mut items = Vec::new();
         loop {
             let (event, span) = self.next_event()?;
-            if matches!(event, Event::SequenceEnd) {
+            if matches!(event, Event::SequenceEnd { .. }) {
                 let covered = collection_span(style, start, span, items.last(), self.text);
                 items.shrink_to_fit();
                 return Ok(Node::new(covered, Content::List(items), style == StructureStyle::Flow));
@@ -359,14 +358,14 @@ impl<'t> Builder<'t> {
         let mut mapping = Mapping::default();
         loop {
             let (event, key) = self.next_event()?;
-            if matches!(event, Event::MappingEnd) {
+            if matches!(event, Event::MappingEnd { .. }) {
                 let covered = collection_span(style, start, key, mapping.last.as_ref(), self.text);
                 self.duplicates.append(&mut mapping.duplicates);
                 let content = Content::Object(mapping.fields.into_iter().collect());
                 return Ok(Node::new(covered, content, style == StructureStyle::Flow));
             }
 
-            let is_merge = matches!(&event, Event::Scalar(text, style, _, tag)
+            let is_merge = matches!(&event, Event::Scalar { value: text, style, tag, .. }
                 if scalar::is_merge(text, *style, tag.as_deref()));
             let name = if is_merge { None } else { Some(self.read_key(event, key)?) };
             let (event, span) = self.next_event()?;

@@ -44,7 +44,11 @@ pub(super) fn resolve(
     tag: Option<&Tag>,
 ) -> Result<Value, ScalarError> {
     let Some(tag) = tag else {
-        return if style == ScalarStyle::Plain { resolve_plain(text) } else { Ok(text.into()) };
+        return if matches!(style, ScalarStyle::Plain { .. }) {
+            resolve_plain(text)
+        } else {
+            Ok(text.into())
+        };
     };
     match yaml_type(tag).as_deref() {
         Some("binary") => decode_binary(text),
@@ -58,7 +62,7 @@ pub(super) fn resolve(
 pub(super) fn is_merge(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> bool {
     text == "<<"
         && match tag {
-            None => style == ScalarStyle::Plain,
+            None => matches!(style, ScalarStyle::Plain { .. }),
             Some(tag) => yaml_type(tag).as_deref() == Some("merge"),
         }
 }
