@@ -269,3 +269,22 @@ fn shared_cluster_without_reports_allows_no_eviction() {
     });
     assert_eq!(least, Some(3));
 }
+
+#[test]
+fn advice_to_recover_names_the_volumes_without_room_for_it() {
+    let mut world = World::recorded(&three());
+    world.set_members(&["main-0", "main-1", "main-2", "src-0", "src-1", "src-2"]);
+    world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
+    world.settle();
+    world.make();
+    let advice = |world: &World| {
+        let derived = crate::controller::observe::Derived::new(Inputs::clone(world));
+        crate::controller::way_out::WayOut::recover_alone(&derived).unwrap().to_string()
+    };
+    assert!(advice(&world).starts_with("If you can't ever start src-0"), "{}", advice(&world));
+
+    report_mut(&mut world.pods[1]).usage.lacks_room = true;
+    let advice = advice(&world);
+    assert!(advice.contains("space on main-1: first enlarge"), "{advice}");
+    assert!(advice.ends_with("recover main -n shop --lost src-0,src-1,src-2"), "{advice}");
+}

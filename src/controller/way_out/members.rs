@@ -116,7 +116,27 @@ impl WayOut {
     /// Recovers without the voters of other owners, if the own members are too few for a quorum.
     pub(crate) fn recover_alone(observed: &Derived) -> Option<Self> {
         let lost = observed.voters_to_give_up()?.to_vec();
-        Some(Self::run(&observed.etcd, Command::RecoverWithout(lost)))
+        Some(Self::replace_cluster(observed, Command::RecoverWithout(lost)))
+    }
+
+    /// Runs a command that writes a new cluster's data next to the present data, and names the
+    /// volumes that are too full for that. An etcd without a quorum writes nothing, so it may not
+    /// have noticed.
+    pub(crate) fn replace_cluster(observed: &Derived, command: Command) -> Self {
+        let way_out = Self::run(&observed.etcd, command);
+        let full = observed.pods.iter().filter(|pod| pod.usage().lacks_room);
+        let full: Vec<&str> = full.map(|pod| pod.name.as_str()).collect();
+        if full.is_empty() {
+            return way_out;
+        }
+
+        let instruction = format!(
+            "A new cluster needs more free space on {}: first enlarge the volumes with \
+             spec.storageCapacity. {}",
+            full.join(", "),
+            way_out.instruction()
+        );
+        way_out.saying(instruction)
     }
 
     /// Lets these source members leave without a comparison, with those that are named already.

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 )
 
 // commandAction returns an action that requests one of some operations.
@@ -66,7 +67,19 @@ func (t *trial) runCommand(words []string) error {
 		addFlag("--overwrite")
 	}
 	t.expectLoss(verb)
-	return execute(words...)
+	err := execute(words...)
+	if err == nil && verb == "delete" {
+		t.awaitDeletedPVCs(words)
+	}
+	return err
+}
+
+// awaitDeletedPVCs waits as kubectl does by default, but not for ever. Meanwhile the status warns of the deleted PVCs, which the administrator has given up.
+func (t *trial) awaitDeletedPVCs(words []string) {
+	isPending := func(pvc object) bool {
+		return pvc.isTerminating() && (slices.Contains(words, pvc.name()) || slices.Contains(words, "pvc/"+pvc.name()))
+	}
+	within(time.Minute, func() bool { return !slices.ContainsFunc(pvcs.all(t.namespace), isPending) })
 }
 
 // runAdvice runs a command. If that is refused, it runs the commands that the refusal names.

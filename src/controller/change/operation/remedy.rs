@@ -23,11 +23,12 @@ impl Remedy<'_> {
         let (request, way_out) = match self {
             Self::Restore => (
                 OpRequest::new(restore::NAME, json!({"moment": "latest"})),
-                WayOut::run(etcd, Command::Restore),
+                WayOut::replace_cluster(observed, Command::Restore),
             ),
-            Self::Recover => {
-                (OpRequest::new(recover::NAME, json!({})), WayOut::run(etcd, Command::Recover))
-            }
+            Self::Recover => (
+                OpRequest::new(recover::NAME, json!({})),
+                WayOut::replace_cluster(observed, Command::Recover),
+            ),
             Self::Replace(pod) => {
                 let parameters = json!({"member": etcd.member(pod.ordinal), "deleteVolume": true});
                 (OpRequest::new(replace_member::NAME, parameters), WayOut::replace(observed, pod))
