@@ -52,7 +52,7 @@ impl Agent {
         if let Some(reporter) = &mut self.reporter {
             let report = reporter.security();
             report.rejected = rejected;
-            report.peer_cas = running.map(|running| mounted.peer_cas(running)).unwrap_or_default();
+            report.peer_cas = running.map_or_default(|running| mounted.peer_cas(running));
         }
 
         let have_cas_changed = running.is_some_and(Authorities::have_changed);

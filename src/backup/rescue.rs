@@ -166,7 +166,7 @@ pub(crate) fn find_bases(
 
 /// Returns what the WAL and the other files say if there is no database at all.
 pub(crate) fn doubts_without_database(bases: &[Base]) -> Vec<Doubt> {
-    bases.last().map(|base| base.testimony.doubts(/* is_replayed */ false)).unwrap_or_default()
+    bases.last().map_or_default(|base| base.testimony.doubts(/* is_replayed */ false))
 }
 
 /// Returns the minor of etcd that a replay needs at least.

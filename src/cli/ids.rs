@@ -82,7 +82,7 @@ mod tests {
             (arg, vec!["test", value])
         };
         let found = Command::new("test").arg(arg).try_get_matches_from(words)?;
-        Ok(found.get_one::<Entry>("rule").map(|entry| entry.id).unwrap_or_default())
+        Ok(found.get_one::<Entry>("rule").map_or_default(|entry| entry.id))
     }
 
     #[test]

@@ -136,7 +136,7 @@ fn print_import(
     let releases: Vec<String> = survey.releases().iter().map(ToString::to_string).collect();
     let agreed =
         survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::Equal);
-    let agreed = agreed.map(|comparison| format!("; {}", comparison.message)).unwrap_or_default();
+    let agreed = agreed.map_or_default(|comparison| format!("; {}", comparison.message));
     let members = counted(survey.members.len(), "member");
     let found = format!(
         "cluster {}: {members}, etcd {}, {}{agreed}",

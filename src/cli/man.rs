@@ -66,7 +66,7 @@ fn collect_pages(command: &Command, pages: &mut Vec<(String, Vec<u8>)>) -> io::R
 /// Renders the examples and notes after the help, with their own line breaks.
 fn render_after_help(command: &Command) -> Roff {
     let after = command.get_after_long_help().or_else(|| command.get_after_help());
-    let after = after.map(ToString::to_string).unwrap_or_default();
+    let after = after.map_or_default(ToString::to_string);
     let (examples, notes) = match after.strip_prefix("Examples:\n") {
         Some(rest) => rest.split_once("\n\n").unwrap_or((rest, "")),
         None => ("", after.as_str()),

@@ -114,7 +114,7 @@ fn suggest_flag(error: &mut Error, command: &Command) {
 }
 
 fn context_text(error: &Error, kind: ContextKind) -> String {
-    error.get(kind).map(ToString::to_string).unwrap_or_default()
+    error.get(kind).map_or_default(ToString::to_string)
 }
 
 /// Returns the command that the first arguments name, such as `audit replay`.

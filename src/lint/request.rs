@@ -210,7 +210,7 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
 
 pub(super) fn unreadable(source: &Source, finding: Finding) -> NoEtcd {
     let line = finding.place.map_or(1, |place| source.position(place.span.start).line);
-    let help = finding.help.map(|help| format!("; {help}")).unwrap_or_default();
+    let help = finding.help.map_or_default(|help| format!("; {help}"));
     NoEtcd::Unreadable {
         file: escaped(&source.name),
         line,

@@ -358,10 +358,8 @@ impl Shop {
         let path = format!("{}:{}:/usr/bin:/bin", self.etcd.display(), tools.display());
         command.env("PATH", path).env("POD_NAME", self.config.pod(ordinal)).env("POD_UID", uid);
 
-        let user = self
-            .user
-            .map(|id| format!("--reuid {id} --regid {id} --clear-groups"))
-            .unwrap_or_default();
+        let user =
+            self.user.map_or_default(|id| format!("--reuid {id} --regid {id} --clear-groups"));
         command
             .env("USER_FLAGS", user)
             .env("POD_NAMESPACE", namespace)

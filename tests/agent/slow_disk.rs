@@ -18,7 +18,7 @@ impl SlowDisk {
         let own = fs::read_to_string("/proc/self/cgroup").unwrap();
         let create = |controller: &str| {
             let parent = own.lines().find_map(|line| line.split_once(&format!(":{controller}:")));
-            let parent = parent.map(|(_, path)| format!("{controller}{path}")).unwrap_or_default();
+            let parent = parent.map_or_default(|(_, path)| format!("{controller}{path}"));
             let group = Path::new(ROOT)
                 .join(parent)
                 .join(format!("etcd-warden-{}-{name}", std::process::id()));

@@ -96,7 +96,14 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
     let chain = CertificateDer::pem_slice_iter(pair.chain.as_bytes()).flatten().collect();
     let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).unwrap();
     let config = Arc::new(
-        ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap(),
+        ServerConfig::builder_with_provider(
+            Arc::new(rustls::crypto::aws_lc_rs::default_provider()),
+        )
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(chain, key)
+        .unwrap(),
     );
     let (of_plain, of_secure, anywhere) = (seen.clone(), seen.clone(), ([127, 0, 0, 1], 0).into());
     let plain = Listener::start(anywhere, move |stream| serve(stream, &of_plain));

@@ -98,7 +98,7 @@ fn disagreement(survey: &Survey) -> Option<String> {
 /// A member of the source's own minor crashes in a cluster whose downgrade is enabled.
 fn enabled_downgrade(survey: &Survey) -> Option<String> {
     let target = survey.settings.downgrade.as_ref()?.target.as_ref();
-    let to_target = target.map(|target| format!(" to etcd {target}")).unwrap_or_default();
+    let to_target = target.map_or_default(|target| format!(" to etcd {target}"));
     Some(format!(
         "a downgrade{to_target} is enabled, so new members would crash: finish it, or run \
          etcdctl downgrade cancel"

@@ -21,7 +21,7 @@ pub(crate) enum DiscoveryError {
     #[error(
         "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or \
          _etcd-client-ssl{suffix}._tcp.{domain}{}: correct the domain, or give --endpoints",
-        .last_error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default()
+        .last_error.as_ref().map_or_default(|error| format!(" ({error})"))
     )]
     NoRecords { domain: String, suffix: String, last_error: Option<io::Error> },
 }
@@ -41,7 +41,7 @@ pub(crate) async fn discover_endpoints(
         domains
             .extend(config.get_last_search_or_domain().map(|suffix| format!("{domain}.{suffix}")));
     }
-    let suffix = name.map(|name| format!("-{name}")).unwrap_or_default();
+    let suffix = name.map_or_default(|name| format!("-{name}"));
 
     let mut last_error = None;
     for domain in domains {

@@ -135,7 +135,7 @@ fn is_voter(member: &Member, listed_voters: &BTreeSet<String>) -> bool {
 /// Returns the member list that is most likely to be recent.
 fn newest_member_list(pods: &[Pod]) -> Vec<Listed> {
     let report = find_observer(pods).and_then(Pod::report);
-    report.map(|report| report.members.clone()).unwrap_or_default()
+    report.map_or_default(|report| report.members.clone())
 }
 
 fn find_observer(pods: &[Pod]) -> Option<&Pod> {

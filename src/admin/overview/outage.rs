@@ -239,7 +239,7 @@ impl OutageCause {
         if self.members.is_empty() {
             return clean(text);
         }
-        let reason = self.reason.map(|reason| format!(" [{reason:?}]")).unwrap_or_default();
+        let reason = self.reason.map_or_default(|reason| format!(" [{reason:?}]"));
         clean(&format!("{}{reason}: {text}", self.members.join(", ")))
     }
 }

@@ -191,7 +191,7 @@ fn read_event(event: &KubernetesEvent) -> (Timestamp, Event) {
     let count = series.map(|series| series.count).or(event.deprecated_count);
     let event = Event {
         time: controller::time(time),
-        object: event.regarding.as_ref().map(object_title).unwrap_or_default(),
+        object: event.regarding.as_ref().map_or_default(object_title),
         kind: event.type_.clone().unwrap_or_default(),
         reason: event.reason.clone().unwrap_or_default(),
         message: event.note.clone().unwrap_or_default(),

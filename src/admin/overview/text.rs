@@ -79,7 +79,7 @@ pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line
 
 fn head(summary: &Summary) -> Vec<Line> {
     let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
-    let join = summary.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
+    let join = summary.join.as_deref().map_or_default(|join| format!(", {}", clean(join)));
     let is_false = |kind: ConditionType| {
         summary
             .conditions
@@ -240,7 +240,7 @@ pub(super) fn since(time: &str, ages: Ages) -> String {
         (Ages::At(now), Ok(then)) => Some(now.as_second() - then.as_second()),
         _ => None,
     };
-    let age = age.map(|seconds| format!(" ({})", span(seconds.max(0)))).unwrap_or_default();
+    let age = age.map_or_default(|seconds| format!(" ({})", span(seconds.max(0))));
     format!("{}{age}", clean(time))
 }
 
@@ -268,11 +268,8 @@ pub(super) fn operation(operation: &Operation, ages: Ages) -> Line {
         .as_ref()
         .or(operation.started_at.as_ref())
         .unwrap_or(&operation.requested_at);
-    let deadline = operation
-        .deadline
-        .as_ref()
-        .map(|time| format!(", deadline {}", clean(time)))
-        .unwrap_or_default();
+    let deadline =
+        operation.deadline.as_ref().map_or_default(|time| format!(", deadline {}", clean(time)));
     let [title, state, message] =
         [&operation.title(), &operation.state, &operation.message].map(|text| clean(text));
     line(mark, format!("  {title} {state} since {}{deadline}: {message}", since(time, ages)))

@@ -211,7 +211,7 @@ mod tests {
                 }]);
             });
             let differences = found.validate.unwrap().differences;
-            let text = differences.first().map(ToString::to_string).unwrap_or_default();
+            let text = differences.first().map_or_default(ToString::to_string);
             assert_eq!(text, expected, "{resources}");
         }
     }

@@ -120,10 +120,8 @@ impl Transfer {
     }
 
     pub(super) fn describe(&self, now: Instant) -> String {
-        let total = self
-            .total
-            .map(|total| format!(" of {}", size(total.max(self.received))))
-            .unwrap_or_default();
+        let total =
+            self.total.map_or_default(|total| format!(" of {}", size(total.max(self.received))));
         let mut parts = vec![format!(
             "receives a snapshot: {}{total} at {}/s",
             size(self.received),

@@ -405,7 +405,7 @@ impl Observer {
         let list = endpoint.list(None).await?;
 
         let leading = list.members.into_iter().find(|member| member.id == leader.0);
-        for url in leading.map(|member| member.client_urls).unwrap_or_default() {
+        for url in leading.map_or_default(|member| member.client_urls) {
             match async { ask(self.dial(&url)?).await }.await {
                 Ok(()) => return Ok(()),
                 Err(fault) => rejected = fault,
@@ -522,7 +522,7 @@ impl Observer {
             healthy_for: self.healthy_since.get(&id).map(Instant::elapsed),
             unhealthy: probe.and_then(Probe::fault),
             release: probe.and_then(Probe::release),
-            listed_for: self.listed_since.get(&id).map(Instant::elapsed).unwrap_or_default(),
+            listed_for: self.listed_since.get(&id).map_or_default(Instant::elapsed),
         }
     }
 }

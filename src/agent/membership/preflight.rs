@@ -382,7 +382,7 @@ mod tests {
             let stored = StoredCluster { members, version: version.parse().ok() };
             let blocked =
                 blocker_of_start(own.parse().unwrap(), before.parse().ok(), None, &stored);
-            blocked.map(|blocked| blocked.message).unwrap_or_default()
+            blocked.map_or_default(|blocked| blocked.message)
         };
 
         assert!(start("3.7.3", "3.6.16", 2, "3.5.0").ends_with("use an image of 3.5 or 3.6"));

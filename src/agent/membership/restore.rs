@@ -137,6 +137,6 @@ pub(crate) async fn recover_backup(
     let time = outcome.time.from;
     let Recovered { index, revision, .. } = outcome.recovered;
     tracing::info!(cluster, %time, index, revision, "the backup is recovered");
-    let cluster = cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
+    let cluster = cluster.map_or_default(|cluster| format!(" of cluster {cluster}"));
     Ok((outcome, format!("the backup{cluster} at {time:.0}")))
 }

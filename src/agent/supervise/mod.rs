@@ -112,7 +112,7 @@ impl Agent {
         let mut wait = Duration::ZERO;
         loop {
             let mut finished = None;
-            let quota_alarm = run.copy().map(|copy| copy.alarm.clone()).unwrap_or_default();
+            let quota_alarm = run.copy().map_or_default(|copy| copy.alarm.clone());
             tokio::select! {
                 ended = run.child.ended() => return Ok(self.handle_exit(&run, ended)),
                 () = stop.cancelled() => {

@@ -62,7 +62,7 @@ async fn enable(
             }
             None => {}
             Some(why) if began.elapsed() >= CONVERSION_TIMEOUT => {
-                let fault = answer.err().map(|fault| format!("; {fault}")).unwrap_or_default();
+                let fault = answer.err().map_or_default(|fault| format!("; {fault}"));
                 return Err(format!("{why}{fault}").into());
             }
             Some(_) => since = Instant::now(),

@@ -268,12 +268,12 @@ impl Database {
     fn index(&self) -> Result<u64, DatabaseFault> {
         let index = self.bucket(b"meta")?.get(b"consistent_index")?;
         // etcd 3.4 begins without an index.
-        Ok(index.and_then(|value| bytes(&value, 0)).map(u64::from_be_bytes).unwrap_or_default())
+        Ok(index.and_then(|value| bytes(&value, 0)).map_or_default(u64::from_be_bytes))
     }
 
     fn compacted(&self) -> Result<i64, DatabaseFault> {
         let revision = self.bucket(b"meta")?.get(b"scheduledCompactRev")?;
-        Ok(revision.and_then(|value| bytes(&value, 0)).map(i64::from_be_bytes).unwrap_or_default())
+        Ok(revision.and_then(|value| bytes(&value, 0)).map_or_default(i64::from_be_bytes))
     }
 
     fn last_change(&self) -> Result<Option<i64>, DatabaseFault> {

@@ -334,7 +334,7 @@ impl Changes for SnapshotFile {
     }
 
     fn loss(&self) -> Arc<Loss> {
-        self.salvage.as_ref().map(|salvage| Arc::clone(&salvage.loss)).unwrap_or_default()
+        self.salvage.as_ref().map_or_default(|salvage| Arc::clone(&salvage.loss))
     }
 }
 

@@ -90,7 +90,7 @@ impl<'a> ValueNode<'a> {
         }
         let entry =
             self.numbered(field.0).find(|entry| entry.get((1, "key")).bytes == key.as_bytes());
-        entry.map(|entry| entry.text((2, "value"))).unwrap_or_default()
+        entry.map_or_default(|entry| entry.text((2, "value")))
     }
 
     pub(super) fn has(self, field: Field) -> bool {

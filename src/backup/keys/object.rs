@@ -134,7 +134,7 @@ impl Object {
     /// Returns the key of another object in the same control plane, by `NAME` or `NAMESPACE/NAME`.
     /// Without a control plane, returns an empty key, which etcd never has.
     pub(super) fn key_of(&self, resource: &str, name: &str) -> Vec<u8> {
-        self.plane.as_ref().map(|plane| plane.key_of(resource, name)).unwrap_or_default()
+        self.plane.as_ref().map_or_default(|plane| plane.key_of(resource, name))
     }
 
     /// Returns the key of an object with the same namespace and name.

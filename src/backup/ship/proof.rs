@@ -102,7 +102,7 @@ impl Link {
 
         let catalog = Catalog::read(self.store()).await?;
         let mut parts =
-            catalog.find(directory).map(|found| found.timeline.parts.clone()).unwrap_or_default();
+            catalog.find(directory).map_or_default(|found| found.timeline.parts.clone());
         drop(catalog);
         parts.sort_by_key(|part| (part.last, part.until));
 

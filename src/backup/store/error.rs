@@ -105,7 +105,7 @@ impl Cause {
 
     fn hint(&self) -> String {
         let Self::Answer(answer) = self else { return String::new() };
-        answer.hint().map(|hint| format!(" ({hint})")).unwrap_or_default()
+        answer.hint().map_or_default(|hint| format!(" ({hint})"))
     }
 }
 

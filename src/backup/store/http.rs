@@ -68,7 +68,7 @@ impl HttpService for AnswerClient {
         }
 
         let body = Limited::new(body, BODY_MAX).collect().await;
-        let body = body.map(http_body_util::Collected::to_bytes).unwrap_or_default();
+        let body = body.map_or_default(http_body_util::Collected::to_bytes);
         let text = String::from_utf8_lossy(&body);
         let failure =
             if status.is_success() { failure_in_batch(&text) } else { Some((status, &*text)) };

@@ -298,7 +298,7 @@ pub(super) fn google(
         }
     }
 
-    Ok(builder.with_client_options(options))
+    Ok(builder.with_disable_bulk_delete(true).with_client_options(options))
 }
 
 #[cfg(test)]

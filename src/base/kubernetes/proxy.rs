@@ -119,7 +119,7 @@ mod tests {
         let environment =
             ProxyVariables { https_proxy: https_proxy.to_owned(), no_proxy: no_proxy.to_owned() };
         let proxy = environment.choose_proxy(&Uri::from_static(server), proxy_url)?;
-        Ok(proxy.map(|proxy| proxy.to_string()).unwrap_or_default())
+        Ok(proxy.map_or_default(|proxy| proxy.to_string()))
     }
 
     /// The expected results are those of Go's `http.ProxyFromEnvironment`.

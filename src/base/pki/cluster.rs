@@ -168,11 +168,8 @@ impl CertSubject {
         life: Duration,
     ) -> bool {
         let certificate = String::from_utf8_lossy(pair.certificate);
-        let found: BTreeSet<String> = parse_pem(&certificate)
-            .map(|der| names(&der))
-            .unwrap_or_default()
-            .into_iter()
-            .collect();
+        let found: BTreeSet<String> =
+            parse_pem(&certificate).map_or_default(|der| names(&der)).into_iter().collect();
         let wanted: BTreeSet<String> = self
             .hosts
             .iter()

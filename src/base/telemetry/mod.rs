@@ -102,7 +102,7 @@ pub(crate) fn finish() {
 
 /// Registers the metrics of the log.
 pub fn register(registry: &mut Registry) {
-    let dropped = STANDARD_ERROR.get().map(Queue::dropped).unwrap_or_default();
+    let dropped = STANDARD_ERROR.get().map_or_default(Queue::dropped);
     registry.register(
         "etcd_warden_log_lines_dropped",
         "Log lines that were lost because standard error was full or slow",
@@ -141,7 +141,7 @@ pub(crate) fn colours() -> bool {
 /// standard error itself.
 fn log_panics() {
     panic::set_hook(Box::new(|panicked| {
-        let place = panicked.location().map(ToString::to_string).unwrap_or_default();
+        let place = panicked.location().map_or_default(ToString::to_string);
         tracing::error!(
             panicked = panicked.payload_as_str().unwrap_or("without a text"),
             place,

@@ -55,7 +55,7 @@ const RESERVED: &str = "$serde_json::private";
 /// JSON.
 pub(crate) fn parse_value(json: &str) -> Value {
     if json.contains(RESERVED) {
-        return serde_json::from_str(json).as_ref().map(Tree::to_value).unwrap_or_default();
+        return serde_json::from_str(json).as_ref().map_or_default(Tree::to_value);
     }
     serde_json::from_str(json).unwrap_or_default()
 }

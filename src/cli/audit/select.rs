@@ -171,7 +171,7 @@ impl RecordSelection {
         let decisions: Vec<_> = decisions.iter().map(|decision| decision.word()).collect();
         let mut flags = format!("--decision {}", decisions.join(","));
         for (flag, moment) in [("since", self.since), ("until", self.until)] {
-            flags += &moment.map(|moment| format!(" --{flag} {moment}")).unwrap_or_default();
+            flags += &moment.map_or_default(|moment| format!(" --{flag} {moment}"));
         }
 
         for (flag, values) in self.texts() {

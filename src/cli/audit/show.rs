@@ -229,8 +229,8 @@ fn sentence(Found { field, message, .. }: &Found) -> String {
 }
 
 fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
-    let code = entry.code.map(|code| format!(" (code {code})")).unwrap_or_default();
-    let generation = entry.object.generation.map(|number| number.to_string()).unwrap_or_default();
+    let code = entry.code.map_or_default(|code| format!(" (code {code})"));
+    let generation = entry.object.generation.map_or_default(|number| number.to_string());
     let facts = [
         ("Review", entry.uid.clone()),
         ("Time", entry.time.text.clone()),
@@ -248,7 +248,7 @@ fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
         ("User", entry.user.name.clone()),
         ("User uid", entry.user.uid.clone().unwrap_or_default()),
         ("Groups", entry.user.groups.join(", ")),
-        ("Pod", entry.user.pod.as_ref().map(|pod| pod.name.clone()).unwrap_or_default()),
+        ("Pod", entry.user.pod.as_ref().map_or_default(|pod| pod.name.clone())),
         ("Manager", entry.field_manager.clone().unwrap_or_default()),
         ("Duration", format!("{} µs", entry.duration_micros)),
     ];

@@ -68,8 +68,7 @@ impl WalArgs {
         let flag = self
             .wal_dir
             .as_deref()
-            .map(|directory| format!(" --wal-dir {}", word(directory)))
-            .unwrap_or_default();
+            .map_or_default(|directory| format!(" --wal-dir {}", word(directory)));
         format!("etcd-warden backup salvage {} salvaged.db{flag}", word(source))
     }
 
@@ -145,7 +144,7 @@ pub(super) fn announce_doubts(doubts: &[Doubt]) {
 /// Describes a file that has no readable key.
 pub(super) fn describe_lost(file: &SnapshotFile) -> String {
     let loss = file.loss();
-    let pages = describe_pages(&loss).map(|pages| format!(": {pages}")).unwrap_or_default();
+    let pages = describe_pages(&loss).map_or_default(|pages| format!(": {pages}"));
     let suspects: String = describe_suspects(&loss).iter().flat_map(|line| ["; ", line]).collect();
     format!("{} has no key that can be read{pages}{suspects}", name(file))
 }
@@ -354,7 +353,8 @@ mod tests {
 
     #[test]
     fn lost_end_is_named_after_any_number_of_gaps() {
-        let gaps: Vec<_> = (1..=20).map(|it| 2 * it..=2 * it).chain([463..=i64::MAX]).collect();
+        let gaps: Vec<_> =
+            (1..=20).map(|it| 2 * it..=2 * it).chain(std::iter::once(463..=i64::MAX)).collect();
         assert_eq!(
             describe_gaps(&gaps),
             "2, 4, 6, 8, 10, 12, 14, 16 and 12 more, and at 463 and later"

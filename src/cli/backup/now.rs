@@ -28,8 +28,7 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let store = args.store.open().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
 
-    let which =
-        args.cluster.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
+    let which = args.cluster.cluster.map_or_default(|cluster| format!(" of cluster {cluster}"));
     let no_backup = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
     let history = catalog.select(args.cluster.id()).pop().ok_or_else(no_backup)?;
 

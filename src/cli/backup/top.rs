@@ -125,7 +125,7 @@ pub(crate) fn run(args: Args) -> Result<(), Failure> {
         }
 
         groups.sort_by_key(|(_, usage)| Reverse(args.sort_by.value(usage)));
-        let loss = found.file.as_ref().map(|file| file.loss()).unwrap_or_default();
+        let loss = found.file.as_ref().map_or_default(|file| file.loss());
         match args.output.document(&add_to_json(found.to_json(&groups), &loss))? {
             Some(document) => print_line(document.trim_end())?,
             None => found.print(&groups, &args)?,
@@ -298,14 +298,13 @@ impl DatabaseUsage {
                 usage.keys.to_string(),
                 size(usage.live_bytes),
                 size(usage.history_bytes),
-                self.period.map(|_| usage.writes.to_string()).unwrap_or_default(),
-                group.kind.map(escaped).unwrap_or_default(),
+                self.period.map_or_default(|_| usage.writes.to_string()),
+                group.kind.map_or_default(escaped),
                 group
                     .namespace
-                    .map(|name| escaped(if name.is_empty() { "-" } else { name }))
-                    .unwrap_or_default(),
-                group.plane.map(|plane| escaped(&plane.to_string())).unwrap_or_default(),
-                group.prefix.map(printable).unwrap_or_default(),
+                    .map_or_default(|name| escaped(if name.is_empty() { "-" } else { name })),
+                group.plane.map_or_default(|plane| escaped(&plane.to_string())),
+                group.prefix.map_or_default(printable),
             ]
         });
 

@@ -74,7 +74,7 @@ pub(super) fn list(reasons: &[Explanation], entries: &[Entry]) -> Vec<Value> {
 /// Returns one explained entry as a JSON object.
 pub(super) fn explain_entry(entry: &Entry) -> Value {
     let page = entry.page();
-    let markdown = |title: &str| page.section(title).map(Section::markdown).unwrap_or_default();
+    let markdown = |title: &str| page.section(title).map_or_default(Section::markdown);
     let enforced = Enforcement::of(entry.id);
 
     json!(ExplainedEntry {
@@ -95,7 +95,7 @@ pub(super) fn explain_entry(entry: &Entry) -> Value {
             .map_or_else(|| "Every supported version.".to_owned(), Section::markdown),
         example: read_example(&page, "Example"),
         fixed: read_example(&page, "Fix"),
-        related: page.section("Related").map(Section::named).unwrap_or_default(),
+        related: page.section("Related").map_or_default(Section::named),
     })
 }
 

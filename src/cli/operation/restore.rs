@@ -50,8 +50,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     }
 
     let until = history.and_then(|history| history.timeline.newest());
-    let newest =
-        until.map(|until| format!(" (the newest backup is of {until:.0})")).unwrap_or_default();
+    let newest = until.map_or_default(|until| format!(" (the newest backup is of {until:.0})"));
     let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails \
                   and changes nothing.\n";
     let warning = format!(

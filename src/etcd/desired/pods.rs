@@ -126,7 +126,7 @@ pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
         .quota()
         .and_then(Quantity::rounded_up)
         .and_then(|bytes| bytes.try_into().ok());
-    spec.etcd.quota = bytes.map(IntOrText::Int).unwrap_or_default();
+    spec.etcd.quota = bytes.map_or_default(IntOrText::Int);
     spec.etcd.client_port = Some(desired(spec).client_port());
     spec.etcd.wrapper_port = Some(desired(spec).readiness_port());
     spec.etcd.settings = desired(spec).settings();

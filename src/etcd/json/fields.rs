@@ -56,7 +56,7 @@ impl<T: Walk> Walk for Field<T> {
     }
 
     fn json(&self) -> Value {
-        self.get().map(T::json).unwrap_or_default()
+        self.get().map_or_default(T::json)
     }
 
     fn field(&self, name: &str) -> Option<&dyn Walk> {

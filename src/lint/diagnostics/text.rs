@@ -103,7 +103,7 @@ pub(crate) fn annotated(source: &Source, findings: &[Finding], style: Style) -> 
     let excerpt = SourceExcerpt::new(source, Span::new(0, source.text().len()));
     let marks = findings.iter().filter_map(|finding| {
         let span = clipped(source, finding.place?.span);
-        let help = finding.help.as_ref().map(|help| format!("; {help}")).unwrap_or_default();
+        let help = finding.help.as_ref().map_or_default(|help| format!("; {help}"));
         let label = escaped(&format!("{}{help} [{}]", finding.message, finding.rule));
         Some(AnnotationKind::Primary.span(excerpt.range(span)).label(label))
     });

@@ -105,7 +105,7 @@ impl<'a> View<'a> {
     /// Returns the list of declared users.
     pub(crate) fn users(&self) -> Value {
         let authentication = self.security().and_then(|security| security.authentication.get());
-        authentication.map(|authentication| authentication.users.json()).unwrap_or_default()
+        authentication.map_or_default(|authentication| authentication.users.json())
     }
 
     pub(crate) fn has_authentication(&self) -> bool {

@@ -32,8 +32,8 @@ pub(crate) fn describe_members_edit(change: &Change<'_>) -> Option<Phrase> {
     let old_urls = change.old.urls_by_member();
     let new_urls = change.new.urls_by_member();
     for (member, name) in new_names.iter().enumerate() {
-        let old = old_urls.get(&member).map(Vec::as_slice).unwrap_or_default();
-        let new = new_urls.get(&member).map(Vec::as_slice).unwrap_or_default();
+        let old = old_urls.get(&member).map_or_default(Vec::as_slice);
+        let new = new_urls.get(&member).map_or_default(Vec::as_slice);
         if let Some(edit) = describe_urls_edit(old, new) {
             return Some(phrase!("peer URLs of {}: {}", show_name(*name), edit));
         }

@@ -27,7 +27,7 @@ impl<'a> Manifests<'a> {
             #[serde(borrow)]
             request: Manifests<'a>,
         }
-        serde_json::from_str(body).map(|Review { request }| request).unwrap_or_default()
+        serde_json::from_str(body).map_or_default(|Review { request }| request)
     }
 
     /// Whether both objects have the same `spec`, regardless of key order and white space.

@@ -86,7 +86,7 @@ pub(super) fn record(
     // the credentials would let a reader of the log test guesses.
     let mut manifest = objects.manifest.as_ref().and_then(Manifest::from_serializable);
     let json = manifest.as_ref().map(Manifest::json);
-    let hash = json.map(manifest::hash).unwrap_or_default();
+    let hash = json.map_or_default(manifest::hash);
     let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
     let mut before = None;
     if manifest_bytes.is_some() {

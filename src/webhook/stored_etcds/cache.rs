@@ -250,8 +250,7 @@ impl Etcds {
             let neighbours = entry
                 .backups
                 .as_ref()
-                .map(|place| scanner.neighbours(place, key, &places))
-                .unwrap_or_default();
+                .map_or_default(|place| scanner.neighbours(place, key, &places));
 
             let own = entry.broken.iter().flatten().copied();
             for series in own.chain(scanner.scan_neighbours(namespace, &neighbours)) {

@@ -45,10 +45,8 @@ impl Scan {
         for (etcd, (place, key)) in etcds.iter().zip(&named) {
             let (namespace, name) = etcd.key().unwrap_or_default();
             let key = key.clone().unwrap_or_default();
-            let neighbours = place
-                .as_ref()
-                .map(|place| settings.neighbours(place, &key, &places))
-                .unwrap_or_default();
+            let neighbours =
+                place.as_ref().map_or_default(|place| settings.neighbours(place, &key, &places));
             let Some(found) = settings.scan(etcd.json(), namespace, neighbours, VALUES_MAX) else {
                 scan.unchecked.push(key);
                 continue;

@@ -26,7 +26,7 @@ pub(crate) struct WatchedEtcd {
 impl WatchedEtcd {
     pub(crate) fn from_json(json: &str) -> Self {
         let object = raw_fields(json);
-        let metadata = object.get("metadata").map(|raw| raw_fields(raw.get())).unwrap_or_default();
+        let metadata = object.get("metadata").map_or_default(|raw| raw_fields(raw.get()));
         let text =
             |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
         Self {

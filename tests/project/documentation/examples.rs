@@ -69,7 +69,7 @@ fn linted(text: &str) -> Answer {
     let with_level = |level| report.findings.iter().filter(move |finding| finding.level == level);
     let line = |finding: &Finding| {
         let start = report.source.position(finding.place.expect("a place").span.start);
-        let help = finding.help.as_ref().map(|help| format!("; {help}")).unwrap_or_default();
+        let help = finding.help.as_ref().map_or_default(|help| format!("; {help}"));
         format!(
             "etcd.yaml:{}:{}: {}{help} [{}]",
             start.line, start.column, finding.message, finding.rule

@@ -53,7 +53,7 @@ fn rules(path: &str) -> BTreeSet<&'static str> {
     let bounds = BOUNDS.iter().filter(|bound| bound.path == path).filter_map(|bound| bound.rule);
     let validations = validations();
     let of_field = validations.iter().filter(|validation| {
-        let field = validation.field.map(|field| format!(".{field}")).unwrap_or_default();
+        let field = validation.field.map_or_default(|field| format!(".{field}"));
         format!("{}{field}", validation.path).trim_start_matches('.') == path
     });
     bounds.chain(of_field.map(|validation| validation.rule)).collect()
@@ -87,8 +87,7 @@ fn row(section: &str, name: &str, schema: &Value, documented: &BTreeSet<String>)
 
     let kind =
         if is_reference(name) { "reference to a Secret".to_owned() } else { type_name(schema) };
-    let default =
-        schema.get("default").map(|default| format!(" Default: `{default}`.")).unwrap_or_default();
+    let default = schema.get("default").map_or_default(|default| format!(" Default: `{default}`."));
     let rules: Vec<String> = rules(&path)
         .union(&rules(&format!("{path}[]")))
         .map(|rule| format!("[`{rule}`](rules/{rule}.md)"))

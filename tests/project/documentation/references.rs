@@ -148,7 +148,7 @@ fn text(value: &Value) -> &str {
 }
 
 fn link_to_steps(page: &Value) -> String {
-    text(page).strip_prefix("docs/").map(|page| format!(" [Steps]({page})")).unwrap_or_default()
+    text(page).strip_prefix("docs/").map_or_default(|page| format!(" [Steps]({page})"))
 }
 
 #[test]
@@ -223,7 +223,7 @@ fn every_alert_is_documented_with_its_steps() {
         let steps = link_to_steps(&rule["annotations"]["runbook"]);
         assert!(!steps.is_empty(), "{} has no runbook", rule["alert"]);
 
-        let after = rule["for"].as_str().map(|time| format!(", after {time}")).unwrap_or_default();
+        let after = rule["for"].as_str().map_or_default(|time| format!(", after {time}"));
         let _ = write!(
             page,
             "## {}\n\n**{summary}** {description}{steps}\n\nSeverity: {}{after}: `{}`\n\n",

@@ -87,7 +87,7 @@ fn every_right_is_explained() {
     let mut checked = 0;
     for file in ["base/identity.yaml", "base/certificates.yaml", "standalone/rights.yaml"] {
         for (_, _, resource, name, verb) in rights(file) {
-            let name = name.map(|name| format!("`{name}`")).unwrap_or_default();
+            let name = name.map_or_default(|name| format!("`{name}`"));
             let explains = |row: &str| {
                 [documented_name(&resource), &verb, &name].iter().all(|word| row.contains(word))
             };

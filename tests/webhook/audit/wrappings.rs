@@ -41,7 +41,7 @@ fn any_two_layers_give_the_same_records() {
         let export = outer(&inner(SERVER)) + "\n" + &each(|line| outer(&inner(line)));
         assert!(list(&log, &export) == parse(SAMPLE), "{export:.200}");
     }
-    assert!(list(&log, &json!({"body": SAMPLE}).to_string()) == parse(SAMPLE));
+    assert_eq!(list(&log, &json!({"body": SAMPLE}).to_string()), parse(SAMPLE));
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn document_may_be_longer_than_any_record() {
         SAMPLE.lines().flat_map(|line| [other.clone(), json!({"message": line})]).collect();
     let document = json!({"events": events, "nextToken": "a"});
     for export in [document.to_string(), format!("{document:#}")].into_iter().step_by(stride(2)) {
-        assert!(list(&Logged::sample(), &export) == parse(SAMPLE));
+        assert_eq!(list(&Logged::sample(), &export), parse(SAMPLE));
     }
 }
 

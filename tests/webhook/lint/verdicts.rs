@@ -207,8 +207,7 @@ fn every_object_gets_the_servers_verdict_as_a_manifest() {
         );
         lint.namespace = namespace.map(str::to_owned);
 
-        let old =
-            request["oldObject"].as_object().map(|old| json!(old).to_string()).unwrap_or_default();
+        let old = request["oldObject"].as_object().map_or_default(|old| json!(old).to_string());
         let stored = lint.stored(Source::new("old", old)).0;
         let json = request["object"].to_string();
         let yaml = serde_saphyr::to_string(&request["object"]).expect("YAML");

@@ -153,7 +153,7 @@ impl Recorded {
             return RecordedLevels::default();
         }
         let read = serde_json::from_slice::<WithLevels>(&self.line);
-        read.map(|record| record.levels).unwrap_or_default()
+        read.map_or_default(|record| record.levels)
     }
 
     /// Returns the changed levels in the syntax of `--rule-levels`.

@@ -31,5 +31,5 @@ pub(super) fn parse_warning<'v>(
 /// marks. The result is empty if the problem quotes no value.
 pub(super) fn parse_value(problem: &str) -> String {
     let value = problem.split_once(": \"").and_then(|(_, rest)| rest.split_once("\": "));
-    value.map(|(value, _)| format!("\"{value}\"")).unwrap_or_default()
+    value.map_or_default(|(value, _)| format!("\"{value}\""))
 }

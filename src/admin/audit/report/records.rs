@@ -118,7 +118,7 @@ fn write_request(html: &mut Html, entry: &Entry, options: &PageOptions<'_>) {
 fn write_facts(html: &mut Html, entry: &Entry, levels: &str) {
     let groups = entry.user.groups.join(", ");
     let overrides = entry.describe_overrides().join(", ");
-    let code = entry.code.map(|code| code.to_string()).unwrap_or_default();
+    let code = entry.code.map_or_default(|code| code.to_string());
     let dry_run = if entry.dry_run { "yes: nothing would have been stored" } else { "" };
     html.markup("<h3>Request</h3><dl>");
 

@@ -154,7 +154,7 @@ pub(crate) fn plan<'k>(
         };
 
         if step.verdict == KeyVerdict::Write {
-            step.needs = step.object().map(|object| cluster.needs(object)).unwrap_or_default();
+            step.needs = step.object().map_or_default(|object| cluster.needs(object));
             let why = cluster.unreadable(&step).or_else(|| cluster.harm(&step, step.object()?));
             step.verdict = why.map_or(KeyVerdict::Write, KeyVerdict::Refused);
         }

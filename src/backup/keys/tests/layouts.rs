@@ -42,10 +42,7 @@ fn read(stored: &[Stored]) -> Vec<String> {
         let plane = it.plane.as_ref().map_or_else(|| "?".to_owned(), ToString::to_string);
         format!("{plane} {} {}", it.kind, it.namespace).trim_end().to_owned()
     };
-    stored
-        .iter()
-        .map(|(key, _)| keys[key].object.as_deref().map(describe).unwrap_or_default())
-        .collect()
+    stored.iter().map(|(key, _)| keys[key].object.as_deref().map_or_default(describe)).collect()
 }
 
 #[test]

@@ -131,7 +131,7 @@ fn read_authorities(data: &CaSecretData) -> Result<StoredCas, InvalidField> {
         unknown_keys: UnknownKeys(unknown_keys),
         current: read_authority(data, CURRENT)?,
         next: read_authority(data, NEXT)?,
-        previous: data.get(PREVIOUS).map(|bundle| Certificate::all(&bundle.0)).unwrap_or_default(),
+        previous: data.get(PREVIOUS).map_or_default(|bundle| Certificate::all(&bundle.0)),
     })
 }
 

@@ -49,8 +49,7 @@ pub(super) fn keyed(key: &[u8], mut fields: Value) -> Value {
 pub(super) fn kind(version: Option<&Version>) -> String {
     version
         .and_then(|version| version.object.as_ref())
-        .map(|object| escaped(&object.kind))
-        .unwrap_or_default()
+        .map_or_default(|object| escaped(&object.kind))
 }
 
 /// Prints an object with the fields of `head`, and with the items as `keys`. Only one item is in

@@ -13,9 +13,7 @@ pub(super) fn validations() -> Vec<Validation> {
         ["spec.etcd.serverPort", "spec.etcd.clientPort", "spec.etcd.wrapperPort"].map(free_port),
     );
     for field in declared() {
-        all.extend(
-            field.check.map(|check| field_validations(check, &field.path)).unwrap_or_default(),
-        );
+        all.extend(field.check.map_or_default(|check| field_validations(check, &field.path)));
     }
 
     all.extend([

@@ -13,7 +13,7 @@ use crate::rules::input::security::{AUTHENTICATION, ISSUED, SECURITY, TLS_FIELDS
 
 /// Returns a warning for each bare key of an object, unless the old object had the same bare key.
 pub(crate) fn bare_keys(new: &Value, old: Option<&Value>) -> Vec<Finding> {
-    let before = old.map(find_bare_keys).unwrap_or_default();
+    let before = old.map_or_default(find_bare_keys);
     find_bare_keys(new)
         .into_iter()
         .filter(|field| !before.contains(field))

@@ -39,7 +39,7 @@ pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
 /// Returns the value that a sequence of JSON names leads to in the Etcd, or `null`.
 fn written_value(view: &View<'_>, names: &[&str]) -> Value {
     let field = names.iter().try_fold(view.etcd as &dyn Walk, |parent, name| parent.field(name));
-    field.map(Walk::json).unwrap_or_default()
+    field.map_or_default(Walk::json)
 }
 
 /// Warns of the entries that the controller leaves out because of their field `key`.

@@ -37,7 +37,7 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
     let is_wide_open = Port::ALL.into_iter().all(|port| view.tls(port).source.is_none());
     for port in Port::ALL {
         let found = check_tls(view, port, settings.operator());
-        let open = Some(port).filter(|_| !is_wide_open);
+        let open = (!is_wide_open).then_some(port);
         let found =
             if is_demanded { found } else { found.map(|it| explain_default(it, view, open)) };
         // A stored Etcd without TLS may take the steps that lead to TLS.

@@ -31,7 +31,7 @@ pub(crate) fn redact(former: &Value) -> Value {
     redacted.others.push(stored_tree);
 
     if let Some(manifest) = record.get_mut("manifest") {
-        *manifest = redacted.manifest.as_ref().map(Tree::to_value).unwrap_or_default();
+        *manifest = redacted.manifest.as_ref().map_or_default(Tree::to_value);
     }
     if let Some(list) = record.get_mut("before") {
         *list = serde_json::to_value(before).unwrap_or_default();
