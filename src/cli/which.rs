@@ -7,6 +7,7 @@ use super::{Failure, failed};
 use crate::admin::remote::{Named, RemoteError};
 use crate::base::kubernetes::{CallError, Cluster};
 use crate::base::text::escaped;
+use crate::controller::CollectError;
 use kube::core::DynamicObject;
 
 pub(super) const WHICH: &str = "Which Etcd";
@@ -133,6 +134,15 @@ impl ClusterAccess {
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         RemoteError::from(error).into()
+    }
+}
+
+impl From<CollectError> for Failure {
+    fn from(error: CollectError) -> Self {
+        match error {
+            CollectError::Call(error) => error.into(),
+            CollectError::Unparsable(error) => Self::Failed(error.to_string()),
+        }
     }
 }
 

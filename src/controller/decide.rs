@@ -4,8 +4,6 @@
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use k8s_openapi::api::apps::v1::StatefulSetStatus;
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::change;
@@ -265,9 +263,7 @@ fn lacks_pod(observed: &Derived) -> bool {
         return true;
     }
 
-    let status = observed
-        .stateful_set()
-        .and_then(|set| StatefulSetStatus::deserialize(set.object.get("status")?).ok());
+    let status = observed.typed_set().and_then(|set| set.status.as_ref());
     let created = status.and_then(|status| u32::try_from(status.replicas).ok()).unwrap_or_default();
     let is_short = observed.revision().is_some() && created < observed.target.pods;
     let is_late = |ready: &OwnedCondition| {

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::render::{RETENTION, annotation, hash};
+use super::typed::object_name;
 use crate::etcd::annotations::PREFIX;
 use crate::etcd::checks::Quantity;
 use crate::etcd::raw::{at, items_of};
@@ -113,7 +114,7 @@ impl Adjustments {
 }
 
 fn kind_and_name(object: &Value) -> String {
-    ["kind", "metadata.name"].map(|path| at(object, path).as_str().unwrap_or_default()).join(" ")
+    format!("{} {}", at(object, "kind").as_str().unwrap_or_default(), object_name(object))
 }
 
 /// Annotates an object with its own hash.

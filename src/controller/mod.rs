@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `stored_results` | the fields that the operations of an older status lack |
 //! | `etcd`, `kind`, `secret`, `ops_task` | an Etcd, the kinds of its objects, a Secret, and an `EtcdOpsTask` |
+//! | `typed` | Kubernetes' objects as k8s-openapi's types |
 //! | `problem`, `safeguard` | what failed, and the checks that the model switches off |
 //! | `render`, `diff` | the objects of a target, and whether an existing one is as rendered |
 //! | `observe` | the inputs of a decision, and what follows from them |
@@ -32,17 +33,18 @@ pub(crate) mod reconcile;
 pub(crate) mod render;
 pub(crate) mod safeguard;
 #[cfg(test)]
-mod sample;
+pub(crate) mod sample;
 pub(crate) mod secret;
 pub(crate) mod status;
 mod stored_results;
 #[cfg(test)]
 pub(crate) mod tests;
+pub(crate) mod typed;
 pub(crate) mod way_out;
 
 pub use apply::Metrics;
+pub(crate) use apply::{CollectError, find_refusal, preview, preview_takeover};
 pub(crate) use apply::{Controller, Health, etcds};
-pub(crate) use apply::{find_refusal, preview, preview_takeover};
 pub(crate) use change::{operation, takeover};
 pub use etcd::Etcd;
 pub(crate) use etcd::Unreadable;

@@ -117,7 +117,7 @@ impl OpsTask {
             namespace: metadata.namespace.unwrap_or_default(),
             uid: metadata.uid.unwrap_or_default(),
             resource_version: metadata.resource_version.unwrap_or_default(),
-            created: metadata.creation_timestamp.map(|created| created.0).unwrap_or_default(),
+            created: metadata.creation_timestamp.map_or_default(|created| created.0),
             is_terminating: metadata.deletion_timestamp.is_some(),
             handled_as: metadata.annotations.and_then(|mut all| all.remove(HANDLED_AS)),
             spec: TaskSpec::deserialize(part("spec")).unwrap_or_default(),

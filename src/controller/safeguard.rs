@@ -73,10 +73,9 @@ thread_local!(pub(crate) static OFF: std::cell::Cell<Option<Safeguard>> = const 
 impl Safeguard {
     #[cfg_attr(not(test), allow(clippy::unused_self, reason = "only tests switch one off"))]
     pub(super) fn is_on(self) -> bool {
-        #[cfg(test)]
-        if OFF.get() == Some(self) {
-            return false;
+        cfg_select! {
+            test => OFF.get() != Some(self),
+            _ => true,
         }
-        true
     }
 }

@@ -102,3 +102,20 @@ fn collect_leaves(value: &Value, path: &str, pointer: &str, found: &mut Vec<Plac
         _ => found.push(Place { path: path.to_owned(), pointer: pointer.to_owned() }),
     }
 }
+
+/// Parses an object of Kubernetes.
+pub(crate) fn to_typed<T: serde::de::DeserializeOwned>(object: &Value) -> T {
+    T::deserialize(object).unwrap()
+}
+
+pub(crate) fn to_whole<T>(object: &Value) -> super::typed::Whole<T>
+where
+    T: serde::de::DeserializeOwned + k8s_openapi::Resource,
+{
+    super::typed::Whole::from_json(object).unwrap()
+}
+
+/// Parses the spec of a pod, or of a pod template.
+pub(crate) fn to_pod_spec(pod: &Value) -> k8s_openapi::api::core::v1::PodSpec {
+    to_typed(&pod["spec"])
+}

@@ -16,6 +16,7 @@ use super::world::{Shared, World};
 use crate::base::member::{Config, WaitReason};
 use crate::controller::change::takeover::may_concern;
 use crate::controller::decide::{Reconciled, decide};
+use crate::controller::observe::LiveObject;
 use crate::controller::observe::quota::{Trial, TrialError};
 use crate::controller::observe::{Inputs, RelatedEtcd, connected};
 use crate::controller::plan::Write;
@@ -108,7 +109,7 @@ impl Controller {
                 (config.and_then(|text| Config::read(text).ok()), other.read_pods());
             let budget = other
                 .object(Kind::PodDisruptionBudget, &other.etcd.name)
-                .map(|budget| &budget.object);
+                .and_then(LiveObject::as_budget);
 
             RelatedEtcd::new(
                 &other.etcd,
@@ -143,7 +144,7 @@ impl Controller {
             source_sets: world.source_sets(&own.etcd),
             secrets: Some(own.secrets.to_vec()),
             certificates: own.certificates.clone(),
-            verification: own.job.as_deref().cloned(),
+            verification: own.job.clone(),
             upgrade_waits: world
                 .has(Obstacle::UpgradeQueue)
                 .then(|| "other Etcds come first".to_owned()),

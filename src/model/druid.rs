@@ -2,7 +2,6 @@
 //! the takeover again.
 
 use std::rc::Rc;
-use std::sync::Arc;
 
 use serde_json::{Value, json};
 
@@ -13,6 +12,7 @@ use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Inventory;
 use crate::controller::plan::MergePatch;
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER, PART_OF, claim_name};
+use crate::controller::sample::to_typed;
 use crate::controller::takeover::{DRUID_FINALIZER, TakeoverState};
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 
@@ -35,7 +35,11 @@ impl Kubernetes {
             })
         };
         let pods = self.pods.iter().map(|(ordinal, pod)| pod.whole(self.pod(*ordinal))).collect();
-        Inventory { pods, claims: self.claims.iter().map(claim).collect(), druid: None }
+        Inventory {
+            pods,
+            claims: self.claims.iter().map(|it| to_typed(&claim(it))).collect(),
+            druid: None,
+        }
     }
 
     pub(super) fn hand_over(
@@ -47,10 +51,10 @@ impl Kubernetes {
                 let live = Rc::make_mut(&mut self.objects)
                     .iter_mut()
                     .find(|live| live.kind == *kind && live.name == object.name)?;
-                json_patch::merge(&mut live.object, patch);
+                json_patch::merge(&mut live.json_mut(), patch);
             }
             Resource::Pod => json_patch::merge(
-                Arc::make_mut(&mut self.change_pod(self.etcd.ordinal(&object.name)?)?.template),
+                self.change_pod(self.etcd.ordinal(&object.name)?)?.template_mut(),
                 patch,
             ),
             Resource::Claim if patch["metadata"]["labels"][MANAGED_BY] == DRUID => {

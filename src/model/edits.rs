@@ -246,7 +246,7 @@ impl Edit {
             }
             Self::DropSourceMember => {
                 let mut members =
-                    etcd.spec.source().map(|source| source.members.clone()).unwrap_or_default();
+                    etcd.spec.source().map_or_default(|source| source.members.clone());
                 members.pop().is_some() && set_etcd(world, json!({SOURCE: {"members": members}}))
             }
             Self::AllowQuorumLoss => switch(world, ALLOW_QUORUM_LOSS),

@@ -121,7 +121,7 @@ impl Endpoints {
             healthy_for: self.healthy_since.get(&member.id).map(age),
             unhealthy: None,
             release: self.healthy_since.get(&member.id).and_then(|_| "3.6.16".parse().ok()),
-            listed_for: self.listed_since.get(&member.id).map(age).unwrap_or_default(),
+            listed_for: self.listed_since.get(&member.id).map_or_default(age),
             id: member.id,
             name: member.name.clone(),
             peer_urls: member.urls.clone(),

@@ -4,6 +4,7 @@ use super::kubernetes::Kubernetes;
 use super::world::World;
 use crate::base::member::ClusterId;
 use crate::controller::render::settings_of_pod;
+use crate::controller::typed::PodLike as _;
 use crate::etcd::checks::Quantity;
 use crate::etcd::settings::times;
 
@@ -12,8 +13,11 @@ impl World {
     pub(super) fn check_settings(&mut self, site: usize, ordinal: u32) {
         let site = &self.sites[site];
         let pod = &site.pods[&ordinal];
-        let all: Vec<[u64; 2]> =
-            site.pods.values().map(|pod| times(&settings_of_pod(&pod.template))).collect();
+        let all: Vec<[u64; 2]> = site
+            .pods
+            .values()
+            .map(|pod| times(&settings_of_pod(pod.parsed().pod_spec())))
+            .collect();
         let quota = site
             .etcd
             .status

@@ -104,7 +104,7 @@ impl Incident {
             Self::CostPolicy => {
                 site.has_cost_policy = true;
                 let set = site.object(Kind::StatefulSet, &site.etcd.name).unwrap().clone();
-                site.apply(set.kind, &set.name, Some(&set.uid), set.object);
+                site.apply(set.kind, &set.name, Some(&set.uid), set.json().clone());
             }
             // Their containers end either way, and the StatefulSet replaces them.
             Self::Object(Resource::Pod, _) => site.delete_pods(),
@@ -167,7 +167,7 @@ impl Kubernetes {
             match act {
                 Act::Hold => {
                     live.is_terminating = true;
-                    live.object["metadata"]["finalizers"] = [FINALIZER].into();
+                    live.json_mut()["metadata"]["finalizers"] = [FINALIZER].into();
                 }
                 Act::Recreate => live.uid = format!("{}-{number}", live.uid),
                 Act::Delete | Act::Orphan | Act::Copy => {}
@@ -184,7 +184,7 @@ impl Kubernetes {
 
     /// Removes the finalizer, after which its objects go. A StatefulSet takes its pods with it.
     pub(super) fn release_objects(&mut self) {
-        let is_held = |live: &LiveObject| live.object["metadata"]["finalizers"][0] == FINALIZER;
+        let is_held = |live: &LiveObject| live.json()["metadata"]["finalizers"][0] == FINALIZER;
         for kind in self
             .objects
             .iter()

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use k8s_openapi::api::batch::v1::CronJob;
 use serde_json::{Value, json};
 
 use super::incidents::FINALIZER;
@@ -22,6 +23,7 @@ use crate::controller::observe::{self, Claim};
 use crate::controller::render::{RETENTION, annotation, storage};
 use crate::controller::secret::Secret;
 use crate::controller::status::stall::Hindrance;
+use crate::controller::typed::Whole;
 use crate::controller::way_out::Stall;
 use crate::controller::{Etcd, Kind, ReportState};
 use crate::etcd::desired::BACKUP_CONTAINER;
@@ -69,7 +71,7 @@ pub(super) struct Kubernetes {
     pub(super) stores: BTreeMap<String, StoreListing>,
     /// What each member uses.
     pub(super) usage: Usage,
-    pub(super) job: Option<Rc<Value>>,
+    pub(super) job: Option<Whole<CronJob>>,
     pub(super) certificates: BTreeMap<String, Value>,
     /// How often cert-manager has renewed its CA.
     pub(super) issuer: u32,
@@ -150,7 +152,7 @@ impl Kubernetes {
 
     /// Returns a text from a ConfigMap.
     pub(super) fn text(&self, map: &str, key: &str) -> Option<&str> {
-        self.object(Kind::ConfigMap, map)?.object.pointer("/data")?.get(key)?.as_str()
+        self.object(Kind::ConfigMap, map)?.json().pointer("/data")?.get(key)?.as_str()
     }
 
     /// Returns the recorded cluster.
@@ -189,14 +191,14 @@ impl Kubernetes {
 
         // An apply leaves what a patch has written.
         if let Some(record) =
-            found.and_then(|at| annotation(&self.objects[at].object, STATUS_RECORD))
+            found.and_then(|at| annotation(self.objects[at].json(), STATUS_RECORD))
         {
             object["metadata"]["annotations"][STATUS_RECORD] = record.into();
         }
 
         self.next();
         if let (Kind::PodDisruptionBudget, Some(at)) = (kind, found) {
-            object["status"] = self.objects[at].object["status"].clone();
+            object["status"] = self.objects[at].json()["status"].clone();
         }
 
         let uid = uid.map_or_else(|| format!("object-{}", self.next()), str::to_owned);
@@ -204,10 +206,11 @@ impl Kubernetes {
             found.is_some_and(|at| self.objects[at].is_terminating && kind != Kind::StatefulSet);
         if let Some(at) = found.filter(|_| is_terminating) {
             object["metadata"]["finalizers"] =
-                self.objects[at].object["metadata"]["finalizers"].clone();
+                self.objects[at].json()["metadata"]["finalizers"].clone();
         }
 
-        let live = LiveObject { kind, name: name.to_owned(), uid, is_terminating, object };
+        let mut live = LiveObject::named(kind, name, &uid, object);
+        live.is_terminating = is_terminating;
         let objects = Rc::make_mut(&mut self.objects);
         match found {
             Some(at) => objects[at] = live,
@@ -236,7 +239,7 @@ impl Kubernetes {
         if set.is_terminating {
             Some(0)
         } else {
-            set.object["spec"]["replicas"].as_u64()?.try_into().ok()
+            set.json()["spec"]["replicas"].as_u64()?.try_into().ok()
         }
     }
 
@@ -244,13 +247,13 @@ impl Kubernetes {
     /// Returns what it did.
     pub(super) fn scale(&mut self, now: Timestamp) -> Option<String> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
-        if set.object["metadata"]["finalizers"][0] == FINALIZER {
+        if set.json()["metadata"]["finalizers"][0] == FINALIZER {
             return None;
         }
         let is_terminating = set.is_terminating;
         let replicas = self.wanted_pods()?;
         if let Some(ordinal) = self.pods.keys().copied().find(|ordinal| *ordinal >= replicas) {
-            if set.object["spec"][RETENTION]["whenScaled"] == "Delete" {
+            if set.json()["spec"][RETENTION]["whenScaled"] == "Delete" {
                 self.claims.remove(&ordinal);
             }
             self.delete_pod(ordinal);
@@ -263,10 +266,10 @@ impl Kubernetes {
         }
         let missing = (0..replicas).find(|ordinal| !self.pods.contains_key(ordinal))?;
         let (revision, template) =
-            (revision(&set.object), Arc::new(set.object["spec"]["template"].clone()));
+            (revision(set.json()), Arc::new(set.json()["spec"]["template"].clone()));
         (self.can_create(&template) && !self.namespace_ends).then_some(())?;
-        let size = storage(&set.object)?;
-        let class = set.object["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
+        let size = storage(set.as_set()?)?;
+        let class = set.json()["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
             .as_str()
             .map(str::to_owned);
         let number = self.next();
@@ -311,7 +314,7 @@ impl Kubernetes {
         objects.retain(|object| object.name != record);
 
         for object in objects {
-            if let Some(starts) = object.object.pointer_mut(&format!("/data/{}", Starts::KEY)) {
+            if let Some(starts) = object.json_mut().pointer_mut(&format!("/data/{}", Starts::KEY)) {
                 *starts = Starts::default().text().into();
             }
         }
@@ -326,7 +329,7 @@ impl Kubernetes {
     }
 
     pub(super) fn stateful_set(&self) -> Option<&Value> {
-        self.object(Kind::StatefulSet, &self.etcd.name).map(|set| &set.object)
+        self.object(Kind::StatefulSet, &self.etcd.name).map(LiveObject::json)
     }
 
     /// Deletes a pod.
@@ -378,7 +381,7 @@ impl Kubernetes {
     /// Returns the pods as the controller reads them.
     pub(super) fn read_pods(&self) -> Vec<observe::Pod> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name);
-        let present = set.and_then(|set| set.object["status"]["updateRevision"].as_str());
+        let present = set.and_then(|set| set.json()["status"]["updateRevision"].as_str());
         let read = |(ordinal, pod): (&u32, &Pod)| observe::Pod {
             name: self.pod(*ordinal),
             uid: pod.uid.clone(),
@@ -412,7 +415,7 @@ impl Kubernetes {
             node: Some(format!("node-of-{}", pod.claim)),
             placement: pod.placement,
             ready_since: pod.ready.then_some(pod.ready_since),
-            whole: Arc::clone(&pod.template),
+            whole: pod.parsed().clone(),
             has_vertical_autoscaler: false,
         };
 

@@ -1,9 +1,11 @@
 //! What the namespace allows: a `LimitRange`, and perhaps a `ResourceQuota`. Both are about memory.
 
+use k8s_openapi::api::core::v1::ResourceQuota;
 use serde_json::{Value, json};
 
 use super::kubernetes::Kubernetes;
 use crate::controller::observe::quota::{PodVerdict, QuotaRejection};
+use crate::controller::sample::{to_pod_spec, to_typed};
 use crate::etcd::checks::Quantity;
 
 pub(super) const OVER_LIMIT: &str = "a pod may request 1Gi at most";
@@ -33,7 +35,7 @@ impl Kubernetes {
     pub(super) fn dry_run(&self, pod: &Value) -> PodVerdict {
         let (requested, used) = (memory(pod), self.used_memory());
         let Some(limited) = self.quota.filter(|quota| used + requested > *quota) else {
-            return PodVerdict::Admitted(pod.clone());
+            return PodVerdict::Admitted(to_pod_spec(pod).into());
         };
 
         let error = format!(
@@ -44,13 +46,13 @@ impl Kubernetes {
         PodVerdict::OverQuota(QuotaRejection::read(&error).unwrap())
     }
 
-    pub(super) fn read_quotas(&self) -> Vec<Value> {
+    pub(super) fn read_quotas(&self) -> Vec<ResourceQuota> {
         let list = |bytes: u64| json!({"requests.memory": bytes.to_string()});
         Vec::from_iter(self.quota.filter(|_| !self.has_hidden_quota).map(|hard| {
-            json!({
+            to_typed(&json!({
                 "metadata": {"name": "tight"},
                 "status": {"hard": list(hard), "used": list(self.used_memory())}
-            })
+            }))
         }))
     }
 }

@@ -324,7 +324,7 @@ pub(super) fn is_at_rest(world: &mut World) -> bool {
             let (etcd, budget) =
                 (&site.etcd, site.object(Kind::PodDisruptionBudget, &site.etcd.name));
             let allows_evictions = budget.is_some_and(|budget| {
-                budget.object["metadata"]["annotations"]["etcd-warden.dev/evictions-held"].is_null()
+                budget.json()["metadata"]["annotations"]["etcd-warden.dev/evictions-held"].is_null()
             });
             let is_of_class =
                 |pod: &super::pod::Pod| site.volumes[&pod.claim].class == etcd.spec.storage_class;

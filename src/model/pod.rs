@@ -1,9 +1,11 @@
 //! A member's pod in the model.
 
+use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use serde_json::{Value, json};
 
 use crate::base::member::stamp::Stamp;
@@ -12,6 +14,8 @@ use crate::base::member::{
     TaskRequest,
 };
 use crate::controller::observe::node::Placement;
+use crate::controller::sample::to_whole;
+use crate::controller::typed::Whole;
 
 /// The image of etcd, unless the spec names one.
 pub(super) const ETCD: &str = "etcd:v3.6.16";
@@ -48,6 +52,8 @@ pub(super) struct Pod {
     pub(super) created: Timestamp,
     /// The template that it was created from, with the resources that it has now.
     pub(super) template: Arc<Value>,
+    /// The same, once the controller has read it.
+    pub(super) parsed: OnceCell<Whole<KubernetesPod>>,
 }
 
 impl Pod {
@@ -77,9 +83,17 @@ impl Pod {
         self.placement == Placement::Usual && self.trouble().is_none()
     }
 
+    pub(super) fn parsed(&self) -> &Whole<KubernetesPod> {
+        self.parsed.get_or_init(|| to_whole(&self.template))
+    }
+
+    pub(super) fn template_mut(&mut self) -> &mut Value {
+        self.parsed.take();
+        Arc::make_mut(&mut self.template)
+    }
+
     pub(super) fn resize(&mut self, containers: &[Value]) {
-        let present =
-            Arc::make_mut(&mut self.template)["spec"]["containers"].as_array_mut().unwrap();
+        let present = self.template_mut()["spec"]["containers"].as_array_mut().unwrap();
         for wanted in containers {
             let container =
                 present.iter_mut().find(|container| container["name"] == wanted["name"]);
@@ -88,13 +102,13 @@ impl Pod {
     }
 
     /// Returns it as the API server has it.
-    pub(super) fn whole(&self, name: String) -> Value {
+    pub(super) fn whole(&self, name: String) -> Whole<KubernetesPod> {
         let mut whole = (*self.template).clone();
         whole["metadata"]["name"] = name.into();
         whole["status"] = json!({
             "observedGeneration": 1,
             "conditions": [{"type": "Ready", "status": if self.ready { "True" } else { "False" }}]
         });
-        whole
+        to_whole(&whole)
     }
 }

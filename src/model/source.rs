@@ -90,7 +90,7 @@ impl World {
         all.map(|member| SourceSet {
             member: member.name.clone(),
             ordinal: find_pod(member).unwrap().ordinal,
-            object: object.clone(),
+            object: crate::controller::sample::to_typed(&object),
         })
         .collect()
     }

@@ -69,8 +69,7 @@ impl World {
         let members = site
             .formed()
             .filter(|cluster| self.clusters.contains_key(cluster))
-            .map(|cluster| self.members(cluster))
-            .unwrap_or_default();
+            .map_or_default(|cluster| self.members(cluster));
 
         let truth = Truth {
             world: self,

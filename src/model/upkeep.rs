@@ -14,6 +14,9 @@ use super::world::{BEGIN, World};
 use crate::base::member::{Alarm, BackupReport, ClusterId, MemberId, TaskResult};
 use crate::controller::Kind;
 
+/// The model's own field in a budget's status. The API server evicts a pod by its UID.
+const EVICTED_UID: &str = "evictedUid";
+
 pub(super) const NOSPACE: &str = "NOSPACE";
 pub(super) const CORRUPT: &str = "CORRUPT";
 
@@ -252,20 +255,20 @@ impl World {
         let (name, kubernetes) = (self.sites[site].pod(ordinal), &self.sites[site]);
         let budget = kubernetes
             .object(Kind::PodDisruptionBudget, &kubernetes.etcd.name)
-            .map(|budget| &budget.object);
+            .map(crate::controller::observe::LiveObject::json);
         let (Some(budget), Some(pod)) = (budget, kubernetes.pods.get(&ordinal)) else {
             self.upkeep.drained.remove(&(site, ordinal));
-            return self.set_disrupted(site, Value::Null);
+            return self.set_budget_status(site, Value::Null);
         };
-        if let Some(uid) = budget["status"]["disruptedPods"].get(&name) {
-            if *uid == *pod.uid {
+        if budget["status"]["disruptedPods"].get(&name).is_some() {
+            if budget["status"][EVICTED_UID] == *pod.uid {
                 self.take_away(site, ordinal, "is evicted");
                 self.sites[site].delete_pod(ordinal);
                 self.event(format!("{name} is evicted"));
             }
 
             self.upkeep.drained.remove(&(site, ordinal));
-            return self.set_disrupted(site, Value::Null);
+            return self.set_budget_status(site, Value::Null);
         }
 
         let others =
@@ -276,16 +279,17 @@ impl World {
             budget["spec"]["minAvailable"].as_u64().unwrap()
         };
         if others as u64 >= least {
-            self.set_disrupted(site, json!({&name: pod.uid}));
+            let status = json!({"disruptedPods": {&name: self.time()}, EVICTED_UID: pod.uid});
+            self.set_budget_status(site, status);
             self.event(format!("the eviction of {name} is admitted"));
         }
     }
 
-    fn set_disrupted(&mut self, site: usize, pods: Value) {
+    fn set_budget_status(&mut self, site: usize, status: Value) {
         self.sites[site].next();
         let mut objects = Rc::make_mut(&mut self.sites[site].objects).iter_mut();
         if let Some(budget) = objects.find(|object| object.kind == Kind::PodDisruptionBudget) {
-            budget.object["status"] = Value::from_iter([("disruptedPods", pods)]);
+            budget.json_mut()["status"] = status;
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::rc::Rc;
 
+use k8s_openapi::api::batch::v1::CronJob;
 use serde_json::json;
 
 use super::kubernetes::task;
@@ -19,6 +20,8 @@ use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::VersionedRef;
 use crate::controller::plan::Write;
 use crate::controller::reconcile::WriteError;
+use crate::controller::sample::to_whole;
+use crate::controller::typed::Whole;
 use crate::controller::{Etcd, Kind};
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER};
 
@@ -85,7 +88,7 @@ impl World {
             Write::RecordStatus { uid, text } => {
                 let map =
                     Rc::make_mut(&mut site.objects).iter_mut().find(|live| live.uid == *uid)?;
-                map.object["metadata"]["annotations"][STATUS_RECORD] = text.clone().into();
+                map.json_mut()["metadata"]["annotations"][STATUS_RECORD] = text.clone().into();
             }
             Write::ReplacePod { pod, .. } => {
                 let ordinal = self.find(at, pod)?;
@@ -139,8 +142,8 @@ impl World {
             }
             Write::HandOver(patch) => site.hand_over(patch)?,
             Write::Adopt(kind, patch) => {
-                let object = find_object(&mut site.objects, *kind, &patch.object.name)?;
-                json_patch::merge(object, &patch.patch);
+                let mut object = find_object(&mut site.objects, *kind, &patch.object.name)?;
+                json_patch::merge(&mut object, &patch.patch);
             }
             Write::PutSecret(secret) => {
                 site.write_secret(secret).then_some(())?;
@@ -148,7 +151,7 @@ impl World {
             }
             Write::ApplyCertificate(certificate) => site.issue(certificate.clone()),
             Write::ApplyJob(job, _) => {
-                Rc::make_mut(site.job.insert(job.clone().into()))["metadata"]["uid"] = "job".into();
+                site.job = Some(as_created(job));
             }
             Write::DeleteJob(_) => site.job = None,
         }
@@ -275,7 +278,13 @@ fn find_object<'o>(
     objects: &'o mut Rc<Vec<LiveObject>>,
     kind: Kind,
     name: &str,
-) -> Option<&'o mut serde_json::Value> {
+) -> Option<crate::controller::observe::JsonEdit<'o>> {
     let mut all = Rc::make_mut(objects).iter_mut();
-    Some(&mut all.find(|live| live.kind == kind && live.name == name)?.object)
+    Some(all.find(|live| live.kind == kind && live.name == name)?.json_mut())
+}
+
+fn as_created(job: &serde_json::Value) -> Whole<CronJob> {
+    let mut job = job.clone();
+    job["metadata"]["uid"] = "job".into();
+    to_whole(&job)
 }

@@ -98,7 +98,7 @@ fn pod(ordinal: u64, report: &Report, ready: bool) -> Pod {
             "containerStatuses": [running],
         },
     });
-    Pod::read(pod, &joining(), "set").unwrap()
+    Pod::read(crate::controller::sample::to_whole(&pod), &joining(), "set").unwrap()
 }
 
 fn half_joined() -> Vec<Pod> {

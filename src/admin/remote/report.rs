@@ -275,7 +275,7 @@ impl<'a> Report<'a> {
         };
 
         let listed = Target::list(title, namespace).call(api.list(&params)).await;
-        self.note(listed).map(|list| list.items).unwrap_or_default()
+        self.note(listed).map_or_default(|list| list.items)
     }
 
     fn note<T>(&mut self, read: Result<T, impl Into<RemoteError>>) -> Option<T> {

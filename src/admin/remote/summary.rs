@@ -10,6 +10,7 @@ use super::{ControllerLease, Named, RemoteError};
 use crate::admin::overview::Summary;
 use crate::base::kubernetes::Target;
 use crate::controller::observe::Pod;
+use crate::controller::typed::Whole;
 use crate::controller::{Etcd, render};
 use crate::etcd::KIND;
 
@@ -51,8 +52,11 @@ impl Named {
         let pods = self.objects::<KubernetesPod>();
         let labelled = ListParams::default().labels(&render::selector(&etcd.name));
         let pods = Target::list("pods", Some(&self.namespace)).call(pods.list(&labelled)).await?;
-        let mut pods: Vec<Pod> =
-            pods.items.iter().filter_map(|pod| Pod::read(json!(pod), etcd, set)).collect();
+        let mut pods: Vec<Pod> = pods
+            .items
+            .iter()
+            .filter_map(|pod| Pod::read(Whole::from_json(&json!(pod)).ok()?, etcd, set))
+            .collect();
         for pod in &mut pods {
             pod.expire_report(jiff::Timestamp::now());
         }

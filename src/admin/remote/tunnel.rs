@@ -3,7 +3,6 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
@@ -15,6 +14,7 @@ use crate::base::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::base::text::escaped;
 use crate::controller::Etcd;
 use crate::controller::render::{client_secrets, root_password};
+use crate::controller::typed::{PodLike, or_empty};
 use crate::etcd::desired::OwnSecret;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, ServerTrust};
@@ -67,8 +67,7 @@ impl Tunnel {
         let Some(address) =
             first.ok().flatten().and_then(|line| Some(line.split(' ').nth(2)?.to_owned()))
         else {
-            let said =
-                kubectl.wait_with_output().await.map(|output| output.stderr).unwrap_or_default();
+            let said = kubectl.wait_with_output().await.map_or_default(|output| output.stderr);
             return Err(failed(&String::from_utf8_lossy(&said)));
         };
 
@@ -77,7 +76,7 @@ impl Tunnel {
 
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
         let found = named.pod(&pod).await.ok().flatten();
-        let files = match client_secrets(etcd, &json!(found)) {
+        let files = match client_secrets(etcd, or_empty(found.as_ref().map(PodLike::pod_spec))) {
             Some([ca, certificate, key]) => Some(Files {
                 ca: named.secret(&ca).await?,
                 certificate: named.secret(&certificate).await?,

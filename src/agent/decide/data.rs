@@ -144,9 +144,7 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
         .map(|pod| pod.pod.as_str())
         .collect();
     let next = if unknown.is_empty() {
-        ": if that cluster had another number of members, set spec.replicas to that; only if their \
-         volumes are lost, begin again with a backup"
-            .to_owned()
+        ": if that cluster had another number of members, set spec.replicas to that".to_owned()
     } else {
         format!(", {} not heard of yet", unknown.join(", "))
     };

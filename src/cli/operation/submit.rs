@@ -12,6 +12,7 @@ use crate::base::text::escaped;
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::{Failure, usage};
+use crate::controller::CollectError;
 use crate::controller::operation::{NO_MEMBER, OpRequest, annotation_of};
 use crate::controller::{Etcd, find_refusal};
 use crate::etcd::operation::OpState;
@@ -38,7 +39,7 @@ async fn check_preflight(named: &Named, etcd: &Etcd, request: &OpRequest) -> Res
     match find_refusal(&named.cluster.client, etcd, request).await {
         Ok(None) => Ok(()),
         Ok(Some(fault)) => Err(Failure::Failed(escaped(&fault.message))),
-        Err(error) if error.is_forbidden() => {
+        Err(CollectError::Call(error)) if error.is_forbidden() => {
             crate::base::telemetry::warn(&format!(
                 "the controller may still reject this, since not all was checked: {error}"
             ));

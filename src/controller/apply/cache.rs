@@ -9,6 +9,7 @@ use kube::core::DynamicObject;
 use kube::runtime::watcher::Event;
 use serde::de::DeserializeOwned;
 
+use crate::controller::typed::{Unparsable, Whole};
 use crate::etcd::namespaces::WatchScope;
 
 /// Namespace and name.
@@ -113,9 +114,19 @@ impl Cache {
     }
 
     pub(super) fn get<T: DeserializeOwned>(&self, namespace: &str, name: &str) -> Option<T> {
-        let name = (namespace.to_owned(), name.to_owned());
-        let text = Arc::clone(&self.content().objects.get(&name)?.json);
-        serde_json::from_str(&text).ok()
+        serde_json::from_str(&self.text(&(namespace.to_owned(), name.to_owned()))?).ok()
+    }
+
+    pub(super) fn text(&self, name: &Name) -> Option<Arc<str>> {
+        Some(Arc::clone(&self.content().objects.get(name)?.json))
+    }
+
+    /// Parses the objects with a key.
+    pub(super) fn find_whole<T>(&self, key: &CacheKey) -> Result<Vec<Whole<T>>, Unparsable>
+    where
+        T: DeserializeOwned + k8s_openapi::Resource,
+    {
+        self.names(key).iter().filter_map(|name| self.text(name)).map(Whole::from_text).collect()
     }
 
     pub(super) fn contains(&self, name: &Name) -> bool {

@@ -13,8 +13,8 @@ use crate::controller::kind::Resource;
 use crate::controller::ops_task::{TASKS, ops_tasks};
 use crate::controller::plan::VersionedRef;
 use crate::controller::render::MANAGER;
+use crate::controller::typed::{Unparsable, object_name};
 use crate::etcd::namespaces::WatchScope;
-use crate::etcd::raw::at;
 use crate::etcd::{DEFINITION, GROUP, KIND, RESOURCE, VERSION};
 
 /// Describes Etcds for the API server's client.
@@ -70,6 +70,15 @@ impl Resource {
             }
         }
     }
+}
+
+/// Why the inputs about an Etcd aren't known.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CollectError {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Unparsable(#[from] Unparsable),
 }
 
 /// A client for the objects of one namespace.
@@ -216,10 +225,6 @@ impl Namespaced<'_> {
             params.preconditions(Preconditions { uid: Some(object.uid.clone()), resource_version });
         unless_gone(target.call(api.delete(&object.name, &params)).await).map(drop)
     }
-}
-
-fn object_name(object: &Value) -> &str {
-    at(object, "metadata.name").as_str().unwrap_or_default()
 }
 
 pub(super) fn version_preconditions(object: &VersionedRef) -> Value {

@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::core::DynamicObject;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::cache::{CacheKey, Name};
-use super::client::Namespaced;
+use super::client::{CollectError, Namespaced};
 use super::related_etcds::RelatedObjects;
 use super::secrets::read_secrets;
 use super::takeover::find_druid_pod;
@@ -31,7 +33,7 @@ use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
     Frozen, Installation, claim_name, has_local_store, names, selector, verification_name,
 };
-use crate::etcd::raw::at;
+use crate::controller::typed::{MetadataExt as _, Unparsable, Whole, parse};
 use crate::etcd::{ALLOW_DELETION, ConditionType, DEFINITION, REPLICAS_MAX};
 
 pub(super) struct Collector<'a> {
@@ -47,7 +49,7 @@ impl Collector<'_> {
         &self,
         etcd: Etcd,
         installation: &Installation,
-    ) -> Result<Inputs, CallError> {
+    ) -> Result<Inputs, CollectError> {
         let mut inputs =
             Inputs { installation: installation.clone(), ..self.collect_own(etcd).await? };
         self.collect_other_members(&mut inputs).await?;
@@ -61,7 +63,7 @@ impl Collector<'_> {
     }
 
     /// Reads only the Etcd's own objects, pods and PVCs.
-    pub(super) async fn collect_own(&self, etcd: Etcd) -> Result<Inputs, CallError> {
+    pub(super) async fn collect_own(&self, etcd: Etcd) -> Result<Inputs, CollectError> {
         let mut inputs = Inputs { etcd, now: Timestamp::now(), ..Inputs::default() };
         self.collect_objects(&mut inputs).await?;
         self.collect_pods(&mut inputs).await?;
@@ -78,7 +80,10 @@ impl Collector<'_> {
         {
             match self.look_up(Resource::Job, &etcd.namespace, verification_name(&etcd.name)).await
             {
-                Ok(job) => inputs.verification = job.map(|job| json!(job)),
+                Ok(job) => match job.map(|job| Whole::from_json(&json!(job))).transpose() {
+                    Ok(job) => inputs.verification = job,
+                    Err(error) => inputs.verification_fault = Some(error.to_string()),
+                },
                 Err(error) => inputs.verification_fault = Some(error.to_string()),
             }
         }
@@ -114,18 +119,18 @@ impl Collector<'_> {
     fn unless_denied<T>(
         &self,
         namespace: &str,
-        found: Result<Option<T>, CallError>,
-    ) -> Result<Option<T>, CallError> {
+        found: Result<Option<T>, CollectError>,
+    ) -> Result<Option<T>, CollectError> {
         let may_be_denied = self.watches.namespaces.is_limited() && namespace != self.api.namespace;
         match found {
-            Err(error) if may_be_denied && error.is_forbidden() => Ok(None),
+            Err(CollectError::Call(error)) if may_be_denied && error.is_forbidden() => Ok(None),
             found => found,
         }
     }
 
     /// Reads the Etcd's objects. The watches don't have objects without the controller's label,
     /// which may still be in the way.
-    async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
         // etcd-druid marks an Etcd with its finalizer, but both may begin a new one at once.
         let extents = || self.watches.namespaces.extents();
         let is_new = !inputs.etcd.has_finalizer() && !inputs.etcd.is_terminating;
@@ -144,25 +149,28 @@ impl Collector<'_> {
             } else {
                 self.watches.object(kind, self.api.namespace, &name)
             };
+            let resource = Resource::Object(kind);
             let found = match cached {
                 None if is_settled => {
-                    self.look_up(Resource::Object(kind), self.api.namespace, name).await?
+                    to_json(self.look_up(resource, self.api.namespace, name).await?)
                 }
-                None => self.api.get(Resource::Object(kind), &name).await?,
+                None => to_json(self.api.get(resource, &name).await?),
                 known => known,
             };
-            inputs.objects.extend(found.map(|object| LiveObject::read(kind, object)));
+            inputs.objects.extend(found.map(|object| LiveObject::read(kind, object)).transpose()?);
         }
 
         Ok(())
     }
 
-    async fn collect_pods(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_pods(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
         let etcd = &inputs.etcd;
         let all = match &inputs.inventory {
             Some(inventory) => inventory.pods.clone(),
-            None if self.is_fresh => self.api.list(Resource::Pod, &selector(&etcd.name)).await?,
-            None => self.watches.pods.find(&CacheKey::Etcd(etcd.key())),
+            None if self.is_fresh => {
+                parse_pods(&self.api.list(Resource::Pod, &selector(&etcd.name)).await?)?
+            }
+            None => self.watches.pods.find_whole(&CacheKey::Etcd(etcd.key()))?,
         };
 
         inputs.pods = all.into_iter().filter_map(|whole| read_member_pod(inputs, whole)).collect();
@@ -170,7 +178,7 @@ impl Collector<'_> {
         Ok(())
     }
 
-    async fn collect_claims(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_claims(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
         let etcd = &inputs.etcd;
         let mut ordinals: BTreeSet<u32> =
             inputs.pods.iter().map(|pod| pod.ordinal).chain(spare_member(etcd)).collect();
@@ -197,7 +205,10 @@ impl Collector<'_> {
 
     /// Reads the PVCs of all possible members that may have data. Those without the controller's label are
     /// looked up only before the first attempt to bootstrap, until two in a row are missing.
-    async fn read_bound_claims(&self, inputs: &Inputs) -> Result<BTreeMap<u32, Claim>, CallError> {
+    async fn read_bound_claims(
+        &self,
+        inputs: &Inputs,
+    ) -> Result<BTreeMap<u32, Claim>, CollectError> {
         let etcd = &inputs.etcd;
         let may_bootstrap = etcd.spec.source().is_none() && etcd.status.bootstrap_attempt.is_none();
         let mut bound: BTreeMap<u32, Claim> = BTreeMap::new();
@@ -219,7 +230,7 @@ impl Collector<'_> {
 
     /// Reads a pod's PVC. The watch doesn't have a PVC that a person has created, without the
     /// controller's label.
-    async fn read_claim(&self, etcd: &Etcd, pod: &str) -> Result<Option<Claim>, CallError> {
+    async fn read_claim(&self, etcd: &Etcd, pod: &str) -> Result<Option<Claim>, CollectError> {
         let name = claim_name(etcd, pod);
         if !self.is_fresh
             && let Some(known) = self.watches.claims.get(&etcd.namespace, &name)
@@ -228,12 +239,12 @@ impl Collector<'_> {
         }
 
         let found = self.look_up(Resource::Claim, &etcd.namespace, name).await?;
-        Ok(found.and_then(|found| Claim::read(&found.try_parse().ok()?)))
+        Ok(to_json(found).as_ref().map(parse).transpose()?.as_ref().and_then(Claim::read))
     }
 
     /// Reads what runs the other members of the cluster: `StatefulSets` of the source, and other
     /// Etcds.
-    async fn collect_other_members(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_other_members(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
         for member in leaving(&inputs.etcd) {
             let Some(SourcePod { namespace, set: name, ordinal }) = find_pod(member) else {
                 continue;
@@ -244,11 +255,11 @@ impl Collector<'_> {
 
             let api = Namespaced { client: self.api.client, namespace: &namespace };
             let found = api.get(Resource::Object(Kind::StatefulSet), &name).await;
-            if let Some(set) = self.unless_denied(&namespace, found)? {
+            if let Some(set) = self.unless_denied(&namespace, found.map_err(CollectError::from))? {
                 inputs.source_sets.push(SourceSet {
                     member: member.name.clone(),
                     ordinal,
-                    object: json!(set),
+                    object: parse(&json!(set))?,
                 });
             }
         }
@@ -268,7 +279,7 @@ impl Collector<'_> {
         Ok(())
     }
 
-    async fn read_related_etcd(&self, name: &Name) -> Result<Option<RelatedEtcd>, CallError> {
+    async fn read_related_etcd(&self, name: &Name) -> Result<Option<RelatedEtcd>, CollectError> {
         let (namespace, _) = name;
         if !self.watches.sees(namespace) {
             return Ok(None);
@@ -279,7 +290,13 @@ impl Collector<'_> {
         } else {
             self.watches.related_objects(name)
         };
-        let claims = self.read_related_claims(name, &current.pods).await?;
+        let pods = current.as_ref().map_or(&[][..], |current| &current.pods);
+        // An object that can't be parsed makes the other Etcd count as absent.
+        let (current, claims) = match self.read_related_claims(name, pods).await {
+            Ok(claims) => (current, claims),
+            Err(CollectError::Unparsable(error)) => (Err(error), BTreeMap::new()),
+            Err(error) => return Err(error),
+        };
         Ok(self.watches.related_etcd(name, current, &claims))
     }
 
@@ -287,15 +304,15 @@ impl Collector<'_> {
     async fn read_related_claims(
         &self,
         (namespace, name): &Name,
-        pods: &[Value],
-    ) -> Result<BTreeMap<String, Claim>, CallError> {
+        pods: &[Whole<KubernetesPod>],
+    ) -> Result<BTreeMap<String, Claim>, CollectError> {
         let mut claims = BTreeMap::new();
         let Some(Ok(etcd)) = self.watches.etcds.get(namespace, name).as_ref().map(Etcd::read)
         else {
             return Ok(claims);
         };
 
-        for pod in pods.iter().filter_map(|pod| at(pod, "metadata.name").as_str()) {
+        for pod in pods.iter().map(|pod| pod.metadata.name()) {
             if let Some(claim) = self.read_claim(&etcd, pod).await? {
                 claims.insert(pod.to_owned(), claim);
             }
@@ -327,22 +344,23 @@ impl Collector<'_> {
     async fn read_related_objects(
         &self,
         (namespace, name): &Name,
-    ) -> Result<RelatedObjects, CallError> {
+    ) -> Result<Result<RelatedObjects, Unparsable>, CallError> {
         let api = Namespaced { client: self.api.client, namespace };
         // In this order, an admitted eviction shows in the budget or in the pods.
         let budget = api.get(Resource::Object(Kind::PodDisruptionBudget), name).await?;
         let set = api.get(Resource::Object(Kind::StatefulSet), name).await?;
-        Ok(RelatedObjects { budget, set, pods: api.list(Resource::Pod, &selector(name)).await? })
+        let pods = api.list(Resource::Pod, &selector(name)).await?;
+        Ok(RelatedObjects::parse(to_json(budget), to_json(set), parse_pods(&pods)))
     }
 
     /// Reads the Secrets and cert-manager's Certificates. Without the permission for Secrets,
     /// everything else still works.
     async fn collect_secrets(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let etcd = &inputs.etcd;
-        let set = inputs.stateful_set().map(|set| &set.object);
+        let set = inputs.typed_set();
         let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
-        let present =
-            config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
+        let present = config
+            .and_then(|config| Some(Frozen::of(config.as_config_map()?, set).ok()?.protection));
 
         let get = |name| self.look_up(Resource::Secret, &etcd.namespace, name);
         match tokio::try_join!(
@@ -372,7 +390,7 @@ impl Collector<'_> {
     }
 
     /// Reads what the namespace and the administrator allow.
-    async fn collect_platform(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+    async fn collect_platform(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
         let etcd = &inputs.etcd;
         let platform = &inputs.installation.platform;
         inputs.namespace_ends =
@@ -395,24 +413,17 @@ impl Collector<'_> {
             };
             inputs.quotas = match listed {
                 Err(error) if error.is_forbidden() => Vec::new(),
-                listed => listed?,
+                listed => listed?.iter().map(parse).collect::<Result<_, _>>()?,
             };
         }
 
         let is_local = has_local_store(etcd);
-        let sets = if is_local {
+        let sets: Vec<StatefulSet> = if is_local {
             self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH)
         } else {
             Vec::new()
         };
-        let sets = sets.iter().filter_map(|set| {
-            Some((
-                set.metadata.namespace.as_deref()?,
-                set.metadata.name.as_deref()?,
-                set.data.get("spec")?,
-            ))
-        });
-        inputs.refused_store = platform.allowances.local_stores.why_refused(etcd, sets);
+        inputs.refused_store = platform.allowances.local_stores.why_refused(etcd, &sets);
         Ok(())
     }
 
@@ -445,9 +456,17 @@ impl Collector<'_> {
     }
 }
 
+fn to_json(object: Option<DynamicObject>) -> Option<Value> {
+    object.map(|object| json!(object))
+}
+
+fn parse_pods(pods: &[Value]) -> Result<Vec<Whole<KubernetesPod>>, Unparsable> {
+    pods.iter().map(Whole::from_json).collect()
+}
+
 /// Reads a pod, and marks an outdated pod as such. Returns `None` unless the pod is one of the
 /// Etcd's members.
-fn read_member_pod(inputs: &Inputs, whole: Value) -> Option<Pod> {
+fn read_member_pod(inputs: &Inputs, whole: Whole<KubernetesPod>) -> Option<Pod> {
     let etcd = &inputs.etcd;
     let set_uid = inputs.stateful_set().map(|set| set.uid.as_str());
     let is_set_foreign =
@@ -461,6 +480,6 @@ fn read_member_pod(inputs: &Inputs, whole: Value) -> Option<Pod> {
     let is_outdated =
         set_uid.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
     // The pods of an Etcd that is being deleted aren't updated.
-    pod.outdated = (is_outdated && !etcd.is_terminating).then(|| Value::clone(&pod.whole));
+    pod.outdated = (is_outdated && !etcd.is_terminating).then(|| pod.whole.clone());
     Some(pod)
 }

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use kube::Client;
 
-use super::client::Namespaced;
+use super::client::{CollectError, Namespaced};
 use super::collect::Collector;
 use super::health::{Health, Metrics};
 use super::watches;
-use crate::base::kubernetes::CallError;
 use crate::controller::change::operation::{OpFault, OpRequest, preflight};
 use crate::controller::change::shape;
 use crate::controller::etcd::Etcd;
@@ -20,7 +19,7 @@ pub(crate) async fn find_refusal(
     client: &Client,
     etcd: &Etcd,
     request: &OpRequest,
-) -> Result<Option<OpFault>, CallError> {
+) -> Result<Option<OpFault>, CollectError> {
     // These watches send nothing, since their changes aren't polled.
     let (watches, _) =
         watches::start(client, &Arc::new(Health::new(Metrics::default())), &Namespaces::default());

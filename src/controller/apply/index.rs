@@ -1,5 +1,6 @@
 //! The keys by which the Etcds of one cluster are found in the caches.
 
+use k8s_openapi::api::core::v1::ConfigMap;
 use kube::core::DynamicObject;
 use serde_json::Value;
 
@@ -7,6 +8,7 @@ use super::cache::CacheKey;
 use crate::base::member::{ClusterRecord, FORMER_CLUSTERS, MEMBER_REPORT, Report};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::clusters;
+use crate::controller::typed::parse;
 use crate::etcd::MemberUrl;
 use crate::etcd::raw::{at, items_of};
 
@@ -34,7 +36,8 @@ pub(super) fn source_key(url: &str) -> CacheKey {
 /// Returns the cluster of a record, and those that it has succeeded, in which another Etcd may have
 /// been left behind.
 pub(super) fn recorded_clusters(map: &DynamicObject) -> Vec<CacheKey> {
-    let value = |key| map.data.get("data")?.get(key)?.as_str();
+    let data = parse::<ConfigMap>(&map.data).ok().and_then(|map| map.data).unwrap_or_default();
+    let value = |key| data.get(key).map(String::as_str);
     let values = [ClusterRecord::KEY, FORMER_CLUSTERS].into_iter().filter_map(value);
     values.flat_map(str::split_whitespace).map(|id| CacheKey::Cluster(id.to_owned())).collect()
 }

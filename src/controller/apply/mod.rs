@@ -41,6 +41,7 @@ use super::render::{Installation, MANAGER};
 use reconciler::Reconciler;
 use recorder::EventRecorder;
 
+pub(crate) use client::CollectError;
 pub(crate) use client::etcds;
 pub(crate) use dry_run::find_refusal;
 pub(crate) use health::Health;

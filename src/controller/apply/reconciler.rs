@@ -10,7 +10,7 @@ use kube::runtime::controller::Action;
 use serde_json::Value;
 
 use super::cache::{Name, name_of};
-use super::client::Namespaced;
+use super::client::{CollectError, Namespaced};
 use super::collect::Collector;
 use super::health::Health;
 use super::locks::{LockScope, Locks, ScopeLock, lock_scope};
@@ -30,6 +30,7 @@ use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
 use crate::controller::render::Installation;
 use crate::controller::status::EtcdEvent;
+use crate::controller::typed::Unparsable;
 use crate::etcd::OwnedStatus;
 
 /// Longest wait after repeated failures.
@@ -46,6 +47,9 @@ pub(super) enum ReconcileError {
     /// The Etcd can't be read.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
+    /// Another object of the Etcd can't be read.
+    #[error(transparent)]
+    Unparsable(#[from] Unparsable),
     /// Writes failed in the same way as before.
     #[error("{0}")]
     Writes(String),
@@ -213,13 +217,20 @@ impl Environment for EtcdReconciler<'_> {
         let etcd = match Etcd::read(&object) {
             Ok(etcd) => etcd,
             Err(error) => {
-                return Err(Box::pin(self.reconciler.report_unreadable(&object, error)).await);
+                return Err(
+                    Box::pin(self.reconciler.report_unreadable(&object, error.into())).await
+                );
             }
         };
 
         let collector = Collector { api: self.api, watches, etcd: self.name, is_fresh };
-        let inputs = Box::pin(collector.collect(etcd, installation)).await?;
-        Ok(Some(inputs))
+        match Box::pin(collector.collect(etcd, installation)).await {
+            Ok(inputs) => Ok(Some(inputs)),
+            Err(CollectError::Call(error)) => Err(error.into()),
+            Err(CollectError::Unparsable(error)) => {
+                Err(Box::pin(self.reconciler.report_unreadable(&object, error.into())).await)
+            }
+        }
     }
 
     fn decide(&mut self, mut inputs: Inputs) -> Reconciled {
@@ -357,7 +368,7 @@ mod tests {
         let etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
         let map = |name: String, key: &str, text: &str| {
             let object = json!({"metadata": {"name": name}, "data": {key: text}});
-            LiveObject::read(Kind::ConfigMap, serde_json::from_value(object).unwrap())
+            LiveObject::read(Kind::ConfigMap, object).unwrap()
         };
         let config = render::config(&etcd, &Target::from_etcd(&etcd)).unwrap().text();
         let mut objects = vec![map(Config::name(name), Config::KEY, &config)];
@@ -379,7 +390,7 @@ mod tests {
             }
         });
         Inputs {
-            pods: vec![Pod::read(pod, &etcd, "set").unwrap()],
+            pods: vec![Pod::read(crate::controller::sample::to_whole(&pod), &etcd, "set").unwrap()],
             etcd,
             objects,
             ..Inputs::default()

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kube::core::DynamicObject;
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use serde_json::Value;
 
 use super::cache::{CacheKey, Name};
@@ -13,12 +13,27 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::{Claim, LiveObject, Pod, RelatedEtcd};
+use crate::controller::typed::{Unparsable, Whole};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
 pub(super) struct RelatedObjects {
-    pub(super) budget: Option<DynamicObject>,
-    pub(super) set: Option<DynamicObject>,
-    pub(super) pods: Vec<Value>,
+    budget: Option<LiveObject>,
+    set: Option<LiveObject>,
+    pub(super) pods: Vec<Whole<KubernetesPod>>,
+}
+
+impl RelatedObjects {
+    pub(super) fn parse(
+        budget: Option<Value>,
+        set: Option<Value>,
+        pods: Result<Vec<Whole<KubernetesPod>>, Unparsable>,
+    ) -> Result<Self, Unparsable> {
+        Ok(Self {
+            budget: budget.map(|it| LiveObject::read(Kind::PodDisruptionBudget, it)).transpose()?,
+            set: set.map(|it| LiveObject::read(Kind::StatefulSet, it)).transpose()?,
+            pods: pods?,
+        })
+    }
 }
 
 impl Watches {
@@ -36,27 +51,27 @@ impl Watches {
         names
     }
 
-    pub(super) fn related_objects(&self, etcd: &Name) -> RelatedObjects {
+    pub(super) fn related_objects(&self, etcd: &Name) -> Result<RelatedObjects, Unparsable> {
         let (namespace, name) = etcd;
         let budget = self.object(Kind::PodDisruptionBudget, namespace, name);
         let set = self.object(Kind::StatefulSet, namespace, name);
-        RelatedObjects { budget, set, pods: self.pods.find(&CacheKey::Etcd(etcd.clone())) }
+        RelatedObjects::parse(budget, set, self.pods.find_whole(&CacheKey::Etcd(etcd.clone())))
     }
 
     pub(super) fn related_etcd(
         &self,
         (namespace, name): &Name,
-        objects: RelatedObjects,
+        objects: Result<RelatedObjects, Unparsable>,
         claims: &BTreeMap<String, Claim>,
     ) -> Option<RelatedEtcd> {
-        let Ok(etcd) = Etcd::read(&self.etcds.get(namespace, name)?) else {
+        let (Ok(etcd), Ok(objects)) = (Etcd::read(&self.etcds.get(namespace, name)?), objects)
+        else {
             let etcd = format!("{namespace}/{name}");
             let why = format!("the Etcd {etcd}, of the same cluster, can't be read");
             let absences = vec![Absence::new(String::new(), Indication::Pod, why)];
             return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
         };
 
-        let set = objects.set.map(|set| LiveObject::read(Kind::StatefulSet, set));
         let mut pods: Vec<Pod> =
             objects.pods.into_iter().filter_map(|pod| Pod::read_labelled(pod, &etcd)).collect();
         for pod in &mut pods {
@@ -64,20 +79,20 @@ impl Watches {
             pod.set_claim(claims.get(&pod.name).cloned());
         }
 
-        let config = self
-            .object(Kind::ConfigMap, namespace, &Config::name(name))
-            .and_then(|map| read_config(&map));
-        let budget = objects.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
-        Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget.as_ref(), set.as_ref()))
+        let config =
+            self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(read_config);
+        let budget = objects.budget.as_ref().and_then(LiveObject::as_budget);
+        Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget, objects.set.as_ref()))
     }
 }
 
-fn read_config(map: &DynamicObject) -> Option<Config> {
-    Config::read(map.data.pointer(&format!("/data/{}", Config::KEY))?.as_str()?).ok()
+fn read_config(map: Value) -> Option<Config> {
+    Config::read(LiveObject::read(Kind::ConfigMap, map).ok()?.entry(Config::KEY)?).ok()
 }
 
 #[cfg(test)]
 mod tests {
+    use kube::core::DynamicObject;
     use kube::runtime::watcher::Event;
     use serde_json::{Value, json};
 

@@ -24,6 +24,7 @@ use crate::controller::observe::status_record::STATUS_RECORD;
 use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::{VersionedRef, Write};
 use crate::controller::render::verification_name;
+use crate::controller::typed::object_name;
 use crate::etcd::json::own::without_nulls;
 use crate::etcd::raw::at;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
@@ -206,10 +207,11 @@ impl Namespaced<'_> {
         uid: Option<&String>,
     ) -> Result<Value, CallError> {
         let resource = Resource::Object(kind);
-        let wanted = at(object, "spec");
+        let spec_of = |object| at(object, "spec");
+        let wanted = spec_of(object);
         let applied = self.apply(resource, object, uid).await;
         let may_be_edited = match &applied {
-            Ok(stored) => without_edits(&[], wanted, at(stored, "spec")) != *at(stored, "spec"),
+            Ok(stored) => without_edits(&[], wanted, spec_of(stored)) != *spec_of(stored),
             Err(error) => error.invalid_fields().next().is_some(),
         };
         let Some(uid) = uid else { return applied };
@@ -217,9 +219,9 @@ impl Namespaced<'_> {
             return applied;
         }
 
-        let name = at(object, "metadata.name").as_str().unwrap_or_default();
+        let name = object_name(object);
         let Some(live) = self.get(resource, name).await? else { return applied };
-        let live_spec = at(&live.data, "spec");
+        let live_spec = spec_of(&live.data);
         let spec = without_edits(&[], wanted, live_spec);
         // After a rejection for another reason, the repair would apply a part of the new object.
         if let Err(error) = &applied

@@ -4,8 +4,9 @@ use jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::DynamicObject;
 use kube::{Api, Client, ResourceExt as _};
+use serde_json::json;
 
-use super::client::Namespaced;
+use super::client::{CollectError, Namespaced};
 use super::secrets::read_secrets;
 use crate::base::kubernetes::{CallError, Target};
 use crate::controller::change::takeover::{TakeoverPreview, object_names, preview};
@@ -13,6 +14,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::observe::{Inputs, Inventory, LiveObject};
 use crate::controller::render::PART_OF;
+use crate::controller::typed::{Whole, parse};
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::namespaces::WatchScope;
 
@@ -25,17 +27,19 @@ impl Namespaced<'_> {
         self,
         inputs: &mut Inputs,
         extents: &[WatchScope],
-    ) -> Result<(), CallError> {
+    ) -> Result<(), CollectError> {
         for (kind, name) in object_names(&inputs.etcd.name) {
             if let Some(object) = self.get(Resource::Object(kind), &name).await? {
-                inputs.objects.push(LiveObject::read(kind, object));
+                inputs.objects.push(LiveObject::read(kind, json!(object))?);
             }
         }
 
         let own = format!("{PART_OF}={}", inputs.etcd.name);
+        let pods = self.list(Resource::Pod, &format!("{own},{COMPONENT}={MEMBERS}")).await?;
+        let claims = self.list(Resource::Claim, &own).await?;
         inputs.inventory = Some(Inventory {
-            pods: self.list(Resource::Pod, &format!("{own},{COMPONENT}={MEMBERS}")).await?,
-            claims: self.list(Resource::Claim, &own).await?,
+            pods: pods.iter().map(Whole::from_json).collect::<Result<_, _>>()?,
+            claims: claims.iter().map(parse).collect::<Result<_, _>>()?,
             druid: find_druid_pod(self.client, extents).await?,
         });
         Ok(())
@@ -46,7 +50,7 @@ impl Namespaced<'_> {
 pub(crate) async fn preview_takeover(
     client: &Client,
     etcd: &Etcd,
-) -> Result<TakeoverPreview, CallError> {
+) -> Result<TakeoverPreview, CollectError> {
     let api = Namespaced { client, namespace: &etcd.namespace };
     let get = |name: String| async move { api.get(Resource::Secret, &name).await };
     let secrets = Some(read_secrets(etcd, None, get).await?);

@@ -1,12 +1,14 @@
 //! Tries a pod: by a dry run at the API server, and by reading the Secrets and `ConfigMaps` that
 //! the pod names.
 
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use serde_json::Value;
 
 use super::client::Namespaced;
 use crate::controller::kind::Resource;
 use crate::controller::observe::quota::{PodVerdict, QuotaRejection, Trial, TrialError};
 use crate::controller::observe::trial::{PodReference, references};
+use crate::controller::typed::parse;
 use crate::etcd::raw::at;
 
 impl Namespaced<'_> {
@@ -27,7 +29,10 @@ impl Namespaced<'_> {
         }
 
         match self.create_as_dry_run(Resource::Pod, pod).await {
-            Ok(admitted) => Ok(PodVerdict::Admitted(admitted.data)),
+            Ok(admitted) => match parse::<KubernetesPod>(&admitted.data) {
+                Ok(pod) => Ok(PodVerdict::Admitted(Box::new(pod.spec.unwrap_or_default()))),
+                Err(error) => Err(TrialError::RequestFailed(error.to_string())),
+            },
             Err(error) if error.is_forbidden() => {
                 tracing::warn!(%error, "pods are replaced without a dry run");
                 Ok(PodVerdict::Unknown)

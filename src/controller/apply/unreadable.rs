@@ -1,5 +1,5 @@
-//! Reports a spec that can't be parsed in the Etcd's own status: the spec's author looks there, and
-//! not into the controller's log.
+//! Reports a spec or an object that can't be parsed in the Etcd's own status: the spec's author
+//! looks there, and not into the controller's log.
 
 use jiff::Timestamp;
 use kube::core::DynamicObject;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::client::Namespaced;
 use super::reconciler::{ReconcileError, Reconciler};
 use crate::base::text::{escaped, shortened};
-use crate::controller::etcd::{Etcd, Unreadable};
+use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::problem::ProblemCode;
 use crate::controller::status::{EtcdEvent, time};
@@ -23,7 +23,7 @@ impl Reconciler {
     pub(super) async fn report_unreadable(
         &self,
         object: &DynamicObject,
-        error: Unreadable,
+        error: ReconcileError,
     ) -> ReconcileError {
         let message = escaped(&shortened(&error.to_string(), DESCRIPTION_LENGTH_MAX));
         let is_known = object
@@ -33,7 +33,7 @@ impl Reconciler {
         if !is_known && let Err(failed) = Box::pin(self.write_unreadable(object, &message)).await {
             tracing::warn!(error = %failed, "failed to report an unreadable Etcd in its status");
         }
-        error.into()
+        error
     }
 
     async fn write_unreadable(

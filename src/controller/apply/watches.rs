@@ -8,12 +8,15 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::ready;
 use futures_util::stream::{BoxStream, iter, select_all};
+use k8s_openapi::api::apps::v1::StatefulSet;
 use kube::Client;
 use kube::core::DynamicObject;
 use kube::runtime::controller::ReconcileRequest;
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher::{Config, Event};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::sync::OnceCell;
 use tokio::time::sleep;
 
@@ -27,8 +30,9 @@ use crate::base::member::{MEMBER_REPORT, Report, SeenStarts};
 use crate::controller::apply::health::Health;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
+use crate::controller::typed::PodLike as _;
+use crate::controller::typed::parse;
 use crate::etcd::namespaces::{Namespaces, WatchScope};
-use crate::etcd::raw::{at, items_of};
 
 /// How often the first lists are checked for their end.
 const LISTING_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -174,12 +178,12 @@ impl Watches {
         self.objects.values().chain([&self.etcds, &self.pods])
     }
 
-    pub(super) fn object(&self, kind: Kind, namespace: &str, name: &str) -> Option<DynamicObject> {
+    pub(super) fn object(&self, kind: Kind, namespace: &str, name: &str) -> Option<Value> {
         self.objects.get(&kind)?.get(namespace, name)
     }
 
-    pub(super) fn find(&self, kind: Kind, key: &CacheKey) -> Vec<DynamicObject> {
-        self.objects.get(&kind).map(|cache| cache.find(key)).unwrap_or_default()
+    pub(super) fn find<T: DeserializeOwned>(&self, kind: Kind, key: &CacheKey) -> Vec<T> {
+        self.objects.get(&kind).map_or_default(|cache| cache.find(key))
     }
 }
 
@@ -295,8 +299,9 @@ fn task_keys(task: &DynamicObject) -> Vec<CacheKey> {
 }
 
 fn host_path_keys(set: &DynamicObject) -> Vec<CacheKey> {
-    let volumes = items_of(at(&set.data, "spec.template.spec.volumes"));
-    volumes.iter().filter_map(|volume| volume.get("hostPath").map(|_| WITH_HOST_PATH)).collect()
+    let Ok(set) = parse::<StatefulSet>(&set.data) else { return Vec::new() };
+    let volumes = set.pod_spec().volumes.iter().flatten();
+    volumes.filter(|volume| volume.host_path.is_some()).map(|_| WITH_HOST_PATH).collect()
 }
 
 /// Finds the Etcd that a task is about. That Etcd may wait for the task's result.

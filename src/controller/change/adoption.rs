@@ -5,13 +5,14 @@
 //! object's field manager. The members' configuration keeps the earlier UID, which the running
 //! agents and their volumes know.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use serde_json::{Value, json};
 
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::{Inputs, LiveObject};
 use crate::controller::plan::{MergePatch, Write};
 use crate::controller::render::{BELONGS_TO, MANAGER};
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::raw::at;
 
 /// Returns a write for each object that has yet to get this Etcd's UID.
 pub(crate) fn adoptions(inputs: &Inputs) -> Vec<Write> {
@@ -30,35 +31,36 @@ fn is_writable(inputs: &Inputs, live: &LiveObject) -> bool {
 
 fn adopt(live: &LiveObject, uid: &str) -> Write {
     let mut patch = json!({"metadata": {"annotations": {BELONGS_TO: uid}}});
-    if let Some(entries) = managed_fields(&live.object) {
+    if let Some(entries) = managed_fields(live.metadata()) {
         json_patch::merge(&mut patch, &json!({"metadata": {"managedFields": entries}}));
     }
     Write::Adopt(
         live.kind,
-        MergePatch::for_object(Resource::Object(live.kind), &live.object, patch),
+        MergePatch::for_object(Resource::Object(live.kind), live.metadata(), patch),
     )
 }
 
 /// Whether an entry of `managedFields` is the controller's, or that of the tool which has written
 /// the Etcd's UID.
-fn is_entry_to_merge(entry: &Value) -> bool {
-    let has_uid =
-        at(entry, "fieldsV1.f:metadata.f:annotations").get(format!("f:{BELONGS_TO}")).is_some();
-    let is_applied = at(entry, "manager") == MANAGER && at(entry, "operation") == "Apply";
+fn is_entry_to_merge(entry: &ManagedFieldsEntry) -> bool {
+    let has_uid = entry.fields_v1.as_ref().is_some_and(|fields| {
+        at(&fields.0, "f:metadata.f:annotations").get(format!("f:{BELONGS_TO}")).is_some()
+    });
+    let is_applied =
+        entry.manager.as_deref() == Some(MANAGER) && entry.operation.as_deref() == Some("Apply");
     has_uid || is_applied
 }
 
 /// Returns `metadata.managedFields` as if the controller had applied what the restoring tool has
 /// written. No apply could remove a field that the tool still manages.
-fn managed_fields(object: &Value) -> Option<Vec<Value>> {
-    let entries = items_of(at(object, "metadata.managedFields")).iter().cloned();
-    let (own, mut others): (Vec<Value>, Vec<Value>) = entries.partition(is_entry_to_merge);
-    let mut merged = own.into_iter().reduce(|mut merged, entry| {
+fn managed_fields(metadata: &ObjectMeta) -> Option<Vec<Value>> {
+    let entries = metadata.managed_fields.iter().flatten();
+    let (own, others): (Vec<_>, Vec<_>) = entries.partition(|entry| is_entry_to_merge(entry));
+    let mut merged = own.into_iter().map(|entry| json!(entry)).reduce(|mut merged, entry| {
         json_patch::merge(&mut merged, &entry);
         merged
     })?;
 
     json_patch::merge(&mut merged, &json!({"manager": MANAGER, "operation": "Apply"}));
-    others.push(merged);
-    Some(others)
+    Some(others.into_iter().map(|entry| json!(entry)).chain([merged]).collect())
 }

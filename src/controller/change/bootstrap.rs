@@ -53,7 +53,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 
     let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
-    if observed.target.pods == 0 || is_formed {
+    if let Some(stall) = explain_lost_cluster(observed) {
+        stall.into()
+    } else if observed.target.pods == 0 || is_formed {
         Progress::Done
     } else if let Some(correction) = first_volumes::next(observed, plan) {
         correction
@@ -291,6 +293,29 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
             None
         }
     })
+}
+
+/// Explains why the members of a joined Etcd wait for a permit that it never grants: both their data
+/// and the record of their cluster are gone. Without the record, no operation can restore a backup.
+fn explain_lost_cluster(observed: &Observed) -> Option<Stall> {
+    let etcd = &observed.etcd;
+    let is_lost = observed.is_joined()
+        && observed.record.is_none()
+        && observed.target.pods > 0
+        && etcd.status.other_voters.is_empty()
+        && explain_unready_members(observed).is_empty();
+    if !is_lost {
+        return None;
+    }
+
+    let cause = "all members have empty volumes, and the record of their cluster is deleted";
+    let edit =
+        if etcd.spec.source().is_some() { Edit::RecreateWithoutSource } else { Edit::Recreate };
+    let recreate = WayOut::edit(etcd, edit).saying(
+        "Unless a retained PV has the data, delete the Etcd, and create it again without \
+         spec.etcd.bootstrapWithExistingCluster. It then offers to restore its backup, if it has one",
+    );
+    Some(Stall::new(cause, recreate))
 }
 
 /// Explains why members with empty volumes form no cluster: further PVCs may have an earlier one.

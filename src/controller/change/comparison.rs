@@ -43,8 +43,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         return if is_leaving { Progress::Done } else { why.after(&preface) };
     }
 
-    let percent =
-        pod.stamp().keys.comparing.map(|percent| format!(" ({percent}%)")).unwrap_or_default();
+    let percent = pod.stamp().keys.comparing.map_or_default(|percent| format!(" ({percent}%)"));
     let comparing = format!("{} compares the keys of all members{percent}", pod.name);
     if observed.comparing_pod().is_none() {
         return draft.propose(Mechanism::Comparison, request, comparing);

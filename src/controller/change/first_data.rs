@@ -120,7 +120,7 @@ fn find_backups(observed: &Derived) -> Result<Option<Found<'_>>, Progress> {
 
     let name = awaited.map_or("a member", |pod| &pod.name);
     let fault = awaited.and_then(|pod| pod.backup.as_ref()?.failure());
-    let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
+    let because = fault.map_or_default(|fault| format!(": {fault}"));
     Err(Progress::Waits(format!("{name} has yet to list the backup store{because}")))
 }
 

@@ -7,14 +7,12 @@
 //! For an unbound PVC that a person has created, the status only shows the command. The same holds
 //! for a PVC of an earlier Etcd, unless `replaceVolumes` is set.
 
-use jiff::Timestamp;
-
 use super::objects::renewed_set;
 use crate::controller::observe::{Claim, LiveObject, Observed, Pod};
 use crate::controller::plan::{Plan, Progress, Write};
+use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::{ObjectChange, Stall, WayOut};
 use crate::etcd::checks::Quantity;
-use crate::etcd::raw::at;
 
 /// A pod that waits for a PVC which the spec wouldn't create.
 struct Misfit<'a> {
@@ -29,7 +27,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Option<Progress> {
     }
     let set = observed.stateful_set().filter(|set| !set.is_terminating)?;
 
-    if observed.creates_other_claims(&set.object, Quantity::ne) {
+    if set.as_set().is_some_and(|set| observed.creates_other_claims(set, Quantity::ne)) {
         return lacks_volume(observed).then(|| renew_stateful_set(observed, set, plan));
     }
 
@@ -81,13 +79,9 @@ fn fits(observed: &Observed, set: &LiveObject, claim: &Claim) -> bool {
     let has_class = match observed.wanted_class() {
         Some(wanted) => claim.class.as_deref() == Some(wanted),
         // Only the API server knows the default class, and gives it to each PVC of this template.
-        None => claim.class.is_none() || claim.created >= creation_time(set),
+        None => claim.class.is_none() || claim.created >= set.metadata().created(),
     };
     has_class && claim.requested() == observed.wanted_size()
-}
-
-fn creation_time(set: &LiveObject) -> Option<Timestamp> {
-    at(&set.object, "metadata.creationTimestamp").as_str()?.parse().ok()
 }
 
 /// Whether a PVC is of this Etcd's own making, or the spec allows its deletion. A person or a

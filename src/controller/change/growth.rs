@@ -45,7 +45,7 @@ pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
 
     let waits = requested.iter().find(|(pod, claim)| holds_up_others(observed, pod, claim)).map(
         |(pod, claim)| {
-            let why = claim.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
+            let why = claim.fault.as_ref().map_or_default(|fault| format!(": {fault}"));
             format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
         },
     );

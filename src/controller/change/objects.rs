@@ -1,6 +1,6 @@
 //! Decides which objects of an Etcd have to be applied.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::template::keep_template;
 use crate::base::member::ClusterRecord;
@@ -10,13 +10,14 @@ use crate::controller::observe::namesake::was_created_for;
 use crate::controller::observe::{Derived, LiveObject, Observed, RecordError};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::problem::{Problem, ProblemCode};
+use crate::controller::render::template_of;
 use crate::controller::render::{
     Hold, POD_HASH, Rendered, Target, annotation, can_restore, members_service, render_for,
     source_endpoints,
 };
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::PodLike;
 use crate::controller::way_out::{Edit, ObjectChange, Stall, WayOut};
-use crate::etcd::raw::at;
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let mut problems = Vec::new();
@@ -84,7 +85,7 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
     };
 
     let is_cosmetic = observed.object(*kind, name).is_some_and(|live| {
-        differences(object, &live.object).iter().all(Difference::is_in_metadata)
+        differences(object, live.json()).iter().all(Difference::is_in_metadata)
     });
     (!is_cosmetic || !Safeguard::NeededWritesOnly.is_on()).then_some(need)
 }
@@ -129,16 +130,15 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
         render_for(&observed.installation, &observed.etcd, target)
             .map_err(|error| Problem::new(ProblemCode::Render, error.to_string()))
     };
-    let last = observed.last_set();
-    let Some(live) = last.as_deref() else { return rendered(target) };
+    let Some(live) = observed.last_template() else { return rendered(target) };
 
     // Access to the restored backup, and to a source whose members have left, is of no use any
     // more. Removing the access is no reason to restart the members, so the pods keep it until they
     // change for another reason.
     let present = Target {
-        restores: target.restores || (can_restore(live) && all_can_restore(observed)),
+        restores: target.restores || (can_restore(live.pod_spec()) && all_can_restore(observed)),
         source_endpoints: if target.source_endpoints.is_some() {
-            source_endpoints(live)
+            source_endpoints(live.pod_spec())
         } else {
             None
         },
@@ -158,13 +158,12 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
 /// Whether pods are wanted, and no pod would have to restart for access to the backup.
 fn all_can_restore(observed: &Derived) -> bool {
     let mut outdated = observed.pods.iter().filter_map(|pod| pod.outdated.as_ref());
-    observed.target.pods > 0 && outdated.all(|pod| can_restore(&json!({"spec": {"template": pod}})))
+    observed.target.pods > 0 && outdated.all(|pod| can_restore(pod.pod_spec()))
 }
 
 /// Whether the members needn't restart.
-fn has_same_pods(wanted: &Value, live: &Value) -> bool {
-    annotation(at(wanted, "spec.template"), POD_HASH)
-        == annotation(at(live, "spec.template"), POD_HASH)
+fn has_same_pods(wanted: &Value, live: &dyn PodLike) -> bool {
+    annotation(template_of(wanted), POD_HASH) == live.pod_annotation(POD_HASH)
 }
 
 /// Returns a write for each selected object that isn't as rendered. Creates no pods before their
@@ -189,9 +188,9 @@ pub(super) fn apply(
                 problems.push(Problem::new(code, explain_foreign_object(observed, live)));
             }
             // The PodDisruptionBudget keeps its hold on evictions, which only the gate changes.
-            Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
+            Some(live) if let Some(live) = live.as_budget() => {
                 let mut budget = wanted.clone();
-                Hold::from_budget(&live.object).apply(&mut budget, observed.target.pods);
+                Hold::from_budget(live).apply(&mut budget, observed.target.pods);
                 writes.extend(Write::apply(observed, &budget));
             }
             _ => writes.extend(Write::apply(observed, wanted)),
@@ -248,7 +247,7 @@ fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Stall {
     let kind = live.kind.name();
     let name = &live.name;
     let cause = format!("the {kind} {name:?} exists and isn't this Etcd's, so it is left as it is");
-    if was_created_for(&live.object, etcd) {
+    if was_created_for(live.metadata(), etcd) {
         let cause = format!("{cause}: it belongs to an earlier Etcd of this name");
         return explain_namesake(observed, &cause);
     }

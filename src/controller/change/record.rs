@@ -128,6 +128,12 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
         Some(Join::Done) | None => {}
     }
 
+    if observed.succession().is_some()
+        && let Some(inherited) = observed.inherited_cluster()
+    {
+        return Some(inherited);
+    }
+
     let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
     // A deleted record is written again without a quorum, since `restore` and `recover` need the
     // record.

@@ -143,7 +143,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     }
     let has_usable_data =
         |pod: &Pod| pod.has_data() && pod.wait_reason() != Some(WaitReason::DataLost);
-    if observed.pods.iter().any(has_usable_data) {
+    if observed.pods.iter().any(has_usable_data) || observed.inherited_cluster().is_some() {
         return recover;
     }
     let restore = backup_store(&observed.etcd).ok().map(|_| Remedy::Restore.way_out(observed));

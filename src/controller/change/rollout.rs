@@ -14,7 +14,7 @@ use crate::base::member::Role;
 use crate::controller::observe::resize::{RESIZING, Resize, resize};
 use crate::controller::observe::{NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
-use crate::controller::render::{CONFIG_HASH, POD_HASH, current_revision};
+use crate::controller::render::{CONFIG_HASH, POD_HASH};
 use crate::etcd::{ConditionStatus, ConditionType};
 
 /// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a
@@ -30,9 +30,9 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
 /// Returns the proposal for the next pod, and its message. The error says why nothing is proposed.
 fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
-    let set = &observed.stateful_set().ok_or(Progress::Done)?.object;
+    let set = observed.stateful_set().ok_or(Progress::Done)?;
     let unseen = "the StatefulSet's last change has not been seen by its controller yet";
-    let revision = current_revision(set).ok_or_else(|| Progress::Waits(unseen.to_owned()))?;
+    let revision = observed.revision().ok_or_else(|| Progress::Waits(unseen.to_owned()))?;
 
     // A pod whose member is about to leave isn't replaced.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));

@@ -3,14 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
-
 use crate::base::member::{MemberId, Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
 use crate::controller::observe::{Claim, Derived, LiveObject, Pod, ReportState};
+use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::{Edit, WayOut};
 use crate::etcd::MemberNames;
-use crate::etcd::raw::at;
 
 pub(super) fn shape(observed: &mut Derived) {
     if observed.target.members > 0 && observed.held_pods().is_none() {
@@ -91,10 +89,8 @@ fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
 /// Lists the PVCs of members beyond the present pods, with their ordinals. A PVC that this very
 /// StatefulSet has created before it was scaled in has no data of an earlier Etcd.
 pub(super) fn earlier_claims(observed: &Derived) -> impl Iterator<Item = (u32, &Claim)> {
-    let set = observed.stateful_set().map(|set| &set.object);
-    let changed = set.filter(|set| at(set, "metadata.generation").as_i64() > Some(1));
-    let set_created: Option<Timestamp> =
-        changed.and_then(|set| at(set, "metadata.creationTimestamp").as_str()?.parse().ok());
+    let changed = observed.typed_set().filter(|set| set.metadata.generation > Some(1));
+    let set_created = changed.and_then(|set| set.metadata.created());
     let is_of_set = move |claim: &Claim| {
         !claim.is_unlabelled && set_created.is_some() && claim.created >= set_created
     };
@@ -213,7 +209,7 @@ fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
 fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
     let target = &observed.target;
     let mut departed =
-        target.frozen.as_ref().map(|frozen| frozen.config.departed.clone()).unwrap_or_default();
+        target.frozen.as_ref().map_or_default(|frozen| frozen.config.departed.clone());
     departed.retain(|_, member| !has_stayed(observed, *member));
 
     let remaining = target.members.min(target.pods);

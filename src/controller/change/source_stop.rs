@@ -32,7 +32,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     let member = &set.member;
     let replicas = json!({"spec": {"replicas": set.ordinal}});
-    let patch = MergePatch::for_object(Resource::Object(Kind::StatefulSet), &set.object, replicas);
+    let patch =
+        MergePatch::for_object(Resource::Object(Kind::StatefulSet), &set.object.metadata, replicas);
     let proposal = Proposal {
         preface: format!("{member} isn't stopped yet: "),
         ..Proposal::new(Write::StopSource(member.clone(), patch), Cost::Voter, Priority::Departure)

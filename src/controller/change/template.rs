@@ -12,10 +12,11 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::trial::PodRefusal;
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Need, Plan, Progress};
-use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, Rendered, annotation};
+use crate::controller::render::template_of;
+use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, Rendered};
+use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::Stall;
 use crate::etcd::json::own::without_nulls;
-use crate::etcd::raw::at;
 
 /// What the StatefulSet has yet to get.
 #[derive(Default)]
@@ -29,12 +30,12 @@ pub(super) struct PendingTemplate {
 pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<PendingTemplate> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
     let is_applied =
-        observed.adjustments.is_applied(&wanted.object, &observed.stateful_set()?.object);
+        observed.adjustments.is_applied(&wanted.object, observed.stateful_set()?.json());
     if !observed.has_members || is_applied {
         return None;
     }
 
-    let template = at(&wanted.object, "spec.template").clone();
+    let template = template_of(&wanted.object).clone();
     let refusal = observed.check_template(&template).err();
     if refusal.is_some() {
         keep_template(observed, rendered, |_, _| {});
@@ -68,16 +69,17 @@ pub(super) fn keep_template(
     all: &mut Vec<Rendered>,
     update: impl FnOnce(&mut Value, &Value),
 ) -> Option<()> {
-    let live = &observed.stateful_set()?.object;
+    let live = observed.stateful_set()?;
     let set = &mut all.iter_mut().find(|object| object.kind == Kind::StatefulSet)?.object;
-    let images =
-        [AGENT_IMAGE, ETCD_IMAGE].into_iter().map(|name| (name, json!(annotation(live, name))));
+    let images = [AGENT_IMAGE, ETCD_IMAGE]
+        .into_iter()
+        .map(|name| (name, json!(live.metadata().annotation(name))));
     json_patch::merge(set, &json!({"metadata": {"annotations": images.collect::<Value>()}}));
 
     let template = set.pointer_mut("/spec/template")?;
-    let rendered = std::mem::replace(template, without_nulls(at(live, "spec.template").clone()));
+    let rendered = std::mem::replace(template, without_nulls(template_of(live.json()).clone()));
     update(template, &rendered);
-    if contains(live, set) {
+    if contains(live.json(), set) {
         all.retain(|object| object.kind != Kind::StatefulSet);
     }
     Some(())

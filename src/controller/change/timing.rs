@@ -2,11 +2,12 @@
 //! one, each member's election timeout must last five heartbeats of every other member, or the
 //! member would keep calling elections. So a large change takes two rounds.
 
-use serde_json::Value;
+use k8s_openapi::api::core::v1::PodSpec;
 
 use crate::controller::observe::Derived;
 use crate::controller::plan::Progress;
 use crate::controller::render::{current_revision, settings_of_pod};
+use crate::controller::typed::PodLike as _;
 use crate::etcd::settings::{HEARTBEATS, times};
 
 pub(super) fn shape(observed: &mut Derived) {
@@ -27,9 +28,9 @@ fn intermediate_times(observed: &Derived) -> Option<[u64; 2]> {
         return None;
     }
 
-    let set = &observed.stateful_set()?.object;
-    let times_of_pod = |pod: &Value| times(&settings_of_pod(pod));
-    let template = times_of_pod(set.pointer("/spec/template")?);
+    let set = observed.typed_set()?;
+    let times_of_pod = |pod: &PodSpec| times(&settings_of_pod(pod));
+    let template = times_of_pod(set.pod_spec());
     let wanted = times(&observed.etcd.desired().settings());
 
     // Without the StatefulSet's revision, the outdated pods aren't known.
@@ -37,7 +38,11 @@ fn intermediate_times(observed: &Derived) -> Option<[u64; 2]> {
         next_times(
             template,
             wanted,
-            observed.pods.iter().filter_map(|pod| pod.outdated.as_ref()).map(times_of_pod),
+            observed
+                .pods
+                .iter()
+                .filter_map(|pod| Some(pod.outdated.as_ref()?.pod_spec()))
+                .map(times_of_pod),
         )
     } else {
         template

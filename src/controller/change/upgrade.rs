@@ -11,6 +11,7 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::attendance::{absences, absences_elsewhere};
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
+use crate::controller::render::template_of;
 use crate::controller::render::{POD_HASH, Rendered, agent_image, annotation, hash};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::way_out::Stall;
@@ -100,7 +101,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 fn has_former_agent(observed: &Derived) -> bool {
-    let present = observed.stateful_set().and_then(|set| agent_image(&set.object));
+    let present = observed.typed_set().and_then(agent_image);
     present.is_some_and(|image| image != observed.installation.agent_image)
 }
 
@@ -124,7 +125,7 @@ fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
         return None;
     }
 
-    let revision = next_revision(observed, at(&wanted.object, "spec.template"));
+    let revision = next_revision(observed, template_of(&wanted.object));
     let is_urgent = !can_wait(observed, &revision);
     let has_turn = is_urgent
         || matches!(

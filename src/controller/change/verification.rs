@@ -1,24 +1,24 @@
 //! Writes the `CronJob` that verifies the backups, and reads the result of the last run.
 
 use jiff::Timestamp;
-use serde_json::Value;
+use k8s_openapi::api::batch::v1::CronJob;
 
 use crate::controller::diff::with_hash;
 use crate::controller::observe::namesake::was_created_for;
 use crate::controller::observe::{Inputs, Observed};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::{verification, verification_name};
+use crate::controller::typed::Whole;
 use crate::controller::way_out::WayOut;
-use crate::etcd::raw::at;
 
-fn own_job(inputs: &Inputs) -> Option<&Value> {
-    inputs.verification.as_ref().filter(|job| was_created_for(job, &inputs.etcd))
+fn own_job(inputs: &Inputs) -> Option<&Whole<CronJob>> {
+    inputs.verification.as_ref().filter(|job| was_created_for(&job.metadata, &inputs.etcd))
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let name = verification_name(&observed.etcd.name);
     let own = own_job(observed);
-    let uid = own.and_then(|job| at(job, "metadata.uid").as_str()).map(str::to_owned);
+    let uid = own.and_then(|job| job.metadata.uid.clone());
     let pending = observed
         .verification_fault
         .clone()
@@ -42,11 +42,12 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
             "the CronJob {name} exists and isn't this Etcd's. {way_out}"
         ));
     }
-    let Some(job) = own.filter(|job| observed.adjustments.is_applied(&wanted, job)) else {
+    let Some(job) = own.filter(|job| observed.adjustments.is_applied(&wanted, &job.to_json()))
+    else {
         plan.write([Write::ApplyJob(with_hash(wanted), uid)]);
         return Progress::Waits(pending);
     };
-    if at(job, "spec.suspend") == true {
+    if job.spec.as_ref().is_some_and(|spec| spec.suspend == Some(true)) {
         return Progress::Waits(format!("the CronJob {name} is suspended"));
     }
 
@@ -54,14 +55,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 pub(crate) fn is_verifying(inputs: &Inputs) -> bool {
-    own_job(inputs).is_some_and(|job| job.pointer("/status/active/0").is_some())
+    own_job(inputs).and_then(|job| job.status.as_ref()?.active.as_ref()?.first()).is_some()
 }
 
 /// Returns when the last run began, if that run has failed.
 pub(crate) fn failed_verification(inputs: &Inputs) -> Option<Timestamp> {
-    let time = |field: &str| at(own_job(inputs)?, field).as_str()?.parse::<Timestamp>().ok();
-    let began = time("status.lastScheduleTime")?;
+    let status = own_job(inputs)?.status.as_ref()?;
+    let began = status.last_schedule_time.as_ref()?.0;
     let has_succeeded =
-        time("status.lastSuccessfulTime").is_some_and(|succeeded| succeeded >= began);
+        status.last_successful_time.as_ref().is_some_and(|succeeded| succeeded.0 >= began);
     if is_verifying(inputs) || has_succeeded { None } else { Some(began) }
 }

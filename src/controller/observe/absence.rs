@@ -1,7 +1,7 @@
 //! Finds the members that are unavailable, or may be at any moment. A member counts as absent from
 //! a request until the request's result.
 
-use serde_json::Value;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
 use super::pod::{Membership, Pod};
 use crate::controller::etcd::Etcd;
@@ -38,7 +38,7 @@ impl Absence {
 pub(super) fn absences_of_other_etcd(
     etcd: &Etcd,
     pods: &[Pod],
-    budget: Option<&Value>,
+    budget: Option<&PodDisruptionBudget>,
     kept: Option<u32>,
 ) -> Vec<Absence> {
     let title = format!("the Etcd {}/{}, of the same cluster", etcd.namespace, etcd.name);
@@ -132,11 +132,14 @@ pub(super) fn requested_members(
 
 /// Lists the members whose eviction the API server has admitted, and whose pods it is about to
 /// delete.
-pub(super) fn evicted_members(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Vec<Absence> {
-    let admitted = budget.and_then(|budget| budget.pointer("/status/disruptedPods"));
-    let pods = pods
-        .iter()
-        .filter(|pod| admitted.is_some_and(|admitted| admitted.get(&pod.name).is_some()));
+pub(super) fn evicted_members(
+    etcd: &Etcd,
+    pods: &[Pod],
+    budget: Option<&PodDisruptionBudget>,
+) -> Vec<Absence> {
+    let admitted = budget.and_then(|budget| budget.status.as_ref()?.disrupted_pods.as_ref());
+    let pods =
+        pods.iter().filter(|pod| admitted.is_some_and(|admitted| admitted.contains_key(&pod.name)));
     let mut all = Vec::new();
     for pod in pods {
         all.push(Absence::new(

@@ -41,7 +41,7 @@ impl Derived {
         }
 
         let voters: Vec<String> = self.remaining_voters().iter().map(ToString::to_string).collect();
-        let wish = self.wished_comparison().map(|wish| format!(", {wish}")).unwrap_or_default();
+        let wish = self.wished_comparison().map_or_default(|wish| format!(", {wish}"));
         Some(format!("generation {}, voters {}{wish}", self.etcd.generation, voters.join(" ")))
     }
 
@@ -187,7 +187,7 @@ impl Derived {
         if !self.is_joined() {
             return;
         }
-        let stored = self.config_map().and_then(|map| Clearances::read(&map.object));
+        let stored = self.config_map().and_then(|map| Clearances::read(map.as_config_map()?));
         self.target.clearances = stored.unwrap_or_else(|| read_clearances(&self.etcd.status));
 
         let cleared = self.retired_voters().filter_map(|source| {

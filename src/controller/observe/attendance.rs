@@ -10,6 +10,7 @@ use super::resize::is_being_resized;
 use crate::controller::kind::Kind;
 use crate::controller::render::agent_of_pod;
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::PodLike as _;
 
 /// Lists the absent members of an Etcd's cluster, according to the Etcd's own objects.
 pub(crate) fn absences(observed: &Derived) -> Vec<Absence> {
@@ -20,7 +21,7 @@ pub(crate) fn absences(observed: &Derived) -> Vec<Absence> {
     all.extend(without_pod(observed));
 
     let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
-    all.extend(evicted_members(etcd, &observed.pods, budget.map(|budget| &budget.object)));
+    all.extend(evicted_members(etcd, &observed.pods, budget.and_then(LiveObject::as_budget)));
     all.extend(learners_and_unhealthy(observed));
     for link in observed.broken_links() {
         let why = link.describe();
@@ -116,7 +117,7 @@ fn count_own_voters(observed: &Derived) -> usize {
 /// Whether a pod's member votes. For a pod of etcd-druid, readiness is the only evidence.
 fn votes(observed: &Derived, pod: &Pod) -> bool {
     let is_druids = observed.inventory.is_some()
-        && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole).is_none());
+        && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole.pod_spec()).is_none());
     let runs_for_druid = is_druids && !pod.is_terminating;
     pod.is_ready && (pod.is_voter() || runs_for_druid)
 }

@@ -7,7 +7,6 @@ use super::pod::Pod;
 use crate::base::member::{Listed, MemberId, quorum};
 use crate::controller::render::{RETENTION, claim_name};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::raw::at;
 
 /// What a step takes away from a cluster.
 #[derive(Clone, Copy, Debug)]
@@ -77,8 +76,10 @@ impl Derived {
     /// Checks that Kubernetes keeps the PVCs when the StatefulSet is scaled down or deleted.
     pub(crate) fn check_retention(&self) -> Result<(), DataRisk> {
         let Some(set) = self.stateful_set() else { return Ok(()) };
-        let policy = at(at(&set.object, "spec"), RETENTION);
-        let deletes = at(policy, "whenScaled") == "Delete" || at(policy, "whenDeleted") == "Delete";
+        let spec = set.as_set().and_then(|set| set.spec.as_ref());
+        let policy = spec.and_then(|spec| spec.persistent_volume_claim_retention_policy.as_ref());
+        let mut actions = policy.into_iter().flat_map(|it| [&it.when_scaled, &it.when_deleted]);
+        let deletes = actions.any(|action| action.as_deref() == Some("Delete"));
         if !deletes || !Safeguard::RetainClaims.is_on() {
             return self.check_owners();
         }

@@ -3,11 +3,10 @@
 
 use std::ops::Deref;
 
-use serde_json::Value;
-
 use super::inputs::Inputs;
 use super::namesake::was_created_for;
 use super::node::Placement;
+use super::object::{LiveObject, TypedObject};
 use super::pod::{Membership, Pod};
 use super::source_set::SourceSet;
 use super::succession::Succession;
@@ -18,9 +17,9 @@ use crate::controller::render::{
     Frozen, Target, current_revision, is_spread, role_name, storage, storage_class,
 };
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::PodLike as _;
 use crate::etcd::Minor;
 use crate::etcd::RESTORE;
-use crate::etcd::raw::{at, items_of};
 
 /// The inputs, the facts that are derived from them, and the target that the mechanisms shape.
 /// Dereferences to [`Inputs`].
@@ -205,42 +204,37 @@ impl Derived {
 
 /// Lists the `ServiceAccounts` of the present template, and of the outdated pods.
 fn former_accounts(inputs: &Inputs) -> Vec<String> {
-    let set = inputs.stateful_set().map(|set| &set.object);
-    let pods = inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
-    let template = set.and_then(|set| set.pointer("/spec/template"));
-    let mut names: Vec<&Value> =
-        pods.chain(template).map(|pod| at(pod, "spec.serviceAccountName")).collect();
+    let pods = inputs.pods.iter().filter_map(|pod| Some(pod.outdated.as_ref()?.pod_spec()));
+    let mut names: Vec<String> = pods
+        .chain(inputs.template_spec())
+        .filter_map(|pod| pod.service_account_name.clone())
+        .collect();
 
     // Until the StatefulSet's controller has seen a change, no pod is known to be outdated.
-    let is_unseen = set.is_some_and(|set| current_revision(set).is_none());
-    if is_unseen
-        && let Some(binding) = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name))
-    {
-        for subject in items_of(at(&binding.object, "subjects")) {
-            if at(subject, "kind") == "ServiceAccount"
-                && *at(subject, "namespace") == inputs.etcd.namespace
-            {
-                names.push(at(subject, "name"));
-            }
-        }
+    let is_unseen = inputs.typed_set().is_some_and(|set| current_revision(set).is_none());
+    let binding = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name));
+    if is_unseen && let Some(TypedObject::RoleBinding(binding)) = binding.map(LiveObject::typed) {
+        let accounts = binding.subjects.iter().flatten().filter(|subject| {
+            subject.kind == "ServiceAccount"
+                && subject.namespace.as_ref() == Some(&inputs.etcd.namespace)
+        });
+        names.extend(accounts.map(|account| account.name.clone()));
     }
 
-    names.into_iter().filter_map(Value::as_str).map(str::to_owned).collect()
+    names
 }
 
 /// Reads what is recorded of the cluster.
 fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, RecordError>> {
     let record = inputs.cluster_record()?;
     if !inputs.owns(record) {
-        if was_created_for(&record.object, &inputs.etcd) {
+        if was_created_for(record.metadata(), &inputs.etcd) {
             return Some(Err(RecordError::Namesake));
         }
         return Some(Err(RecordError::Foreign));
     }
 
-    let data =
-        record.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
-    Some(ClusterRecord::read(data.as_ref()).map_err(RecordError::Invalid))
+    Some(ClusterRecord::read(record.data()).map_err(RecordError::Invalid))
 }
 
 /// Whether the status, or a pod's volume, shows a member.
@@ -252,20 +246,21 @@ fn shows_members(inputs: &Inputs) -> bool {
 /// configuration.
 fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
     let name = Config::name(&inputs.etcd.name);
-    let set = inputs.stateful_set().map(|set| &set.object);
-    let Some(config) = inputs.own_object(Kind::ConfigMap, &name) else { return Ok(None) };
+    let Some(config) = inputs.config_map().and_then(LiveObject::as_config_map) else {
+        return Ok(None);
+    };
 
     let unreadable = |cause| UnreadableConfig { name: name.clone(), cause };
-    let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
-    crate::base::member::format::check_version(starts.unwrap_or_default())
+    let starts = config.data.as_ref().and_then(|data| data.get(Starts::KEY));
+    crate::base::member::format::check_version(starts.map_or("", String::as_str))
         .map_err(|later| unreadable(later.to_string()))?;
-    Frozen::of(&config.object, set).map(Some).map_err(unreadable)
+    Frozen::of(config, inputs.typed_set()).map(Some).map_err(unreadable)
 }
 
 /// Merges the starts in the configuration with the starts that the agents report now.
 fn merge_starts(inputs: &Inputs) -> Starts {
     let config = inputs.config_map();
-    let text = config.and_then(|config| config.object.get("data")?.get(Starts::KEY)?.as_str());
+    let text = config.and_then(|config| config.entry(Starts::KEY));
     let mut starts = text.and_then(|text| Starts::read(text).ok()).unwrap_or_default();
     for (pod, seen) in &inputs.last_reports {
         starts.note(pod, *seen);
@@ -284,9 +279,7 @@ fn merge_starts(inputs: &Inputs) -> Starts {
 /// Returns the spec's target, with what existing objects and members have to keep.
 fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
     let etcd = &inputs.etcd;
-    let set = inputs.stateful_set().map(|set| &set.object);
-    let last = inputs.last_set();
-    let pod = last.as_deref().map(|set| at(set, "spec.template"));
+    let set = inputs.typed_set();
 
     Target {
         storage_capacity: inputs.written_capacity(),
@@ -299,8 +292,8 @@ fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
             .collect(),
         restores: !has_members && etcd.annotations.contains_key(RESTORE),
         // A running cluster isn't restarted for a new default.
-        spreads: match pod {
-            Some(pod) => is_spread(&etcd.name, pod),
+        spreads: match inputs.last_template() {
+            Some(pod) => is_spread(&etcd.name, pod.pod_spec()),
             None => !has_members || Safeguard::RecreateAsItWas.is_on(),
         },
         former_accounts: former_accounts(inputs),

@@ -1,10 +1,14 @@
 //! The inputs of a decision: an Etcd, the Etcd's existing objects, and the members' pods.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::{Value, json};
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::core::v1::{
+    PersistentVolumeClaim, Pod as KubernetesPod, PodSpec, ResourceQuota,
+};
+use serde_json::Value;
 
 use super::claim::Claim;
 use super::deadline::Waits;
@@ -22,10 +26,11 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::ops_task::OpsTask;
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::{ETCD_IMAGE, Installation, annotation, current_revision, image};
+use crate::controller::render::template_of;
+use crate::controller::render::{ETCD_IMAGE, Installation, current_revision, image};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::secret::Secret;
-use crate::etcd::raw::at;
+use crate::controller::typed::{MetadataExt as _, PodLike, Whole};
 
 /// All that a decision depends on: what the API server has about an Etcd, what the administrator
 /// has set, and what became of the last writes.
@@ -64,7 +69,7 @@ pub(crate) struct Inputs {
     /// Why a Secret or a Certificate can't be read or written.
     pub(crate) secrets_fault: Option<String>,
     /// The `CronJob` of any owner that has the name of the verification job.
-    pub(crate) verification: Option<Value>,
+    pub(crate) verification: Option<Whole<CronJob>>,
     /// Why the verification job can't be read or written.
     pub(crate) verification_fault: Option<String>,
     /// Whether the `ServiceAccount` that the spec names doesn't exist.
@@ -74,7 +79,7 @@ pub(crate) struct Inputs {
     /// Why the Etcd has no turn yet to restart members after an upgrade of etcd-warden.
     pub(crate) upgrade_waits: Option<String>,
     /// The namespace's `ResourceQuotas`. Read for autoscaling, and before an irreversible write.
-    pub(crate) quotas: Vec<Value>,
+    pub(crate) quotas: Vec<ResourceQuota>,
     /// The pod templates that were tried, each with its result.
     pub(crate) trials: Vec<(Value, Trial)>,
     /// The pods and PVCs of any manager, if the Etcd is or was etcd-druid's.
@@ -90,32 +95,36 @@ pub(crate) struct Inputs {
 /// What exists for an Etcd, of any manager.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inventory {
-    pub(crate) pods: Vec<Value>,
-    pub(crate) claims: Vec<Value>,
+    pub(crate) pods: Vec<Whole<KubernetesPod>>,
+    pub(crate) claims: Vec<PersistentVolumeClaim>,
     /// A pod of etcd-druid's controller.
     pub(crate) druid: Option<String>,
 }
 
 impl Inputs {
-    /// Returns the pod template of the Etcd's StatefulSet.
+    /// Returns the pod template of the Etcd's StatefulSet, with all its fields.
     pub(crate) fn template(&self) -> Option<&Value> {
-        Some(at(&self.stateful_set()?.object, "spec.template"))
+        Some(template_of(self.stateful_set()?.json()))
     }
 
-    /// Returns the StatefulSet. While the StatefulSet is missing, returns a substitute with the
-    /// first pod as the template.
-    pub(crate) fn last_set(&self) -> Option<Cow<'_, Value>> {
-        if let Some(set) = self.stateful_set() {
-            return Some(Cow::Borrowed(&set.object));
+    /// Returns the spec in that template.
+    pub(crate) fn template_spec(&self) -> Option<&PodSpec> {
+        self.typed_set().map(PodLike::pod_spec)
+    }
+
+    /// Returns what pods were last created from. While the StatefulSet is missing, the first pod
+    /// stands for it.
+    pub(crate) fn last_template(&self) -> Option<&dyn PodLike> {
+        if let Some(set) = self.typed_set() {
+            return Some(set);
         }
-        let pod = self.pods.first()?.outdated.as_ref()?;
-        Some(Cow::Owned(json!({"spec": {"template": pod}})))
+        Some(&**self.pods.first()?.outdated.as_ref()?)
     }
 
     /// Returns the revision of the pod template, once the StatefulSet's controller has seen the
     /// template.
     pub(crate) fn revision(&self) -> Option<&str> {
-        current_revision(&self.stateful_set()?.object)
+        current_revision(self.typed_set()?)
     }
 
     /// Whether a pod is of the StatefulSet's present revision.
@@ -126,20 +135,20 @@ impl Inputs {
     /// Returns the StatefulSet's present image of etcd. If the StatefulSet was deleted, returns the
     /// image that the ConfigMap records.
     pub(crate) fn present_image(&self) -> Option<&str> {
-        if let Some(set) = self.stateful_set() {
-            return image(&set.object);
+        if let Some(set) = self.typed_set() {
+            return image(set);
         }
         if !Safeguard::RecreateAsItWas.is_on() {
             return None;
         }
-        annotation(&self.config_map()?.object, ETCD_IMAGE)
+        self.config_map()?.metadata().annotation(ETCD_IMAGE)
     }
 
     /// Whether a pod has another hash in this annotation than the template.
     pub(crate) fn differs_in(&self, pod: &Pod, hash: &str) -> bool {
         let Some(pod) = &pod.outdated else { return false };
-        let Some(template) = self.template() else { return false };
-        annotation(pod, hash) != annotation(template, hash)
+        let Some(set) = self.typed_set() else { return false };
+        pod.pod_annotation(hash) != set.pod_annotation(hash)
     }
 
     /// Returns the node of a pod, if the node doesn't answer.
@@ -231,7 +240,7 @@ impl Inputs {
     /// parsed.
     pub(crate) fn config(&self) -> Option<Config> {
         let found = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
-        Config::read(found.object.get("data")?.get(Config::KEY)?.as_str()?).ok()
+        Config::read(found.entry(Config::KEY)?).ok()
     }
 
     /// Whether a disruption may begin that nobody has requested, and that can wait.
@@ -246,7 +255,7 @@ impl Inputs {
 
     /// Returns the cluster id in the record of any owner.
     pub(crate) fn recorded_cluster(&self) -> Option<ClusterId> {
-        at(&self.cluster_record()?.object, "data").get(ClusterRecord::KEY)?.as_str()?.parse().ok()
+        self.cluster_record()?.entry(ClusterRecord::KEY)?.parse().ok()
     }
 
     /// Finds the Etcd's own ConfigMap for its members.
@@ -257,6 +266,11 @@ impl Inputs {
     /// Finds the Etcd's own StatefulSet.
     pub(crate) fn stateful_set(&self) -> Option<&LiveObject> {
         self.own_object(Kind::StatefulSet, &self.etcd.name)
+    }
+
+    /// The same, for reading its fields.
+    pub(crate) fn typed_set(&self) -> Option<&StatefulSet> {
+        self.stateful_set()?.as_set()
     }
 
     /// Returns how many pods are kept although `spec.replicas` is 0, unless an operation needs the

@@ -93,7 +93,7 @@ impl Derived {
     /// Decides which source the pods are configured with. Until the join is done, that is the one
     /// in the spec.
     pub(crate) fn shape_join(&mut self) {
-        let in_pods = self.last_set().as_deref().and_then(source_endpoints);
+        let in_pods = self.last_template().and_then(|pod| source_endpoints(pod.pod_spec()));
         // A restored Etcd may have no status that would show a completed migration.
         let may_have_moved =
             self.has_members && self.etcd.spec.source().is_none() && !self.is_joined();
@@ -115,7 +115,7 @@ impl Derived {
     /// so the ConfigMap remembers it for a time without a member list.
     fn has_only_etcds_left(&self) -> bool {
         let config_map = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name));
-        let is_recorded = config_map.is_some_and(|map| map.has_key(SOURCES_LEFT_KEY));
+        let is_recorded = config_map.is_some_and(|map| map.entry(SOURCES_LEFT_KEY).is_some());
         self.is_joined() && (is_recorded || lists_no_source_member(self))
     }
 

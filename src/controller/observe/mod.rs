@@ -13,6 +13,7 @@ mod connection;
 pub(super) mod copies;
 pub(crate) mod deadline;
 mod derived;
+mod inherited;
 mod inputs;
 mod join;
 pub(super) mod links;
@@ -46,7 +47,9 @@ pub(super) use derived::{Derived, RecordError};
 pub(crate) use inputs::{Inputs, Inventory};
 pub(super) use join::Join;
 pub(crate) use join::clusters;
-pub(crate) use object::LiveObject;
+#[cfg(test)]
+pub(crate) use object::JsonEdit;
+pub(crate) use object::{LiveObject, TypedObject};
 pub(super) use observed::Observed;
 pub(super) use pod::REVISION;
 pub(crate) use pod::{HeldPermit, Membership, Pod, ReportState};

@@ -1,22 +1,21 @@
 //! The objects of an earlier Etcd of the same name. A backup tool has restored these objects, or
 //! they have outlived their Etcd.
 
-use serde_json::Value;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::inputs::Inputs;
 use super::object::LiveObject;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::render::{
-    BELONGS_TO, MANAGED_BY, MANAGER, PART_OF, annotation, claim_template,
-};
+use crate::controller::render::first_claim;
+use crate::controller::render::{BELONGS_TO, MANAGED_BY, MANAGER, PART_OF, claim_template};
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::raw::{at, items_of};
+use crate::controller::typed::MetadataExt as _;
 
 /// Whether the controller has created an object for an Etcd of this name, with any UID.
-pub(crate) fn was_created_for(object: &Value, etcd: &Etcd) -> bool {
-    let label = |key: &str| at(object, "metadata.labels").get(key).and_then(Value::as_str);
-    match annotation(object, BELONGS_TO) {
+pub(crate) fn was_created_for(object: &ObjectMeta, etcd: &Etcd) -> bool {
+    let label = |key| object.label(key);
+    match object.annotation(BELONGS_TO) {
         Some(uid) if uid == etcd.uid => true,
         Some(_) => label(MANAGED_BY) == Some(MANAGER) && label(PART_OF) == Some(&etcd.name),
         None => false,
@@ -29,7 +28,7 @@ impl Inputs {
         if live.belongs_to(&self.etcd.uid) {
             return true;
         }
-        was_created_for(&live.object, &self.etcd)
+        was_created_for(live.metadata(), &self.etcd)
             && self.difference_from_namesake().is_none()
             && Safeguard::Adopt.is_on()
     }
@@ -47,8 +46,7 @@ impl Inputs {
         }
 
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
-        let templates = items_of(at(&set.object, "spec.volumeClaimTemplates"));
-        let template = at(templates.first()?, "metadata.name").as_str()?;
+        let template = first_claim(set.as_set()?)?.metadata.name.as_deref()?;
         (template != claim_template(&self.etcd))
             .then(|| format!("spec.volumeClaimTemplate {template:?}"))
     }

@@ -45,7 +45,7 @@ impl Placement {
 }
 
 /// Finds a pod's condition with this type and status.
-pub(super) fn condition<'p>(
+pub(crate) fn condition<'p>(
     pod: &'p KubernetesPod,
     kind: &str,
     status: &str,

@@ -2,10 +2,10 @@
 //! both.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use jiff::Timestamp;
-use serde_json::Value;
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 
 use super::node::Placement;
 use crate::base::member::stamp::Stamp;
@@ -15,6 +15,7 @@ use crate::base::member::{
 };
 use crate::controller::observe::claim::Claim;
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::Whole;
 
 /// Label with the revision of a StatefulSet that a pod is of.
 pub(crate) const REVISION: &str = "controller-revision-hash";
@@ -43,7 +44,7 @@ pub(crate) struct Pod {
     /// A time by which the pod had mounted its volume. `None` until the volume is mounted.
     pub(crate) mounted_by: Option<Timestamp>,
     /// The whole pod object, if the pod isn't of the StatefulSet's present revision.
-    pub(crate) outdated: Option<Value>,
+    pub(crate) outdated: Option<Whole<KubernetesPod>>,
     /// The bootstrap permit in the pod's annotation.
     pub(crate) permit: Option<HeldPermit>,
     /// The pod's own member, if the agent was asked to remove that member.
@@ -69,7 +70,7 @@ pub(crate) struct Pod {
     /// When the pod last became ready, by the node's clock.
     pub(crate) ready_since: Option<Timestamp>,
     /// The whole pod, with what admission has added to the template.
-    pub(crate) whole: Arc<Value>,
+    pub(crate) whole: Whole<KubernetesPod>,
     /// Whether a `VerticalPodAutoscaler` decides the pod's requests.
     pub(crate) has_vertical_autoscaler: bool,
 }
@@ -218,7 +219,7 @@ impl Pod {
 
     /// Returns what the member uses. All values are unknown without a current report.
     pub(crate) fn usage(&self) -> Usage {
-        self.report().map(|report| report.usage).unwrap_or_default()
+        self.report().map_or_default(|report| report.usage)
     }
 
     /// Returns the stamp of a current or an expired report, or else an empty stamp.

@@ -3,10 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use k8s_openapi::api::core::v1::{
+    Container, PodSpec, ResourceQuota, ScopedResourceSelectorRequirement,
+};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity as KubernetesQuantity;
 
+use crate::controller::typed::MetadataExt as _;
 use crate::etcd::checks::Quantity;
-use crate::etcd::raw::{at, items_of};
 
 /// Amounts in thousandths, by a quota's name for the resource, such as `requests.cpu`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,42 +34,42 @@ fn amount(text: &str) -> u64 {
     Quantity::read(text).and_then(Quantity::thousandths).unwrap_or_default()
 }
 
-fn entries(list: &Value) -> impl Iterator<Item = (&str, &str)> {
-    list.as_object()
-        .into_iter()
-        .flatten()
-        .filter_map(|(name, size)| Some((name.as_str(), size.as_str()?)))
+fn entries(
+    list: Option<&BTreeMap<String, KubernetesQuantity>>,
+) -> impl Iterator<Item = (&str, &str)> {
+    list.into_iter().flatten().map(|(name, size)| (name.as_str(), size.0.as_str()))
 }
 
 impl QuotaDemand {
     /// Returns the demand of a pod, or of a pod template.
-    pub(crate) fn from_pod(pod: &Value) -> Self {
+    pub(crate) fn from_pod(pod: &PodSpec) -> Self {
         let mut running = Self::from_iter([("pods", "1")]);
         let mut peak = Self::default();
-        for container in items_of(at(pod, "spec.initContainers")) {
+        for container in pod.init_containers.iter().flatten() {
             let with_container =
                 running.clone().merge(&Self::from_container(container), u64::saturating_add);
             peak = peak.merge(&with_container, u64::max);
-            if at(container, "restartPolicy") == "Always" {
+            if container.restart_policy.as_deref() == Some("Always") {
                 running = with_container;
             }
         }
 
-        for container in items_of(at(pod, "spec.containers")) {
+        for container in &pod.containers {
             running = running.merge(&Self::from_container(container), u64::saturating_add);
         }
         running.merge(&peak, u64::max)
     }
 
     /// A container with only a limit requests as much as the limit.
-    fn from_container(container: &Value) -> Self {
+    fn from_container(container: &Container) -> Self {
+        let Some(resources) = &container.resources else { return Self::default() };
         let mut amounts = BTreeMap::new();
-        for (name, size) in entries(at(container, "resources.limits")) {
+        for (name, size) in entries(resources.limits.as_ref()) {
             amounts.insert(format!("limits.{name}"), amount(size));
             amounts.insert(format!("requests.{name}"), amount(size));
         }
 
-        for (name, size) in entries(at(container, "resources.requests")) {
+        for (name, size) in entries(resources.requests.as_ref()) {
             amounts.insert(format!("requests.{name}"), amount(size));
         }
         Self(amounts)
@@ -76,7 +79,7 @@ impl QuotaDemand {
         self.0.get(name).copied().unwrap_or_default()
     }
 
-    fn without(self, pods: &[&Value]) -> Self {
+    fn without(self, pods: &[&PodSpec]) -> Self {
         pods.iter().fold(self, |used, pod| used.merge(&Self::from_pod(pod), u64::saturating_sub))
     }
 
@@ -99,16 +102,22 @@ pub(crate) struct QuotaRoom<'a> {
 }
 
 /// Lists what the quotas leave for an admitted pod, once the pods in `gone` are deleted.
-pub(crate) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &[&Value]) -> Vec<QuotaRoom<'a>> {
+pub(crate) fn rooms<'a>(
+    quotas: &'a [ResourceQuota],
+    pod: &PodSpec,
+    gone: &[&PodSpec],
+) -> Vec<QuotaRoom<'a>> {
     let mut all = Vec::new();
     for quota in quotas.iter().filter(|quota| covers(quota, pod)) {
-        let counted: Vec<&Value> = gone.iter().copied().filter(|pod| covers(quota, pod)).collect();
-        let used: QuotaDemand = entries(at(quota, "status.used")).collect();
+        let counted: Vec<&PodSpec> =
+            gone.iter().copied().filter(|pod| covers(quota, pod)).collect();
+        let Some(status) = &quota.status else { continue };
+        let used: QuotaDemand = entries(status.used.as_ref()).collect();
         let used = used.without(&counted);
 
         // A quota may limit one resource under both names.
-        all.extend(entries(at(quota, "status.hard")).map(|(name, hard)| QuotaRoom {
-            quota: name_of(quota),
+        all.extend(entries(status.hard.as_ref()).map(|(name, hard)| QuotaRoom {
+            quota: quota.metadata.name(),
             free: amount(hard).saturating_sub(used.get(&resource_name(name))),
             resource: resource_name(name),
             is_new: counted.is_empty() && !gone.is_empty(),
@@ -118,44 +127,55 @@ pub(crate) fn rooms<'a>(quotas: &'a [Value], pod: &Value, gone: &[&Value]) -> Ve
     all
 }
 
-fn name_of(quota: &Value) -> &str {
-    at(quota, "metadata.name").as_str().unwrap_or_default()
-}
-
 /// Whether a quota's scopes match a member's pod, which has requests and no deadline.
-fn covers(quota: &Value, pod: &Value) -> bool {
-    let scopes = items_of(at(quota, "spec.scopes"));
-    let terms = items_of(at(quota, "spec.scopeSelector.matchExpressions"));
-    scopes.iter().all(|scope| matches_scope(pod, scope, &Value::Null))
-        && terms.iter().all(|term| matches_scope(pod, at(term, "scopeName"), term))
+fn covers(quota: &ResourceQuota, pod: &PodSpec) -> bool {
+    let Some(spec) = &quota.spec else { return true };
+    let mut terms = spec.scope_selector.iter().flat_map(|it| it.match_expressions.iter().flatten());
+    spec.scopes.iter().flatten().all(|scope| matches_scope(pod, scope, None))
+        && terms.all(|term| matches_scope(pod, &term.scope_name, Some(term)))
 }
 
-/// Whether a pod matches one scope. `term` is the scope selector's expression, or null for a plain
+/// Whether a pod matches one scope. `term` is the scope selector's expression, or `None` for a plain
 /// scope.
-fn matches_scope(pod: &Value, scope: &Value, term: &Value) -> bool {
-    let class = at(pod, "spec.priorityClassName");
-    match (scope.as_str(), at(term, "operator").as_str()) {
-        (Some("PriorityClass"), Some(operator @ ("In" | "NotIn"))) => {
-            items_of(at(term, "values")).contains(class) == (operator == "In")
+fn matches_scope(
+    pod: &PodSpec,
+    scope: &str,
+    term: Option<&ScopedResourceSelectorRequirement>,
+) -> bool {
+    let class = pod.priority_class_name.as_ref();
+    match (scope, term.map(|term| term.operator.as_str())) {
+        ("PriorityClass", Some(operator @ ("In" | "NotIn"))) => {
+            let mut values = term.into_iter().flat_map(|term| term.values.iter().flatten());
+            values.any(|value| Some(value) == class) == (operator == "In")
         }
-        (Some("PriorityClass"), operator) => class.is_null() == (operator == Some("DoesNotExist")),
-        (Some("CrossNamespacePodAffinity"), _) => crosses_namespaces(pod),
-        (scope, _) => matches!(scope, Some("NotTerminating" | "NotBestEffort")),
+        ("PriorityClass", operator) => class.is_none() == (operator == Some("DoesNotExist")),
+        ("CrossNamespacePodAffinity", _) => crosses_namespaces(pod),
+        (scope, _) => matches!(scope, "NotTerminating" | "NotBestEffort"),
     }
 }
 
 /// Whether a term of a pod's affinity or anti-affinity names other namespaces.
-fn crosses_namespaces(pod: &Value) -> bool {
-    ["spec.affinity.podAffinity", "spec.affinity.podAntiAffinity"].iter().any(|path| {
-        let required =
-            items_of(at(at(pod, path), "requiredDuringSchedulingIgnoredDuringExecution"));
-        let preferred =
-            items_of(at(at(pod, path), "preferredDuringSchedulingIgnoredDuringExecution"));
-        let mut terms =
-            required.iter().chain(preferred.iter().map(|weighted| at(weighted, "podAffinityTerm")));
-        terms.any(|term| {
-            !items_of(at(term, "namespaces")).is_empty() || !at(term, "namespaceSelector").is_null()
-        })
+fn crosses_namespaces(pod: &PodSpec) -> bool {
+    let Some(affinity) = &pod.affinity else { return false };
+    let attracting = affinity.pod_affinity.iter().map(|it| {
+        (
+            &it.required_during_scheduling_ignored_during_execution,
+            &it.preferred_during_scheduling_ignored_during_execution,
+        )
+    });
+    let repelling = affinity.pod_anti_affinity.iter().map(|it| {
+        (
+            &it.required_during_scheduling_ignored_during_execution,
+            &it.preferred_during_scheduling_ignored_during_execution,
+        )
+    });
+
+    let mut terms = attracting.chain(repelling).flat_map(|(required, preferred)| {
+        let preferred = preferred.iter().flatten().map(|weighted| &weighted.pod_affinity_term);
+        required.iter().flatten().chain(preferred)
+    });
+    terms.any(|term| {
+        term.namespaces.iter().flatten().next().is_some() || term.namespace_selector.is_some()
     })
 }
 
@@ -182,11 +202,11 @@ impl QuotaRejection {
 
     /// Lists what the quota leaves once the pods in `gone` are deleted. The rejecting quota may be
     /// no object of the namespace.
-    pub(super) fn rooms(&self, quotas: &[Value], gone: &[&Value]) -> Vec<QuotaRoom<'_>> {
-        let known = quotas.iter().find(|quota| name_of(quota) == self.quota);
+    pub(super) fn rooms(&self, quotas: &[ResourceQuota], gone: &[&PodSpec]) -> Vec<QuotaRoom<'_>> {
+        let known = quotas.iter().find(|quota| quota.metadata.name() == self.quota);
         let covered =
             gone.iter().copied().filter(|pod| known.is_none_or(|quota| covers(quota, pod)));
-        let counted: Vec<&Value> = covered.filter(|pod| self.may_include(pod)).collect();
+        let counted: Vec<&PodSpec> = covered.filter(|pod| self.may_include(pod)).collect();
         let used = self.used.clone().without(&counted);
 
         let rooms = self.limited.0.iter().map(|(resource, limit)| QuotaRoom {
@@ -199,7 +219,7 @@ impl QuotaRejection {
     }
 
     /// Whether the used amounts are large enough to include a pod.
-    fn may_include(&self, pod: &Value) -> bool {
+    fn may_include(&self, pod: &PodSpec) -> bool {
         let demand = QuotaDemand::from_pod(pod);
         self.used.0.iter().all(|(name, used)| demand.get(name) <= *used)
     }
@@ -209,7 +229,7 @@ impl QuotaRejection {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum PodVerdict {
     /// The pod would be created in this form.
-    Admitted(Value),
+    Admitted(Box<PodSpec>),
     /// A quota rejects the pod, which may change when the replaced pod is gone.
     OverQuota(QuotaRejection),
     /// The controller has no permission to ask.
@@ -250,6 +270,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::controller::sample::{to_pod_spec, to_typed};
 
     #[test]
     fn sidecars_add_up_and_other_init_containers_only_peak() {
@@ -266,7 +287,7 @@ mod tests {
                     "containers": [container("10", "")]
                 }
             });
-            assert_eq!(QuotaDemand::from_pod(&pod).get("requests.memory"), expected);
+            assert_eq!(QuotaDemand::from_pod(&to_pod_spec(&pod)).get("requests.memory"), expected);
         }
     }
 
@@ -275,7 +296,11 @@ mod tests {
         let pod = json!({"spec": {"containers": []}});
         let quotas =
             [json!({"status": {"hard": {"cpu": "1", "requests.cpu": "5"}, "used": {"cpu": "0"}}})];
-        assert_eq!(rooms(&quotas, &pod, &[]).iter().map(|room| room.free).min(), Some(1000));
+        let quotas = quotas.each_ref().map(to_typed);
+        assert_eq!(
+            rooms(&quotas, &to_pod_spec(&pod), &[]).iter().map(|room| room.free).min(),
+            Some(1000)
+        );
     }
 
     #[test]
@@ -305,6 +330,7 @@ mod tests {
         ] {
             let quotas =
                 [json!({"spec": spec, "status": {"hard": {"cpu": "1"}, "used": {"cpu": "900m"}}})];
+            let (quotas, pod) = (quotas.each_ref().map(to_typed), to_pod_spec(&pod));
             assert_eq!(rooms(&quotas, &pod, &[&pod]).first().map(|room| room.free), free, "{spec}");
         }
     }

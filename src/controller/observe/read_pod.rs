@@ -6,9 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod as KubernetesPod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt as _;
-use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use super::node::{Placement, condition};
 use super::pod::{HeldPermit, Pod, REVISION, ReportState};
@@ -21,6 +19,7 @@ use crate::base::member::{
 };
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
+use crate::controller::typed::Whole;
 use crate::etcd::desired::CONTAINER;
 
 impl ReportState {
@@ -39,24 +38,28 @@ impl ReportState {
 
 impl Pod {
     /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
-    pub(crate) fn read(whole: Value, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
+    pub(crate) fn read(
+        whole: Whole<KubernetesPod>,
+        etcd: &Etcd,
+        stateful_set: &str,
+    ) -> Option<Self> {
         Self::read_if(whole, etcd, |owner| owner.is_some_and(|owner| owner.uid == stateful_set))
     }
 
     /// Reads a pod with the controller's labels. While the StatefulSet is recreated, the pods have
     /// the former owner, no owner, or the next owner.
-    pub(crate) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
+    pub(crate) fn read_labelled(whole: Whole<KubernetesPod>, etcd: &Etcd) -> Option<Self> {
         Self::read_if(whole, etcd, |owner| {
             owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
         })
     }
 
     fn read_if(
-        whole: Value,
+        whole: Whole<KubernetesPod>,
         etcd: &Etcd,
         has_owner: impl Fn(Option<&OwnerReference>) -> bool,
     ) -> Option<Self> {
-        let pod = &KubernetesPod::deserialize(&whole).ok()?;
+        let pod = &*whole.clone();
         let metadata = &pod.metadata;
         let owner =
             metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
@@ -113,10 +116,10 @@ impl Pod {
             ready_since: ready
                 .and_then(|ready| ready.last_transition_time.as_ref())
                 .map(|time| time.0),
-            whole: whole.into(),
             // The autoscaler's webhook writes this annotation on each pod that the autoscaler may
             // change.
             has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
+            whole,
         };
 
         read.set_task(decoded(annotation(TASK_REQUEST)));

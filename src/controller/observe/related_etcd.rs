@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
 use super::absence::{Absence, absences_of_other_etcd};
 use super::connection::MemberIds;
@@ -57,7 +57,7 @@ impl RelatedEtcd {
         etcd: &Etcd,
         config: Option<&Config>,
         pods: &[Pod],
-        budget: Option<&Value>,
+        budget: Option<&PodDisruptionBudget>,
         set: Option<&LiveObject>,
     ) -> Self {
         let names = || etcd.status.members.iter().map(|member| member.name.clone());
@@ -82,7 +82,7 @@ impl RelatedEtcd {
             names: names().collect(),
             stopped: names().filter(|name| is_stopped(etcd, pods, name)).collect(),
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
-            members: config.map(|config| members(config, pods)).unwrap_or_default(),
+            members: config.map_or_default(|config| members(config, pods)),
             absences: absences_of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
             await_alarm: members_if(Pod::awaits_alarm),
             has_left: (!pods.is_empty() || etcd.spec.replicas == 0)
@@ -98,7 +98,7 @@ fn is_stopped(etcd: &Etcd, pods: &[Pod], member: &str) -> bool {
     ordinal >= etcd.spec.replicas && pods.iter().all(|pod| pod.ordinal != ordinal)
 }
 
-fn effective_hold(etcd: &Etcd, pods: &[Pod], budget: &Value) -> Option<Hold> {
+fn effective_hold(etcd: &Etcd, pods: &[Pod], budget: &PodDisruptionBudget) -> Option<Hold> {
     if etcd.is_terminating {
         return None;
     }

@@ -4,13 +4,17 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::{Container, Pod as KubernetesPod, PodCondition};
 use serde_json::{Value, json};
 
-use super::condition::RawCondition;
+use super::node::condition;
+use super::object::LiveObject;
 use crate::controller::diff::contains;
 use crate::controller::observe::{Derived, Pod};
 use crate::controller::problem::ProblemCode;
+use crate::controller::render::template_of;
 use crate::controller::render::{POD_HASH, annotation};
+use crate::controller::typed::{MetadataExt as _, PodLike as _};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::RESIZABLE;
 
@@ -40,25 +44,26 @@ pub(crate) enum Resize {
 type Sizes<'a> = BTreeMap<(&'static str, &'static str), &'a str>;
 
 /// Compares a pod of an earlier revision with the present template of its StatefulSet.
-pub(crate) fn resize(observed: &Derived, pod: &Pod, set: &Value) -> Resize {
+pub(crate) fn resize(observed: &Derived, pod: &Pod, set: &LiveObject) -> Resize {
     let Some(live) = &pod.outdated else { return Resize::Impossible };
-    let Some(template) = set.pointer("/spec/template") else { return Resize::Impossible };
+    let Some(template) = set.as_set() else { return Resize::Impossible };
     if pod.is_terminating || observed.failure(ProblemCode::ResizeUnsupported).is_some() {
         return Resize::Impossible;
     }
 
     // A resize can't be followed if the kubelet reports no observed generation.
-    let Some(seen) = live.pointer("/status/observedGeneration").and_then(Value::as_i64) else {
+    let Some(seen) = live.status.as_ref().and_then(|status| status.observed_generation) else {
         return Resize::Impossible;
     };
-    if !differs_in_resources_alone(template, live) {
+    if !differs_in_resources_alone(template_of(set.json()), &live.to_json()) {
         return Resize::Impossible;
     }
 
     let mut needed = Vec::new();
-    for container in containers(template) {
-        let name = container.get("name");
-        let Some(present) = containers(live).find(|live| live.get("name") == name) else {
+    for container in &template.pod_spec().containers {
+        let name = &container.name;
+        let Some(present) = live.pod_spec().containers.iter().find(|live| live.name == *name)
+        else {
             return Resize::Impossible;
         };
 
@@ -67,7 +72,7 @@ pub(crate) fn resize(observed: &Derived, pod: &Pod, set: &Value) -> Resize {
 
         // A request or a limit can't be removed. A value that a LimitRange has added would be added
         // to a new pod too.
-        let has_defaults = annotation(live, "kubernetes.io/limit-ranger").is_some();
+        let has_defaults = live.metadata.annotation("kubernetes.io/limit-ranger").is_some();
         if !has_defaults && present.keys().any(|size| !wanted.contains_key(size)) {
             return Resize::Impossible;
         }
@@ -86,7 +91,7 @@ pub(crate) fn is_being_resized(observed: &Derived, pod: &Pod) -> bool {
         return false;
     }
     let Some(set) = observed.stateful_set() else { return false };
-    matches!(resize(observed, pod, &set.object), Resize::UnderWay(_))
+    matches!(resize(observed, pod, set), Resize::UnderWay(_))
 }
 
 /// Whether the pod matches the template in all but resources. The hash shows fields that the
@@ -119,19 +124,16 @@ fn differs_in_resources_alone(template: &Value, live: &Value) -> bool {
     annotation(template, POD_HASH).is_some() && contains(live, &wanted)
 }
 
-fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    pod.pointer("/spec/containers").and_then(Value::as_array).into_iter().flatten()
-}
-
 /// Returns CPU and memory of a container. A container with only a limit requests as much as the
 /// limit. The API server derives that request only when it creates a pod.
-fn sizes(container: &Value) -> Sizes<'_> {
-    let size = |kind: &str, name: &str| container.get("resources")?.get(kind)?.get(name)?.as_str();
+fn sizes(container: &Container) -> Sizes<'_> {
     let mut sizes = Sizes::new();
+    let Some(resources) = &container.resources else { return sizes };
     for name in RESIZABLE {
-        let limit = size("limits", name);
+        let [request, limit] = [&resources.requests, &resources.limits]
+            .map(|all| Some(all.as_ref()?.get(name)?.0.as_str()));
         sizes.extend(limit.map(|size| (("limits", name), size)));
-        sizes.extend(size("requests", name).or(limit).map(|size| (("requests", name), size)));
+        sizes.extend(request.or(limit).map(|size| (("requests", name), size)));
     }
     sizes
 }
@@ -151,22 +153,24 @@ fn sizes_of_kind(sizes: &Sizes<'_>, wanted: &str) -> Value {
     sizes.map(|((_, name), size)| ((*name).to_owned(), Value::from(*size))).collect()
 }
 
-fn is_late(condition: &RawCondition<'_>, now: Timestamp) -> bool {
-    let since = condition.last_transition_time.and_then(|time| time.parse().ok());
+fn is_late(condition: &PodCondition, now: Timestamp) -> bool {
+    let since = condition.last_transition_time.as_ref().map(|time| time.0);
     since.is_some_and(|since| now.duration_since(since) > RESIZE_TIMEOUT)
 }
 
 /// Returns how far the node is with a resize. `seen` is the pod's generation that the node has
 /// observed.
-fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
-    let find = |kind| RawCondition::find(live, kind).filter(RawCondition::is_true);
-    let generation = live.pointer("/metadata/generation").and_then(Value::as_i64);
+fn progress(live: &KubernetesPod, seen: i64, now: Timestamp) -> Resize {
+    let find = |kind| condition(live, kind, "True");
+    let generation = live.metadata.generation;
 
     match find("PodResizePending").or_else(|| find("PodResizeInProgress")) {
-        Some(condition) if condition.reason == Some("Infeasible") || is_late(&condition, now) => {
+        Some(condition)
+            if condition.reason.as_deref() == Some("Infeasible") || is_late(condition, now) =>
+        {
             Resize::Impossible
         }
-        Some(condition) => Resize::UnderWay(condition.message.unwrap_or_default().to_owned()),
+        Some(condition) => Resize::UnderWay(condition.message.clone().unwrap_or_default()),
         None if generation.is_some_and(|generation| seen < generation) => {
             Resize::UnderWay(String::new())
         }

@@ -2,12 +2,13 @@
 //! of etcd-druid add themselves again if they restart after their removal, so the controller stops
 //! such members first.
 
-use serde_json::Value;
+use k8s_openapi::api::apps::v1::StatefulSet;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER};
+use crate::controller::typed::MetadataExt as _;
+use crate::controller::typed::PodLike as _;
 use crate::etcd::effects::leaving_sources;
-use crate::etcd::raw::{at, items_of};
 use crate::etcd::{ConditionType, MemberUrl, OwnedSourceMember};
 
 /// Annotation of a StatefulSet that names the Etcd, as `NAMESPACE/NAME`, whose controller may scale
@@ -19,7 +20,7 @@ pub(crate) const REPLACED_BY: &str = "etcd-warden.dev/replaced-by";
 pub(crate) struct SourceSet {
     pub(crate) member: String,
     pub(crate) ordinal: u64,
-    pub(crate) object: Value,
+    pub(crate) object: StatefulSet,
 }
 
 /// Lists the members of the source that the spec no longer lists.
@@ -63,20 +64,19 @@ pub(crate) fn find_pod(member: &OwnedSourceMember) -> Option<SourcePod> {
 
 impl SourceSet {
     fn label(&self, name: &str) -> &str {
-        at(&self.object, "metadata.labels").get(name).and_then(Value::as_str).unwrap_or_default()
+        self.object.metadata.label(name).unwrap_or_default()
     }
 
     /// Returns the StatefulSet's name and namespace, as arguments for kubectl.
     pub(crate) fn title(&self) -> String {
-        let name = at(&self.object, "metadata.name").as_str().unwrap_or_default();
-        let namespace = at(&self.object, "metadata.namespace").as_str().unwrap_or_default();
+        let name = self.object.metadata.name();
+        let namespace = self.object.metadata.namespace.as_deref().unwrap_or_default();
         format!("{name} -n {namespace}")
     }
 
     /// Whether the StatefulSet's owner lets this Etcd scale the StatefulSet down.
     pub(crate) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
-        let named =
-            at(&self.object, "metadata.annotations").get(REPLACED_BY).and_then(Value::as_str);
+        let named = self.object.metadata.annotation(REPLACED_BY);
         named.and_then(|named| named.split_once('/')) == Some((&etcd.namespace, &etcd.name))
             && self.label(MANAGED_BY) != MANAGER
     }
@@ -84,14 +84,15 @@ impl SourceSet {
     /// Whether the StatefulSet's members add themselves again. Copies of Bitnami's image have other
     /// names, and the same variable.
     pub(crate) fn rejoins(&self) -> bool {
-        let containers = items_of(at(&self.object, "spec.template.spec.containers"));
-        let mut variables = containers.iter().flat_map(|container| items_of(at(container, "env")));
-        self.label(MANAGED_BY) == DRUID
-            || variables.any(|variable| at(variable, "name") == "ETCD_ON_K8S")
+        let containers = &self.object.pod_spec().containers;
+        let mut variables = containers.iter().flat_map(|container| container.env.iter().flatten());
+        self.label(MANAGED_BY) == DRUID || variables.any(|variable| variable.name == "ETCD_ON_K8S")
     }
 
     /// Whether the StatefulSet is scaled below the member's ordinal.
     pub(crate) fn has_dropped(&self) -> bool {
-        at(&self.object, "spec.replicas").as_u64().is_some_and(|replicas| replicas <= self.ordinal)
+        let replicas =
+            self.object.spec.as_ref().and_then(|spec| u64::try_from(spec.replicas?).ok());
+        replicas.is_some_and(|replicas| replicas <= self.ordinal)
     }
 }

@@ -11,8 +11,8 @@ use super::inputs::Inputs;
 use crate::base::member::ClusterId;
 use crate::base::member::format::{decode, encode};
 use crate::controller::etcd::Etcd;
-use crate::controller::render::annotation;
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::MetadataExt as _;
 use crate::etcd::json::own::{read_owned, without_nulls};
 use crate::etcd::{
     BOOTSTRAPPED, ConditionStatus, ConditionType, MemberReadiness, Operation, OwnedCondition,
@@ -38,7 +38,7 @@ impl Inputs {
         if !Safeguard::RecallStatus.is_on() {
             return None;
         }
-        decode(annotation(&self.config_map()?.object, STATUS_RECORD)?).ok()
+        decode(self.config_map()?.metadata().annotation(STATUS_RECORD)?).ok()
     }
 
     /// Returns the cluster that this very Etcd has recorded last.
@@ -52,7 +52,7 @@ impl Inputs {
         status: &OwnedStatus,
         cluster: Option<ClusterId>,
     ) -> Option<String> {
-        let present = annotation(&self.config_map()?.object, STATUS_RECORD);
+        let present = self.config_map()?.metadata().annotation(STATUS_RECORD);
         let status = lasting_status(status);
         if present.is_none() && status == OwnedStatus::default() {
             return None;
@@ -190,7 +190,7 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
     if !has_moved {
         // A recorded member that the spec lacks would be removed, and admission hasn't announced
         // such a removal for this Etcd.
-        let named = etcd.spec.source().map(|source| source.members.as_slice()).unwrap_or_default();
+        let named = etcd.spec.source().map_or_default(|source| source.members.as_slice());
         join.members
             .retain(|member| !is_copy && named.iter().any(|other| other.name == member.name));
     }

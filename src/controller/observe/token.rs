@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use super::inputs::Inputs;
 use super::pod::{Pod, ReportState};
 use crate::controller::kind::Kind;
-use crate::etcd::raw::at;
+use crate::controller::typed::MetadataExt as _;
+use crate::controller::typed::PodLike as _;
 
 impl Inputs {
     /// Whether a pod's `ServiceAccount` was created again after its agent's last report.
@@ -36,8 +37,8 @@ impl Inputs {
     }
 
     fn creation_of_account(&self, pod: &Pod) -> Option<Timestamp> {
-        let name = at(&pod.whole, "spec.serviceAccountName").as_str()?;
+        let name = pod.whole.pod_spec().service_account_name.as_ref()?;
         let account = self.object(Kind::ServiceAccount, name)?;
-        at(&account.object, "metadata.creationTimestamp").as_str()?.parse().ok()
+        account.metadata().created()
     }
 }

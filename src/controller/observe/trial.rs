@@ -6,15 +6,18 @@
 //!
 //! A template that fails isn't applied, so a member that is evicted meanwhile still returns.
 
+use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::inputs::Inputs;
 use super::object::LiveObject;
-use super::quota::{PodVerdict, QuotaDemand, QuotaRoom, quantity, rooms};
+use super::quota::{PodVerdict, QuotaDemand, QuotaRoom, TrialError, quantity, rooms};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{claim_name, claim_template};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::PodLike as _;
 use crate::etcd::raw::{at, items_of};
 
 /// Returns the pod that the StatefulSet would create from a template, under a name that no member
@@ -87,7 +90,7 @@ pub(crate) enum PodRefusal {
     TerminatingSet { name: String, finalizers: Vec<String> },
     /// The dry run has failed, or the pod refers to a Secret, a ConfigMap or a key that is missing.
     #[error(transparent)]
-    FailedTrial(super::quota::TrialError),
+    FailedTrial(TrialError),
     #[error("the ResourceQuota {quota} lacks {lack} of {resource}")]
     OverQuota { quota: String, resource: String, lack: String },
 }
@@ -100,9 +103,9 @@ pub(crate) struct NoSuccessor {
 }
 
 impl Inputs {
-    /// Lists the whole pod objects.
-    pub(crate) fn whole_pods(&self) -> Vec<&Value> {
-        self.pods.iter().map(|pod| &*pod.whole).collect()
+    /// Lists the specs of the pods, with what admission has added.
+    pub(crate) fn pod_specs(&self) -> Vec<&PodSpec> {
+        self.pods.iter().map(|pod| pod.whole.pod_spec()).collect()
     }
 
     /// Checks that the present template can give a member its next pod, once the pod with this name
@@ -110,8 +113,12 @@ impl Inputs {
     pub(crate) fn check_successor(&self, pod: &str) -> Result<(), PodRefusal> {
         self.check_set_stays()?;
         let Some(template) = self.template() else { return Ok(()) };
-        let gone: Vec<&Value> =
-            self.pods.iter().filter(|other| other.name == pod).map(|gone| &*gone.whole).collect();
+        let gone: Vec<&PodSpec> = self
+            .pods
+            .iter()
+            .filter(|other| other.name == pod)
+            .map(|gone| gone.whole.pod_spec())
+            .collect();
         self.check_pods(template, &gone, 1, &QuotaDemand::default())
     }
 
@@ -119,11 +126,10 @@ impl Inputs {
     /// and can't be replaced yet.
     pub(crate) fn check_set_stays(&self) -> Result<(), PodRefusal> {
         let Some(set) = self.stateful_set().filter(|set| set.is_terminating) else { return Ok(()) };
-        let finalizers =
-            items_of(at(&set.object, "metadata.finalizers")).iter().filter_map(Value::as_str);
+
         Err(PodRefusal::TerminatingSet {
             name: set.name.clone(),
-            finalizers: finalizers.map(str::to_owned).collect(),
+            finalizers: set.metadata().finalizers.clone().unwrap_or_default(),
         })
     }
 
@@ -135,15 +141,15 @@ impl Inputs {
     /// Checks that all members can get pods of another template. A quota that is exceeded already
     /// is no reason to refuse a template that demands no more than the present template.
     pub(crate) fn check_template(&self, template: &Value) -> Result<(), PodRefusal> {
-        let present = self.template().map(|present| self.estimate(present)).unwrap_or_default();
+        let present = self.template_spec().map_or_default(|present| self.estimate(present));
         let count = self.pods.len().max(self.etcd.status.members.len());
-        self.check_pods(template, &self.whole_pods(), count, &present)
+        self.check_pods(template, &self.pod_specs(), count, &present)
     }
 
     fn check_pods(
         &self,
         template: &Value,
-        gone: &[&Value],
+        gone: &[&PodSpec],
         count: usize,
         granted: &QuotaDemand,
     ) -> Result<(), PodRefusal> {
@@ -154,6 +160,9 @@ impl Inputs {
         let tried = self.trials.iter().find(|(tried, _)| tried == template);
         let Some((_, trial)) = tried else { return Ok(()) };
         let verdict = trial.as_ref().map_err(|why| PodRefusal::FailedTrial(why.clone()))?;
+        let template = PodTemplateSpec::deserialize(template)
+            .map_err(|why| PodRefusal::FailedTrial(TrialError::Rejected(why.to_string())))?;
+        let template = template.pod_spec();
         let (known, rooms) = match verdict {
             PodVerdict::Admitted(pod) => {
                 (QuotaDemand::from_pod(pod), rooms(&self.quotas, pod, gone))
@@ -186,30 +195,30 @@ impl Inputs {
 
     /// Lists what the quotas leave for pods of a template. A template without a `PriorityClass`
     /// gets the default class, which the present pods show.
-    pub(crate) fn expected_rooms(&self, template: &Value, gone: &[&Value]) -> Vec<QuotaRoom<'_>> {
-        let class = |pod: &Value| {
-            Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null())
-        };
-        let is_default = self.template().and_then(class).is_none();
+    pub(crate) fn expected_rooms(
+        &self,
+        template: &PodSpec,
+        gone: &[&PodSpec],
+    ) -> Vec<QuotaRoom<'_>> {
+        let class = |pod: &PodSpec| pod.priority_class_name.clone();
+        let is_default = self.template_spec().and_then(class).is_none();
         let mut expected = class(template);
         if expected.is_none() && is_default {
-            expected = self.pods.iter().find_map(|pod| class(&pod.whole));
+            expected = self.pod_specs().into_iter().find_map(class);
         }
 
-        let spec =
-            json!({"priorityClassName": expected, "affinity": at(template, "spec.affinity")});
-        rooms(&self.quotas, &json!({"spec": spec}), gone)
+        rooms(&self.quotas, &PodSpec { priority_class_name: expected, ..template.clone() }, gone)
     }
 
     /// Adds to a template's demand what admission has added to the present pods: defaults and
     /// sidecars.
-    fn estimate(&self, template: &Value) -> QuotaDemand {
+    fn estimate(&self, template: &PodSpec) -> QuotaDemand {
         let least = self
-            .whole_pods()
+            .pod_specs()
             .into_iter()
             .map(QuotaDemand::from_pod)
             .reduce(|least, one| least.merge(&one, u64::min));
-        let present = self.template().map(QuotaDemand::from_pod).unwrap_or_default();
+        let present = self.template_spec().map_or_default(QuotaDemand::from_pod);
         let added = least.unwrap_or_default().merge(&present, u64::saturating_sub);
         added.merge(&QuotaDemand::from_pod(template), u64::saturating_add)
     }

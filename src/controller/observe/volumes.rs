@@ -1,6 +1,6 @@
 //! Which claims don't fit the class and the size that the spec wants.
 
-use serde_json::Value;
+use k8s_openapi::api::apps::v1::StatefulSet;
 
 use super::claim::Claim;
 use super::derived::Derived;
@@ -18,8 +18,8 @@ impl Inputs {
 
             // Without pods, no PVC is observed. Before there is a cluster, the template may have a
             // size that was just taken back.
-            let set = self.stateful_set().filter(|_| self.cluster_record().is_some());
-            smallest.map(|claim| claim.requested.clone()).or_else(|| storage(&set?.object))
+            let set = self.typed_set().filter(|_| self.cluster_record().is_some());
+            smallest.map(|claim| claim.requested.clone()).or_else(|| storage(set?))
         };
         self.etcd.spec.storage_capacity.clone().unwrap_or_else(|| {
             IntOrText::Text(Text(kept().map_or_else(|| DEFAULT_CAPACITY.into(), Into::into)))
@@ -62,7 +62,7 @@ impl Derived {
     /// holds.
     pub(crate) fn creates_other_claims(
         &self,
-        set: &Value,
+        set: &StatefulSet,
         differs: fn(&Quantity, &Quantity) -> bool,
     ) -> bool {
         if storage_class(set) != self.wanted_class() {
@@ -81,8 +81,6 @@ impl Derived {
             if self.demanded_size().is_some() { Quantity::gt } else { |_: &_, _: &_| false };
         let mut staying = self.pods.iter().filter(|pod| !self.is_to_leave(pod));
         staying.any(|pod| self.claim_to_replace(&pod.name).is_some())
-            || self
-                .stateful_set()
-                .is_some_and(|set| self.creates_other_claims(&set.object, is_larger))
+            || self.typed_set().is_some_and(|set| self.creates_other_claims(set, is_larger))
     }
 }

@@ -68,7 +68,7 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
 /// Returns the hold of the Etcd's budget, or `None` if the Etcd has no budget of its own.
 fn present_hold(inputs: &Inputs) -> Option<Hold> {
     let budget = inputs.own_object(Kind::PodDisruptionBudget, &inputs.etcd.name)?;
-    Some(Hold::from_budget(&budget.object))
+    budget.as_budget().map(Hold::from_budget)
 }
 
 /// Returns the failures of a proposal's write, if evictions are held back for the write.

@@ -1,5 +1,6 @@
 //! Every write of the controller, as a value. `apply` and the model both match every variant.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
 use crate::base::member::{
@@ -13,7 +14,6 @@ use crate::controller::observe::{Claim, Inputs, LiveObject, Pod};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::Rendered;
 use crate::controller::secret::Secret;
-use crate::etcd::raw::at;
 
 /// One write to the API server. A write to an existing object fails if the object has changed since
 /// it was observed.
@@ -177,7 +177,7 @@ impl Write {
             // Any other terminating object keeps its effect for as long as a finalizer holds the
             // object.
             let is_terminating_set = live.is_terminating && live.kind == Kind::StatefulSet;
-            if is_terminating_set || inputs.adjustments.is_applied(&wanted.object, &live.object) {
+            if is_terminating_set || inputs.adjustments.is_applied(&wanted.object, live.json()) {
                 return None;
             }
         }
@@ -356,14 +356,13 @@ pub(crate) struct MergePatch {
 
 impl MergePatch {
     /// Creates a patch for the observed version of an object.
-    pub(crate) fn for_object(resource: Resource, object: &Value, patch: Value) -> Self {
-        let field = |name| at(at(object, "metadata"), name).as_str().unwrap_or_default().to_owned();
+    pub(crate) fn for_object(resource: Resource, metadata: &ObjectMeta, patch: Value) -> Self {
         let object = VersionedRef {
-            name: field("name"),
-            uid: field("uid"),
-            resource_version: field("resourceVersion"),
+            name: metadata.name.clone().unwrap_or_default(),
+            uid: metadata.uid.clone().unwrap_or_default(),
+            resource_version: metadata.resource_version.clone().unwrap_or_default(),
         };
-        Self { resource, namespace: field("namespace"), object, patch }
+        Self { resource, namespace: metadata.namespace.clone().unwrap_or_default(), object, patch }
     }
 }
 

@@ -6,6 +6,7 @@
 //! doesn't keep the pod from starting, and a supervisor in the container outlives whatever fails: a
 //! pod with an exited container would be out of service.
 
+use k8s_openapi::api::core::v1::PodSpec;
 use k8s_openapi::api::core::v1::{
     Container, DownwardAPIVolumeFile, DownwardAPIVolumeSource, HostPathVolumeSource,
     ObjectFieldSelector, SecretVolumeSource, Volume, VolumeMount,
@@ -19,14 +20,12 @@ use crate::controller::etcd::Etcd;
 use crate::controller::render::container::{
     DATA_DIRECTORY, base_container, environment, read_only_mount, writable_mount,
 };
-use crate::controller::render::inputs::etcd_container;
 use crate::controller::render::names::{template, volume_name};
 use crate::controller::render::tls::MountedSecret;
 use crate::controller::render::user_fields::{ContainerDraft, ListEntry, join_entries};
 use crate::controller::render::{Render, platform};
 use crate::etcd::annotations::{LATEST_OR_EMPTY, restored_moment};
 use crate::etcd::desired::{self, BACKUP_CONTAINER, Certificates};
-use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 
 /// Where the credentials are mounted.
@@ -320,12 +319,11 @@ fn client_flags(render: Render<'_>) -> Vec<String> {
     flags
 }
 
-/// Whether the container of etcd in a StatefulSet can read a backup.
-pub(crate) fn can_restore(stateful_set: &Value) -> bool {
-    let mounts = items_of(&etcd_container(at(stateful_set, "spec.template"))["volumeMounts"]);
-    mounts.iter().any(|mount| {
-        mount["mountPath"] == CREDENTIALS_DIRECTORY || mount["mountPath"] == LOCAL_STORE_DIRECTORY
-    })
+/// Whether the container of etcd can read a backup.
+pub(crate) fn can_restore(pod: &PodSpec) -> bool {
+    [CREDENTIALS_DIRECTORY, LOCAL_STORE_DIRECTORY]
+        .iter()
+        .any(|path| super::mount_at(pod, path).is_some())
 }
 
 /// Returns the mounts for a store with this prefix.

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::ConfigMap;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::base::member::MemberId;
 use crate::base::member::format::{decode, encode};
@@ -40,8 +40,8 @@ impl Clearances {
     pub(super) const KEY: &str = "source-clearances";
 
     /// Reads the clearances from the members' ConfigMap, if it has any.
-    pub(crate) fn read(config_map: &Value) -> Option<Self> {
-        decode(config_map.get("data")?.get(Self::KEY)?.as_str()?).ok()
+    pub(crate) fn read(config_map: &ConfigMap) -> Option<Self> {
+        decode(config_map.data.as_ref()?.get(Self::KEY)?).ok()
     }
 
     /// Returns the entry of the ConfigMap, or `None` if no member is cleared.

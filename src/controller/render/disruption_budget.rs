@@ -1,10 +1,12 @@
 //! Renders the `PodDisruptionBudget`. The budget never allows so many evictions that the cluster,
 //! including its source members, loses quorum.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use serde_json::json;
 
 use crate::base::member::quorum;
 use crate::controller::render::{Kind, ObjectPart, Others, Render, Rendered, common_labels};
+use crate::controller::typed::MetadataExt as _;
 use crate::etcd::raw::at;
 
 /// Annotation of a budget that allows no eviction for now, with the reason.
@@ -26,10 +28,8 @@ impl Hold {
         [(Self::Own, "own-member"), (Self::ForNeighbour, "member-of-another-etcd")];
 
     /// Reads the hold from a budget's annotation.
-    pub(crate) fn from_budget(budget: &Value) -> Self {
-        let reason = budget
-            .pointer("/metadata/annotations")
-            .and_then(|all| all.get(HELD_ANNOTATION)?.as_str());
+    pub(crate) fn from_budget(budget: &PodDisruptionBudget) -> Self {
+        let reason = budget.metadata.annotation(HELD_ANNOTATION);
         Self::REASONS
             .iter()
             .find(|(_, text)| Some(*text) == reason)

@@ -1,12 +1,14 @@
 //! Decides whether an Etcd may mount a directory of the nodes as its store. That directory may have
 //! other tenants' backups.
 
-use serde_json::Value;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::PodSpec;
 
 use super::backup::{Destination, NODE_DIRECTORY};
 use crate::controller::etcd::Etcd;
+use crate::controller::typed::MetadataExt as _;
+use crate::controller::typed::PodLike as _;
 use crate::etcd::allowances::LocalStores;
-use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, RESTORE_PREFIX};
 
 /// A directory below [`NODE_DIRECTORY`], as path components.
@@ -17,22 +19,21 @@ fn store_directory(container: &str, prefix: &str) -> NodeDirectory {
     components.filter(|name| !["", "."].contains(name)).map(str::to_owned).collect()
 }
 
-/// Returns the directories that the pods of a StatefulSet mount. `spec` is the StatefulSet's spec.
-fn mounted_directories(spec: &Value) -> Vec<NodeDirectory> {
-    let pod = at(spec, "template.spec");
-    let containers = items_of(&pod["containers"]);
-    let mounts: Vec<&Value> =
-        containers.iter().flat_map(|container| items_of(&container["volumeMounts"])).collect();
+/// Returns the directories that a pod mounts.
+fn mounted_directories(pod: &PodSpec) -> Vec<NodeDirectory> {
+    let mounts =
+        || pod.containers.iter().flat_map(|container| container.volume_mounts.iter().flatten());
 
     let mut found = Vec::new();
-    for volume in items_of(&pod["volumes"]) {
-        let path = at(volume, "hostPath.path").as_str();
-        let Some(container) = path.and_then(|path| path.strip_prefix(NODE_DIRECTORY)) else {
+    for volume in pod.volumes.iter().flatten() {
+        let host_path = volume.host_path.as_ref();
+        let Some(container) = host_path.and_then(|host| host.path.strip_prefix(NODE_DIRECTORY))
+        else {
             continue;
         };
-        let own = mounts.iter().filter(|mount| mount["name"] == volume["name"]);
+        let own = mounts().filter(|mount| mount.name == volume.name);
         found.extend(own.map(|mount| {
-            store_directory(container, mount["subPath"].as_str().unwrap_or_default())
+            store_directory(container, mount.sub_path.as_deref().unwrap_or_default())
         }));
     }
 
@@ -40,13 +41,8 @@ fn mounted_directories(spec: &Value) -> Vec<NodeDirectory> {
 }
 
 impl LocalStores {
-    /// Returns why an Etcd must not mount its store. `sets` has namespace, name and spec of each
-    /// StatefulSet.
-    pub(crate) fn why_refused<'s>(
-        self,
-        etcd: &Etcd,
-        sets: impl Iterator<Item = (&'s str, &'s str, &'s Value)>,
-    ) -> Option<String> {
+    /// Returns why an Etcd must not mount its store, given the `StatefulSets` of all namespaces.
+    pub(crate) fn why_refused(self, etcd: &Etcd, sets: &[StatefulSet]) -> Option<String> {
         let Destination::Store(store, "file") = Destination::from_etcd(etcd) else { return None };
         if self == Self::None {
             return Some(
@@ -58,11 +54,11 @@ impl LocalStores {
 
         let mut own = Vec::new();
         let mut foreign = Vec::new();
-        for (namespace, name, spec) in sets {
-            if namespace != etcd.namespace {
-                foreign.extend(mounted_directories(spec));
-            } else if name == etcd.name {
-                own.extend(mounted_directories(spec));
+        for set in sets {
+            if set.metadata.namespace.as_ref() != Some(&etcd.namespace) {
+                foreign.extend(mounted_directories(set.pod_spec()));
+            } else if set.metadata.name() == etcd.name {
+                own.extend(mounted_directories(set.pod_spec()));
             }
         }
 
@@ -123,17 +119,13 @@ mod tests {
     }
 
     fn is_refused(mode: LocalStores, etcd: &Etcd, running: &[Etcd]) -> bool {
-        let spec = |etcd: &Etcd| {
+        let set_of = |etcd: &Etcd| {
             let objects =
                 render_for(&Installation::default(), etcd, &Target::from_etcd(etcd)).unwrap();
-            objects.into_iter().find(|object| object.kind == Kind::StatefulSet).unwrap().object["spec"].take()
+            let set = objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
+            crate::controller::sample::to_typed(&set.object)
         };
-        let specs: Vec<Value> = running.iter().map(spec).collect();
-        let sets = running
-            .iter()
-            .zip(&specs)
-            .map(|(etcd, spec)| (etcd.namespace.as_str(), etcd.name.as_str(), spec));
-        mode.why_refused(etcd, sets).is_some()
+        mode.why_refused(etcd, &running.iter().map(set_of).collect::<Vec<_>>()).is_some()
     }
 
     #[test]

@@ -54,8 +54,9 @@ pub(crate) use clearances::{Clearance, Clearances, Cleared};
 pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
 pub(crate) use inputs::{
-    AGENT_IMAGE, ETCD_IMAGE, agent_image, agent_of_pod, annotation, current_revision, image,
-    source_endpoints, storage, storage_class,
+    AGENT_IMAGE, ETCD_IMAGE, agent_image, agent_of_pod, annotation, current_revision,
+    etcd_container, first_claim, image, mount_at, source_endpoints, storage, storage_class,
+    template_of,
 };
 pub(super) use members_service::members_service;
 pub(crate) use names::claim_name;
@@ -112,6 +113,13 @@ pub struct Rendered {
     pub name: String,
     /// The whole object.
     pub object: Value,
+}
+
+impl Rendered {
+    /// Whether Kubernetes deletes the object together with the Etcd.
+    pub(crate) fn has_owner(&self) -> bool {
+        self.object.pointer("/metadata/ownerReferences").is_some()
+    }
 }
 
 /// Why the objects of an Etcd can't be rendered.

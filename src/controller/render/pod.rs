@@ -96,8 +96,9 @@ fn avoid_members(etcd: &str, topology_key: &str, weight: i32) -> WeightedPodAffi
 }
 
 /// Whether a pod of an Etcd, or a pod template, has the default anti-affinity.
-pub(crate) fn is_spread(etcd: &str, pod: &Value) -> bool {
-    pod.pointer("/spec/affinity/podAntiAffinity") == Some(&json!(default_anti_affinity(etcd)))
+pub(crate) fn is_spread(etcd: &str, pod: &PodSpec) -> bool {
+    let present = pod.affinity.as_ref().and_then(|affinity| affinity.pod_anti_affinity.as_ref());
+    present == Some(&default_anti_affinity(etcd))
 }
 
 pub(super) fn pod_security(render: Render<'_>) -> PodSecurityContext {

@@ -1,16 +1,17 @@
 //! How the pods use TLS and authentication: what the spec wants, and which stage of a change the
 //! pods have reached.
 
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{ConfigMap, PodSpec, SecretVolumeSource};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::hash;
-use super::inputs::{etcd_container, named};
 use crate::base::member::{Config, PasswordRef, Scheme, TlsFiles, format};
 use crate::controller::etcd::Etcd;
+use crate::controller::typed::{PodLike, or_empty};
 use crate::etcd::ConditionType;
 use crate::etcd::desired::{CA_KEY, Certificates, OwnSecret, Port, SecretNames};
-use crate::etcd::raw::{at, items_of};
 
 /// Annotation of the pods with a hash of their protection.
 pub(crate) const SECURITY_HASH: &str = "checksum/security";
@@ -94,7 +95,7 @@ pub(crate) fn wanted_root_password(etcd: &Etcd) -> Option<PasswordRef> {
 
 /// Returns Secret and key of the CA, the certificate and the private key with which the members'
 /// own clients connect. During a change, a pod's Secrets differ from the spec's.
-pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3]> {
+pub(crate) fn client_secrets(etcd: &Etcd, pod: &PodSpec) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
     // etcd-druid's pods mount the whole Secret of the CA, and read the key that the spec names.
     let ca_key = wanted.clients.secrets().map_or(CA_KEY, |names| &names.ca_key);
@@ -141,7 +142,7 @@ impl Side {
 
     /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless the CA's volume
     /// selects a key.
-    fn from_pod(scheme: Scheme, files: TlsFiles, pod: &Value, ca_key: &str) -> Self {
+    fn from_pod(scheme: Scheme, files: TlsFiles, pod: &PodSpec, ca_key: &str) -> Self {
         if scheme != Scheme::Https {
             return Self::default();
         }
@@ -150,9 +151,9 @@ impl Side {
     }
 }
 
-fn mounted_secrets(files: TlsFiles, pod: &Value, ca_key: &str) -> Option<SecretNames> {
+fn mounted_secrets(files: TlsFiles, pod: &PodSpec, ca_key: &str) -> Option<SecretNames> {
     let selected_key =
-        secret_volume(pod, files.ca)?.pointer("/items/0/key").and_then(Value::as_str);
+        secret_volume(pod, files.ca)?.items.iter().flatten().next().map(|item| item.key.as_str());
     Some(SecretNames {
         ca: secret_name(pod, files.ca)?,
         ca_key: selected_key.unwrap_or(ca_key).to_owned(),
@@ -162,15 +163,14 @@ fn mounted_secrets(files: TlsFiles, pod: &Value, ca_key: &str) -> Option<SecretN
     })
 }
 
-fn secret_name(pod: &Value, path: &str) -> Option<String> {
-    Some(secret_volume(pod, path)?.get("secretName")?.as_str()?.to_owned())
+fn secret_name(pod: &PodSpec, path: &str) -> Option<String> {
+    secret_volume(pod, path)?.secret_name.clone()
 }
 
 /// Finds a Secret by its mount path, since the name of its volume can differ.
-fn secret_volume<'p>(pod: &'p Value, path: &str) -> Option<&'p Value> {
-    let mounts = items_of(&etcd_container(pod)["volumeMounts"]);
-    let mount = mounts.iter().find(|mount| mount["mountPath"] == path)?;
-    named(at(pod, "spec.volumes"), mount["name"].as_str()?).get("secret")
+fn secret_volume<'p>(pod: &'p PodSpec, path: &str) -> Option<&'p SecretVolumeSource> {
+    let mount = super::mount_at(pod, path)?;
+    pod.volumes.iter().flatten().find(|volume| volume.name == mount.name)?.secret.as_ref()
 }
 
 /// The protection in the members' ConfigMap can't be decoded.
@@ -201,16 +201,16 @@ impl Protection {
 
     /// Reads the protection from the existing objects.
     pub(super) fn read(
-        config_map: &Value,
+        config_map: &ConfigMap,
         config: &Config,
-        stateful_set: Option<&Value>,
+        stateful_set: Option<&StatefulSet>,
     ) -> Result<Self, UnreadableProtection> {
-        if let Some(text) = config_map.get("data").and_then(|data| data.get(Self::KEY)?.as_str()) {
+        if let Some(text) = config_map.data.as_ref().and_then(|data| data.get(Self::KEY)) {
             return format::decode(text).map_err(|cause| UnreadableProtection { cause });
         }
 
         // Early releases stored no protection.
-        let pod = stateful_set.map_or(&Value::Null, |set| at(set, "spec.template"));
+        let pod = or_empty(stateful_set.map(PodLike::pod_spec));
         let mut peers = Side::from_pod(config.endpoints.peer_scheme, TlsFiles::PEER, pod, CA_KEY);
         if let Some(Certificates::Secrets(names)) = &mut peers.certificates {
             names.skips_san_verification = config.endpoints.skip_client_san_verification;

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::api::core::v1::ResourceRequirements;
-use serde_json::Value;
 
 use super::protection::Protection;
 use super::{Clearances, NeededClaims};
@@ -144,9 +145,11 @@ pub(crate) struct Frozen {
 
 impl Frozen {
     /// Reads the settings from the existing objects. Fails if the ConfigMap can't be read.
-    pub(crate) fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
-        let text =
-            config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
+    pub(crate) fn of(
+        config_map: &ConfigMap,
+        stateful_set: Option<&StatefulSet>,
+    ) -> Result<Self, String> {
+        let text = config_map.data.as_ref().and_then(|data| data.get(Config::KEY));
         let config = Config::read(text.ok_or_else(|| format!("it has no {}", Config::KEY))?)?;
         let protection = Protection::read(config_map, &config, stateful_set)
             .map_err(|error| error.to_string())?;

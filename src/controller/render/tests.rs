@@ -3,9 +3,10 @@ use std::{env, fs};
 
 use serde_json::{Value, json};
 
-use crate::controller::render::inputs::{named, source_endpoints, storage};
+use crate::controller::render::inputs::{source_endpoints, storage};
 use crate::controller::render::*;
 use crate::controller::sample;
+use crate::controller::sample::{to_pod_spec, to_typed};
 
 fn installation() -> Installation {
     Installation {
@@ -298,15 +299,20 @@ fn different_value(value: &Value, path: &str) -> Value {
     }
 }
 
+fn named<'v>(list: &'v Value, name: &str) -> &'v Value {
+    list.as_array().unwrap().iter().find(|entry| entry["name"] == name).unwrap()
+}
+
 fn frozen(existing: &[Rendered]) -> Frozen {
     let set = find(existing, Kind::StatefulSet, "main");
-    Frozen::of(&find(existing, Kind::ConfigMap, "main-config"), Some(&set)).unwrap()
+    Frozen::of(&to_typed(&find(existing, Kind::ConfigMap, "main-config")), Some(&to_typed(&set)))
+        .unwrap()
 }
 
 /// Keeps what can't change once the objects exist, and members are registered.
 fn freeze(target: &mut Target, existing: &[Rendered]) {
     target.frozen = Some(frozen(existing));
-    target.storage = storage(&find(existing, Kind::StatefulSet, "main"));
+    target.storage = storage(&to_typed(&find(existing, Kind::StatefulSet, "main")));
 }
 
 #[test]
@@ -384,7 +390,7 @@ fn joined_etcd_does_not_depend_on_source() {
     let set = find(&before, Kind::StatefulSet, "main");
     let complete_join = |target: &mut Target| {
         target.is_joined = true;
-        target.source_endpoints = source_endpoints(&set);
+        target.source_endpoints = source_endpoints(&to_pod_spec(template_of(&set)));
         target.others = Others { all: 1, dead: 0 };
     };
 

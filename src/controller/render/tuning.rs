@@ -1,7 +1,7 @@
 //! Renders etcd's further settings and the health check as flags of the agent. Defaults add no
 //! flag, and so restart no member.
 
-use serde_json::Value;
+use k8s_openapi::api::core::v1::PodSpec;
 
 use super::Render;
 use super::inputs::command;
@@ -12,7 +12,7 @@ use crate::etcd::users::TOKEN_SECONDS;
 const SETTING_FLAG: &str = "--setting=";
 
 /// Returns the settings that a pod, or a template, passes to the agent.
-pub(crate) fn settings_of_pod(pod: &Value) -> Settings {
+pub(crate) fn settings_of_pod(pod: &PodSpec) -> Settings {
     let flags = command(pod).filter_map(|word| word.strip_prefix(SETTING_FLAG)?.split_once('='));
     flags.map(|(name, value)| (name.to_owned(), value.into())).collect()
 }

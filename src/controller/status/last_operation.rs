@@ -27,7 +27,7 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
         state: state.to_owned(),
         description,
         run_id: format!("generation-{}", observed.etcd.generation),
-        last_update_time: before.map(|before| before.last_update_time.clone()).unwrap_or_default(),
+        last_update_time: before.map_or_default(|before| before.last_update_time.clone()),
     };
 
     // A new time alone is no reason to write the status.

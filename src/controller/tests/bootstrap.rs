@@ -436,8 +436,10 @@ fn members_keep_the_access_to_a_backup_until_they_change_anyway() {
         })
     };
 
-    let can_restore = crate::controller::render::can_restore;
-    assert!(world.objects.iter().any(|object| can_restore(&object.object)));
+    let can_restore = |set: &Value| {
+        crate::controller::render::can_restore(&to_pod_spec(&set["spec"]["template"]))
+    };
+    assert!(can_restore(world.first(Kind::StatefulSet)));
     assert_eq!(applied(&world), None);
 
     world.etcd.annotations.clear();
@@ -488,9 +490,9 @@ fn pvc_of_a_scale_in_before_the_bootstrap_delays_nothing() {
     for (created, attempt) in [("2026-11-29T19:59:59Z", None), ("2026-11-29T20:00:00Z", Some(1))] {
         let mut world = World::new(&json!({"replicas": 1}));
         let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
-        set.object["metadata"]["creationTimestamp"] = json!("2026-11-29T20:00:00Z");
-        set.object["metadata"]["generation"] = json!(2);
-        set.object["status"]["observedGeneration"] = json!(2);
+        set.json_mut()["metadata"]["creationTimestamp"] = json!("2026-11-29T20:00:00Z");
+        set.json_mut()["metadata"]["generation"] = json!(2);
+        set.json_mut()["status"]["observedGeneration"] = json!(2);
         world.bound_claims.insert(1, Claim { created: created.parse().ok(), ..claim("1") });
 
         assert_eq!(world.decide().status.bootstrap_attempt, attempt, "{created}");

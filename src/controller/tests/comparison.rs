@@ -90,7 +90,7 @@ fn replaced_source(ordinal: u64) -> SourceSet {
     let metadata =
         json!({"name": "src", "namespace": "shop", "annotations": {REPLACED_BY: "shop/main"}});
     let object = json!({"metadata": metadata, "spec": {"replicas": 2}});
-    SourceSet { member: format!("src-{ordinal}"), ordinal, object }
+    SourceSet { member: format!("src-{ordinal}"), ordinal, object: to_typed(&object) }
 }
 
 #[test]
@@ -330,7 +330,8 @@ pub(super) fn go_down(world: &mut World, member: usize) {
 fn dead_or_stopped_source_stays_during_a_difference() {
     let mut world = differing(SOURCE_DIFFERS);
     let object = json!({"metadata": {"name": "src", "namespace": "shop"}, "spec": {"replicas": 1}});
-    world.source_sets = vec![SourceSet { member: "src-1".to_owned(), ordinal: 1, object }];
+    world.source_sets =
+        vec![SourceSet { member: "src-1".to_owned(), ordinal: 1, object: to_typed(&object) }];
     go_down(&mut world, 4);
     world.pass(3600);
 
@@ -589,7 +590,7 @@ fn member_that_was_stopped_as_equal_leaves_after_an_edit() {
     world.source_sets = vec![replaced_source(1)];
     assert_eq!(world.next_to_go().unwrap(), "src-1");
 
-    world.source_sets[0].object["spec"]["replicas"] = json!(1);
+    world.source_sets[0].object.spec.as_mut().unwrap().replicas = Some(1);
     go_down(&mut world, 4);
     world.etcd.generation += 1;
     world.pods[2].set_task(None);
@@ -622,8 +623,8 @@ fn dead_member_that_returns_and_is_compared_counts_as_compared() {
 fn member_that_only_the_message_of_0_6_0_names_stays_uncompared() {
     let mut world = without_dead_source(&[]);
     let map =
-        world.objects.iter_mut().find(|map| map.object["data"]["source-clearances"] != Value::Null);
-    map.unwrap().object["data"].as_object_mut().unwrap().remove("source-clearances");
+        world.objects.iter_mut().find(|map| map.json()["data"]["source-clearances"] != Value::Null);
+    map.unwrap().json_mut()["data"].as_object_mut().unwrap().remove("source-clearances");
     answer(&mut world.pods[2], Verdict::Equal, &[&[0, 1, 2, 4]]);
 
     assert_eq!(world.next_to_go().unwrap(), "src-1");

@@ -79,8 +79,8 @@ fn silent_pods_on_deleted_pvcs_cannot_be_evicted() {
 fn deletion_first_corrects_the_retention_policy() {
     let mut world = mounted();
     world.etcd.is_terminating = true;
-    let set = world.first_mut(Kind::StatefulSet);
-    set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] = "Delete".into();
+    world.first_mut(Kind::StatefulSet)["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] =
+        "Delete".into();
     assert_writes!(world.decide().writes, [Write::Apply { kind: Kind::StatefulSet, .. }]);
     assert_writes!(world.settle(), [Write::Delete { kind: Kind::StatefulSet, .. }]);
 }

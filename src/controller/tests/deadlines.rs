@@ -50,9 +50,11 @@ fn only_a_new_milestone_renews_the_deadline() {
 fn open_adoption_does_not_stop_the_deadline() {
     let mut world = at_rest(&three());
     world.pods[1].is_ready = false;
-    let metadata = &mut world.objects[0].object["metadata"];
+    let mut object = world.objects[0].json_mut();
+    let metadata = &mut object["metadata"];
     metadata["annotations"][crate::controller::render::BELONGS_TO] = "earlier".into();
     metadata["labels"] = json!(crate::controller::render::common_labels("main"));
+    drop(object);
 
     for seconds in [0, 0, 600] {
         world.pass(seconds);

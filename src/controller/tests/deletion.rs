@@ -420,7 +420,7 @@ fn allow_quorum_loss(world: &mut World) {
 
 fn given_up(decision: &Reconciled) -> String {
     let event = decision.events.iter().find(|event| event.reason == "QuorumGivenUp");
-    event.map(|event| event.text.clone()).unwrap_or_default()
+    event.map_or_default(|event| event.text.clone())
 }
 
 /// The annotation only decides what happens to members that can't leave.

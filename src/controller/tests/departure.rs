@@ -292,7 +292,7 @@ fn endpoints_of_a_source_that_has_left_go_with_the_next_change() {
     let mut world = after_migration();
     let at = world.objects.iter().position(|object| object.kind == Kind::StatefulSet).unwrap();
     let set = world.objects[at].clone();
-    assert!(set.object.to_string().contains("http://10.0.0.1:2379"));
+    assert!(set.json().to_string().contains("http://10.0.0.1:2379"));
 
     world.set_members(&["main-0", "main-1", "main-2"]);
     world.settle();
@@ -349,7 +349,8 @@ fn replacing(members: &[&str]) -> World {
         "metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}},
         "spec": {"replicas": 1}
     });
-    world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+    world.source_sets =
+        vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object: to_typed(&object) }];
     world.find_members_equal();
     world
 }
@@ -399,4 +400,28 @@ fn leadership_is_requested_once_before_a_source_member_stops() {
         world.pods[0].task_requested = None;
         assert!(matches!(world.settle()[..], [Write::StopSource(..)]), "{:?}", scaling(&world));
     }
+}
+
+#[test]
+fn moved_etcd_without_data_and_record_is_to_be_created_again() {
+    let mut world = after_migration();
+    world.set_members(&["main-0", "main-1", "main-2"]);
+    world.settle();
+    world.make();
+
+    world.objects.retain(|object| object.name != "main-cluster");
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        pod.claim = Some(claim(&pod.name));
+        let report = report_mut(pod);
+        (report.id, report.cluster, report.role) = (None, None, None);
+        (report.volume, report.waiting) = (Volume::Empty, waits(WaitReason::AwaitingBootstrap));
+        report.members.clear();
+    }
+
+    let decision = world.reconcile();
+    assert!(!decision.writes.iter().any(|write| matches!(write, Write::GrantBootstrap(..))));
+    world.etcd.status = decision.status;
+    let message = world.condition("Stalled").message;
+    assert!(message.ends_with("kubectl delete etcd main -n shop"), "{message}");
 }

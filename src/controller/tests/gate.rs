@@ -87,7 +87,7 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
     let (mut world, mut other) = (restart_is_requested(), at_rest(&three()));
     other.etcd.namespace = "other".to_owned();
     let relate = |world: &mut World, other: &mut World| {
-        let budget = other.budget().clone();
+        let budget = to_typed(&other.budget());
         world.related_etcds =
             vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
     };
@@ -131,7 +131,8 @@ fn remedies_of_a_full_database_wait_for_no_joiner() {
     let present = set["spec"]["template"]["metadata"]["annotations"][CONFIG_HASH].clone();
     world.pods[1].revision = "main-old".to_owned();
     for (hash, restarts) in [(present, false), (json!("of a lower quota"), true)] {
-        world.pods[1].outdated = Some(json!({"metadata": {"annotations": {CONFIG_HASH: hash}}}));
+        world.pods[1].outdated =
+            Some(to_whole(&json!({"metadata": {"annotations": {CONFIG_HASH: hash}}})));
         assert_eq!(is_restart(&world.settle()), restarts);
     }
 }
@@ -141,7 +142,7 @@ fn restart_waits_only_for_a_rejected_write_that_it_needs() {
     for (field, restarts) in [("/metadata/labels", true), ("/spec/ports", false)] {
         let mut world = restart_is_requested();
         let service = world.objects.iter_mut().find(|object| object.name == "main-client").unwrap();
-        service.object.pointer_mut(field).unwrap().take();
+        service.json_mut().pointer_mut(field).unwrap().take();
         world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
 
         let Reconciled { status, writes: mut steps, .. } = world.decide();

@@ -50,6 +50,8 @@ use crate::base::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts,
     Volume, WaitReason, Waiting,
 };
+use crate::controller::observe::JsonEdit;
+use crate::controller::sample::{to_pod_spec, to_typed, to_whole};
 use crate::etcd::LEAVE_FINALIZER;
 use crate::long::{by_depth, stride};
 
@@ -87,13 +89,7 @@ fn etcd(spec: &Value) -> Etcd {
 }
 
 fn live_object(kind: Kind, name: &str, object: Value) -> LiveObject {
-    LiveObject {
-        kind,
-        name: name.to_owned(),
-        uid: format!("uid-{name}"),
-        is_terminating: false,
-        object,
-    }
+    LiveObject::named(kind, name, &format!("uid-{name}"), object)
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "it stands where there may be none")]
@@ -266,7 +262,7 @@ impl World {
     fn make(&mut self) {
         let observed = super::change::shape(Derived::new(self.clone()));
         let budget = self.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget);
-        let budget = budget.map(|budget| budget.object.clone()).unwrap_or_default();
+        let budget = budget.map_or_else(|| json!({}), |budget| budget.json().clone());
         let record: Vec<LiveObject> =
             self.objects.drain(..).filter(|object| object.name == "main-cluster").collect();
 
@@ -276,7 +272,8 @@ impl World {
             .map(|mut rendered| {
                 let is_budget = rendered.kind == Kind::PodDisruptionBudget;
                 if is_budget {
-                    Hold::from_budget(&budget).apply(&mut rendered, observed.target.pods);
+                    Hold::from_budget(&to_typed(&budget))
+                        .apply(&mut rendered, observed.target.pods);
                 }
 
                 let mut object = with_hash(rendered.object);
@@ -326,7 +323,7 @@ impl World {
             .objects
             .iter()
             .find(|object| (object.kind, object.name.as_str()) == (Kind::ConfigMap, name));
-        map.unwrap().object["data"][key].as_str().unwrap()
+        map.unwrap().json()["data"][key].as_str().unwrap()
     }
 
     /// Decides as it would after its budget holds evictions back, or doesn't any more.
@@ -344,7 +341,7 @@ impl World {
         else {
             return decided;
         };
-        if Hold::from_budget(object) == Hold::from_budget(self.budget()) {
+        if Hold::from_budget(&to_typed(object)) == Hold::from_budget(&to_typed(&self.budget())) {
             return decided;
         }
 
@@ -359,14 +356,14 @@ impl World {
     }
 
     fn first(&self, kind: Kind) -> &Value {
-        &self.objects.iter().find(|object| object.kind == kind).unwrap().object
+        self.objects.iter().find(|object| object.kind == kind).unwrap().json()
     }
 
-    fn first_mut(&mut self, kind: Kind) -> &mut Value {
-        &mut self.objects.iter_mut().find(|object| object.kind == kind).unwrap().object
+    fn first_mut(&mut self, kind: Kind) -> JsonEdit<'_> {
+        self.objects.iter_mut().find(|object| object.kind == kind).unwrap().json_mut()
     }
 
-    fn budget(&mut self) -> &mut Value {
+    fn budget(&mut self) -> JsonEdit<'_> {
         self.first_mut(Kind::PodDisruptionBudget)
     }
 

@@ -4,7 +4,7 @@ use super::*;
 
 fn read_annotation(world: &mut World, name: &str) -> Value {
     world.make();
-    let service = &world.object(Kind::Service, "main-peer").unwrap().object;
+    let service = world.object(Kind::Service, "main-peer").unwrap().json();
     service["metadata"]["annotations"][format!("etcd-warden.dev/{name}")].clone()
 }
 

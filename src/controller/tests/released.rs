@@ -201,7 +201,7 @@ fn recorded_status_is_recalled_whole() {
 fn clearances_of_source_members_are_read_whole() {
     for stored in read_stored("source-clearances.jsonl") {
         let config_map = json!({"data": {"source-clearances": stored.to_string()}});
-        let read = crate::controller::render::Clearances::read(&config_map).unwrap();
+        let read = crate::controller::render::Clearances::read(&typed(&config_map)).unwrap();
         assert_kept(&stored, &parse(&encode(&read)));
     }
 }
@@ -302,7 +302,7 @@ fn status_and_config_maps_are_read_whole() {
 #[test]
 fn cluster_record_names_the_present_and_former_clusters() {
     for world in read_stored("secure-clusters.jsonl").iter().map(open_cluster) {
-        let data = typed(&world.cluster_record().unwrap().object["data"]);
+        let data = typed(&world.cluster_record().unwrap().json()["data"]);
         let present = ClusterRecord::read(Some(&data)).unwrap().cluster;
         assert_eq!(Some(present), world.pods[0].report().unwrap().cluster);
 

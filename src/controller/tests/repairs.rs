@@ -94,7 +94,7 @@ fn restart_waits_for_the_links_of_another_etcd() {
     break_link(&mut other, 0, 1);
     assert_eq!(other.settle(), []);
     other.etcd.namespace = "other".to_owned();
-    let budget = other.budget().clone();
+    let budget = to_typed(&other.budget());
 
     let mut world = among(1, &["main-0", "old-0", "old-1"]);
     world.related_etcds =

@@ -269,7 +269,7 @@ fn a_pod_that_starts_is_not_updated_yet() {
 fn nothing_is_applied_over_a_configuration_of_a_later_release() {
     let mut world = World::settled(&three());
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
-    config.object["data"]["member.json"] = r#"{"format":2}"#.into();
+    config.json_mut()["data"]["member.json"] = r#"{"format":2}"#.into();
 
     let decision = world.decide();
     assert_eq!(decision.writes, []);
@@ -288,7 +288,7 @@ fn configuration_of_a_later_release_is_kept_on_deletion() {
     world.etcd.is_terminating = true;
 
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
-    config.object["data"]["member.json"] = r#"{"format":2}"#.into();
+    config.json_mut()["data"]["member.json"] = r#"{"format":2}"#.into();
     assert_eq!(world.decide().writes, []);
 
     world.assert_condition("Left", "False", "format 2");
@@ -470,7 +470,7 @@ fn object_of_another_owner_is_kept_and_reported() {
     let mut world = World::new(&three());
     for object in &mut world.objects {
         if object.name == "main-peer" {
-            object.object = json!({"metadata": {"labels": {"theirs": "yes"}}});
+            *object.json_mut() = json!({"metadata": {"labels": {"theirs": "yes"}}});
         }
     }
 
@@ -496,7 +496,7 @@ fn object_of_another_owner_is_kept_and_reported() {
 fn a_foreign_change_is_fixed_by_uid() {
     let mut world = World::recorded(&three());
     let at = world.objects.iter().position(|object| object.name == "main-client").unwrap();
-    world.objects[at].object["spec"]["ports"][0]["port"] = 1.into();
+    world.objects[at].json_mut()["spec"]["ports"][0]["port"] = 1.into();
 
     assert_writes!(
         world.decide().writes,
@@ -510,7 +510,7 @@ fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
     let mut world = World::recorded(&three());
     world.etcd.uid = "later".to_owned();
     for object in &mut world.objects {
-        object.object["metadata"]["labels"] =
+        object.json_mut()["metadata"]["labels"] =
             json!(crate::controller::render::common_labels("main"));
     }
     let writes = world.decide().writes;
@@ -530,9 +530,10 @@ fn restored_role_binding_gets_its_missing_role_first() {
     let mut world = World::recorded(&three());
     world.objects.retain(|object| object.kind != Kind::Role);
     let binding = world.objects.iter_mut().find(|object| object.kind == Kind::RoleBinding).unwrap();
-    binding.object["metadata"]["annotations"][crate::controller::render::BELONGS_TO] =
+    binding.json_mut()["metadata"]["annotations"][crate::controller::render::BELONGS_TO] =
         "earlier".into();
-    binding.object["metadata"]["labels"] = json!(crate::controller::render::common_labels("main"));
+    binding.json_mut()["metadata"]["labels"] =
+        json!(crate::controller::render::common_labels("main"));
     let writes = world.decide().writes;
     assert!(matches!(writes[0], Write::Apply { kind: Kind::Role, .. }), "{writes:?}");
 }

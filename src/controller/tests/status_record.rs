@@ -7,7 +7,7 @@ use crate::etcd::{BOOTSTRAPPED, OwnedStatus};
 impl World {
     pub(super) fn put_status_record(&mut self, text: &str) {
         let map = self.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
-        map.object["metadata"]["annotations"][STATUS_RECORD] = text.into();
+        map.json_mut()["metadata"]["annotations"][STATUS_RECORD] = text.into();
     }
 }
 

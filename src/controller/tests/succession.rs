@@ -197,3 +197,56 @@ fn members_stop_only_after_a_fresh_probe() {
         assert!(message.contains(expected), "{message}");
     }
 }
+
+/// Returns an Etcd that was created again, of whose three volumes only the first has data. That data
+/// lists these voters of other owners.
+fn with_one_earlier_volume(others: &[&str]) -> World {
+    let mut world = World::new(&three());
+    world.pods = World::recorded(&three()).pods;
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        let is_first = pod.ordinal == 0;
+        let report = report_mut(pod);
+        (report.role, report.members) = (None, Vec::new());
+        if is_first {
+            report.waiting = waits(WaitReason::DataLost);
+        } else {
+            (report.id, report.cluster, report.volume) = (None, None, Volume::Empty);
+            report.waiting = waits(WaitReason::AwaitingBootstrap);
+        }
+    }
+
+    let silent = others.iter().map(|name| (*name).to_owned()).collect();
+    let probe = VoterProbe { at: world.now.to_string(), is_voter: true, answering: vec![], silent };
+    findings_mut(&mut world.pods[0]).probe = Some(probe);
+    world.settle();
+    world.make();
+    world
+}
+
+#[test]
+fn cluster_on_too_few_earlier_volumes_is_recorded_only_for_a_recovery() {
+    let is_record = |write: &Write| matches!(write, Write::RecordCluster(_));
+    let mut world = with_one_earlier_volume(&[]);
+    assert!(!world.settle().iter().any(is_record));
+    let message = world.condition("Stalled").message;
+    assert!(message.ends_with("etcd-warden recover main -n shop"), "{message}");
+
+    world.request("it", &json!({"recover": {}}));
+    let mut writes = Vec::new();
+    for _ in 0..5 {
+        let decided = world.reconcile();
+        world.etcd.status = decided.status;
+        writes.extend(decided.writes);
+    }
+    assert!(writes.iter().any(is_record), "{writes:?}");
+    assert!(!writes.iter().any(|write| matches!(write, Write::RequestTask(..))), "{writes:?}");
+}
+
+#[test]
+fn earlier_volume_with_voters_of_other_owners_is_not_recovered() {
+    let mut world = with_one_earlier_volume(&["src-0"]);
+    world.request("it", &json!({"recover": {}}));
+    assert!(!world.settle().iter().any(|write| matches!(write, Write::RecordCluster(_))));
+    assert!(world.operation("it").message.contains("has no cluster yet"));
+}

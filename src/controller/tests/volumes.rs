@@ -166,7 +166,7 @@ fn resized(resources: &Value, change: Edit) -> World {
     change(&mut pod);
 
     for member in &mut world.pods {
-        (member.revision, member.outdated) = ("main-old".to_owned(), Some(pod.clone()));
+        (member.revision, member.outdated) = ("main-old".to_owned(), Some(to_whole(&pod)));
     }
 
     world.etcd.spec.etcd.resources = serde_json::from_value(resources.clone()).unwrap();
@@ -175,7 +175,10 @@ fn resized(resources: &Value, change: Edit) -> World {
 }
 
 fn edit(world: &mut World, ordinal: usize, change: impl FnOnce(&mut Value)) {
-    change(world.pods[ordinal].outdated.as_mut().unwrap());
+    let pod = world.pods[ordinal].outdated.as_mut().unwrap();
+    let mut changed = pod.to_json();
+    change(&mut changed);
+    *pod = to_whole(&changed);
 }
 
 #[test]
@@ -247,7 +250,8 @@ fn pod_that_can_not_be_resized_is_replaced() {
     for (at, (why, change)) in cases.into_iter().enumerate() {
         let mut world = resized(&more, change);
         if at == 6 {
-            let pod = &mut world.first_mut(Kind::StatefulSet)["spec"]["template"];
+            let mut set = world.first_mut(Kind::StatefulSet);
+            let pod = &mut set["spec"]["template"];
             pod["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] = "now".into();
         }
 
@@ -311,14 +315,14 @@ fn volumes_keep_their_size_without_one_in_the_spec() {
 
     let new = World::new(&json!({"replicas": 3, "storageCapacity": null}));
     let set = new.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    assert_eq!(crate::controller::render::storage(&set.object).as_deref(), Some("24Gi"));
+    assert_eq!(crate::controller::render::storage(set.as_set().unwrap()).as_deref(), Some("24Gi"));
 }
 
 #[test]
 fn foreign_service_that_members_do_not_need_hinders_no_update() {
     let mut world = wanting("16Gi");
     let service = world.objects.iter_mut().find(|object| object.name == "main-members").unwrap();
-    service.object["metadata"]["annotations"] = json!({});
+    service.json_mut()["metadata"]["annotations"] = json!({});
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
 
     let decision = world.decide();

@@ -159,7 +159,7 @@ fn no_object_that_may_be_the_sources_is_to_be_touched() {
 
     for index in 0..=record {
         let mut world = world.clone();
-        world.objects[index].object["metadata"] = json!({});
+        world.objects[index].json_mut()["metadata"] = json!({});
         let LiveObject { kind, name, .. } = world.objects[index].clone();
         world.objects.truncate(record.max(index + 1));
 
@@ -218,7 +218,7 @@ fn recreate_account(world: &mut World) {
     let now = world.now;
     for pod in &mut world.pods {
         pod.created = Some(now);
-        pod.whole = json!({"spec": {"serviceAccountName": "main"}}).into();
+        pod.whole = to_whole(&json!({"spec": {"serviceAccountName": "main"}}));
         report_mut(pod).stamp.written = Some(now.to_string());
     }
     world.pass(30);
@@ -278,7 +278,7 @@ fn advice_to_recover_names_the_volumes_without_room_for_it() {
     world.settle();
     world.make();
     let advice = |world: &World| {
-        let derived = crate::controller::observe::Derived::new(Inputs::clone(world));
+        let derived = Derived::new(world.clone());
         crate::controller::way_out::WayOut::recover_alone(&derived).unwrap().to_string()
     };
     assert!(advice(&world).starts_with("If you can't ever start src-0"), "{}", advice(&world));

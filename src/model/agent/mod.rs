@@ -241,10 +241,7 @@ impl Agent {
             let pod = site.pods.get(&site.etcd.ordinal(&sibling.pod).unwrap());
             // One read has both the wait and the stamp.
             let why = pod.and_then(|pod| Some(pod.report.as_ref()?.1.waiting.as_ref()?.why));
-            (
-                Sibling { why, ..sibling.clone() },
-                pod.map(|pod| pod.stamp.clone()).unwrap_or_default(),
-            )
+            (Sibling { why, ..sibling.clone() }, pod.map_or_default(|pod| pod.stamp.clone()))
         };
 
         let members = world.clusters[&log.cluster].members(log.length);

@@ -122,7 +122,7 @@ impl LookupCache {
             list.expire();
         }
         let entry = self.entries.get_mut(&Question::object(resource, name));
-        entry.map(|entry| entry.observe(version)).unwrap_or_default()
+        entry.map_or_default(|entry| entry.observe(version))
     }
 
     /// Drops an answer unless it has the version that a fresh read has found.

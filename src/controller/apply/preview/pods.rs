@@ -1,14 +1,17 @@
 //! Makes sure that no member's report in a file is ignored without a word.
 
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use serde_json::{Value, json};
 
 use crate::base::member::{MEMBER_REPORT, Report};
 use crate::controller::apply::cache::Name;
+use crate::controller::observe::node::condition;
 use crate::controller::observe::{Inputs, ReportState};
 use crate::controller::render::MANAGER;
+use crate::controller::typed::MetadataExt as _;
+use crate::controller::typed::parse;
 use crate::etcd::desired::CONTAINER;
 use crate::etcd::ordinal;
-use crate::etcd::raw::{at, items_of};
 
 /// A pod whose report the controller ignores.
 #[derive(Debug, thiserror::Error)]
@@ -28,24 +31,23 @@ pub(crate) enum IgnoredReport {
     Invalid { pod: String, why: String },
 }
 
-fn find_report(object: &Value) -> Option<&str> {
-    if *at(object, "kind") != "Pod" {
-        return None;
-    }
-    at(object, "metadata.annotations").get(MEMBER_REPORT)?.as_str()
+/// Returns a pod that has a report.
+fn as_reporting_pod(object: &Value) -> Option<(KubernetesPod, String)> {
+    let pod: KubernetesPod = parse(object).ok()?;
+    let report = pod.metadata.annotation(MEMBER_REPORT)?.to_owned();
+    Some((pod, report))
 }
 
 /// Adds the container's status to a ready pod that has none. A kubelet always writes one, so a
 /// person has written this pod, and means that its report is current.
 pub(super) fn complete_pod(object: &mut Value) {
-    let Some(report) = find_report(object) else { return };
+    let Some((pod, report)) = as_reporting_pod(object) else { return };
     // The controller reads only a running container's report, and only then finds a mistake in it.
     let any_time = |_| jiff::Timestamp::UNIX_EPOCH.to_string();
-    let started = Report::read(report).map_or_else(any_time, |report| report.started);
-    let is_ready = items_of(at(object, "status.conditions"))
-        .iter()
-        .any(|condition| *at(condition, "type") == "Ready" && *at(condition, "status") == "True");
-    let has_containers = !items_of(at(object, "status.containerStatuses")).is_empty();
+    let started = Report::read(&report).map_or_else(any_time, |report| report.started);
+    let is_ready = condition(&pod, "Ready", "True").is_some();
+    let has_containers =
+        pod.status.and_then(|status| status.container_statuses).is_some_and(|all| !all.is_empty());
 
     if is_ready && !has_containers && started.parse::<jiff::Timestamp>().is_ok() {
         let container = json!({"name": CONTAINER, "state": {"running": {"startedAt": started}}});
@@ -58,10 +60,10 @@ pub(super) fn list_reporting_pods(objects: &[Value], (namespace, etcd): &Name) -
     let read_ordinal = |name: &str| ordinal(name.strip_prefix(etcd.as_str())?.strip_prefix('-')?);
     objects
         .iter()
-        .filter(|pod| find_report(pod).is_some() && at(pod, "metadata.namespace") == namespace)
-        .filter_map(|pod| at(pod, "metadata.name").as_str())
+        .filter_map(as_reporting_pod)
+        .filter(|(pod, _)| pod.metadata.namespace.as_ref() == Some(namespace))
+        .filter_map(|(pod, _)| pod.metadata.name)
         .filter(|name| read_ordinal(name).is_some())
-        .map(str::to_owned)
         .collect()
 }
 

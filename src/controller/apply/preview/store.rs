@@ -9,13 +9,17 @@ use axum::extract::DefaultBodyLimit;
 use axum::http::{Method, StatusCode, Uri};
 use bytes::Bytes;
 use kube::Client;
+use kube::core::TypeMeta;
 use kube::core::{ApiResource, GroupVersionKind};
+use serde::Deserialize as _;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::controller::apply::cache::Name;
 use crate::controller::diff::contains;
-use crate::etcd::raw::{at, items_of};
+use crate::controller::typed::metadata_of;
+use crate::controller::typed::{MetadataExt as _, object_name};
+use crate::etcd::raw::at;
 use crate::etcd::{GROUP, RESOURCE};
 
 const SECRETS: &str = "secrets";
@@ -51,13 +55,14 @@ struct ObjectKey {
 
 impl ObjectKey {
     fn from_object(object: &Value) -> Self {
-        let (group, version) = text_at(object, "apiVersion").split_once('/').unwrap_or_default();
-        let kind = GroupVersionKind::gvk(group, version, text_at(object, "kind"));
+        let types = TypeMeta::deserialize(object).unwrap_or_default();
+        let (group, version) = types.api_version.split_once('/').unwrap_or_default();
+        let kind = GroupVersionKind::gvk(group, version, &types.kind);
         Self {
             resource: ApiResource::from_gvk(&kind).plural,
             group: kind.group,
-            namespace: text_at(object, "metadata.namespace").to_owned(),
-            name: text_at(object, "metadata.name").to_owned(),
+            namespace: at(object, "metadata.namespace").as_str().unwrap_or_default().to_owned(),
+            name: object_name(object).to_owned(),
         }
     }
 
@@ -88,10 +93,6 @@ impl ObjectKey {
         let is_in_namespace = self.namespace.is_empty() || self.namespace == object.namespace;
         self.resource == object.resource && self.group == object.group && is_in_namespace
     }
-}
-
-fn text_at<'v>(object: &'v Value, path: &str) -> &'v str {
-    at(object, path).as_str().unwrap_or_default()
 }
 
 #[derive(Clone)]
@@ -167,7 +168,7 @@ impl ServerState {
             "GET" => self.get(address),
             "POST" if query.contains_key("dryRun") => Some(body),
             "POST" => {
-                let name = text_at(&body, "metadata.name").to_owned();
+                let name = object_name(&body).to_owned();
                 Some(self.put("create", ObjectKey { name, ..address }, body))
             }
             "PATCH" if query.contains_key("fieldManager") => Some(self.put("apply", address, body)),
@@ -198,8 +199,10 @@ impl ServerState {
 
         let mut items = Vec::new();
         for (address, object) in &self.objects {
-            let present = at(object, "metadata.labels");
-            if list.lists(address) && labels.iter().all(|(key, value)| present[key] == *value) {
+            let present = metadata_of(object);
+            if list.lists(address)
+                && labels.iter().all(|(key, value)| present.label(key) == Some(value))
+            {
                 items.push(object);
             }
         }
@@ -224,7 +227,7 @@ impl ServerState {
             json_patch::merge(&mut metadata, at(&object, "metadata"));
             if !contains(at(before, "spec"), at(&object, "spec")) {
                 let generation =
-                    at(&metadata, "generation").as_u64().unwrap_or_default().saturating_add(1);
+                    metadata_of(before).generation.unwrap_or_default().saturating_add(1);
                 json_patch::merge(&mut metadata, &json!({"generation": generation}));
             }
             json_patch::merge(
@@ -253,8 +256,9 @@ impl ServerState {
         json_patch::merge(object, &patch);
         let object = object.clone();
 
-        let is_released = !at(&object, "metadata.deletionTimestamp").is_null()
-            && items_of(at(&object, "metadata.finalizers")).is_empty();
+        let metadata = metadata_of(&object);
+        let is_released = metadata.deletion_timestamp.is_some()
+            && metadata.finalizers.unwrap_or_default().is_empty();
         self.awaits_kubernetes |= is_released || patch.get("spec").is_some();
 
         let mut shown = address.clone();

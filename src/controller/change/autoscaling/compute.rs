@@ -1,16 +1,20 @@
 //! Lets the requests for CPU and memory follow what the members use: up at once, and down by half
 //! after a quiet day.
 
+use std::collections::BTreeMap;
+
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::ResourceRequirements;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity as KubernetesQuantity;
 
 use super::{all_report, highest};
 use crate::base::member::Usage;
 use crate::controller::observe::Observed;
 use crate::controller::observe::quota::{QuotaDemand, quantity};
 use crate::controller::plan::Limit;
+use crate::controller::render::etcd_container;
 use crate::etcd::checks::Quantity;
-use crate::etcd::desired::{CONTAINER, default_resources};
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::desired::default_resources;
 use crate::etcd::{Autoscaled, ConditionType, IntOrText, OwnedCompute};
 
 /// Above this share of its request, in percent, a member gets more.
@@ -91,30 +95,32 @@ impl ScaledResource {
     }
 
     /// Returns the lowest request or limit that etcd has in the present pods.
-    fn in_pods(&self, observed: &Observed, kind: &str) -> Option<u64> {
-        let containers =
-            observed.whole_pods().into_iter().flat_map(|pod| items_of(at(pod, "spec.containers")));
-        let of_etcd = containers.filter(|container| container["name"] == CONTAINER);
+    fn in_pods(
+        &self,
+        observed: &Observed,
+        select: fn(&ResourceRequirements) -> Option<&BTreeMap<String, KubernetesQuantity>>,
+    ) -> Option<u64> {
+        let containers = observed.pod_specs().into_iter().filter_map(etcd_container);
         let amounts =
-            of_etcd.filter_map(|etcd| at(etcd, "resources").get(kind)?.get(self.name)?.as_str());
-        amounts.filter_map(|amount| self.amount(amount)).min()
+            containers.filter_map(|etcd| select(etcd.resources.as_ref()?)?.get(self.name));
+        amounts.filter_map(|amount| self.amount(&amount.0)).min()
     }
 
     /// Returns the highest request that the namespace allows for all members, and what sets that
     /// bound.
     fn ceiling(&self, observed: &Observed) -> Option<(u64, String)> {
-        let pods = observed.whole_pods();
+        let pods = observed.pod_specs();
         let name = format!("requests.{}", self.name);
-        let present = self.in_pods(observed, "requests")?;
+        let present = self.in_pods(observed, |resources| resources.requests.as_ref())?;
         let of_pod = pods.iter().map(|pod| QuotaDemand::from_pod(pod).get(&name)).min()?;
-        let rooms = observed.expected_rooms(observed.template()?, &pods);
+        let rooms = observed.expected_rooms(observed.template_spec()?, &pods);
         let quotas = rooms.into_iter().filter(|room| room.resource == name).map(|room| {
             let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);
             let most = present + self.amount(&format!("{spare}m")).unwrap_or_default();
             (most / self.step * self.step, format!("the ResourceQuota {}", room.quota))
         });
         let limit = self
-            .in_pods(observed, "limits")
+            .in_pods(observed, |resources| resources.limits.as_ref())
             .map(|limit| (limit, "the limit of the pods".to_owned()));
         quotas.chain(limit).min()
     }
@@ -189,7 +195,10 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         };
         let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
         let next = if refusal.is_some() {
-            resource.in_pods(observed, "requests").unwrap_or(written).clamp(least, most)
+            resource
+                .in_pods(observed, |resources| resources.requests.as_ref())
+                .unwrap_or(written)
+                .clamp(least, most)
         } else if exceeds(HIGH_PERCENT) && may_rise {
             rounded(used.saturating_mul(3) / 2).min(ceiling.max(request))
         } else if may_fall && is_known && !is_within(busy_at.as_ref(), DAY + HOUR, now) {

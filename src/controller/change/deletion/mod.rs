@@ -225,7 +225,7 @@ fn is_leaving_joiner(observed: &Observed, related: &RelatedEtcd) -> bool {
 /// Whether an object outlives a foreground deletion of the Etcd. The objects that members need to
 /// leave have no owner.
 fn has_no_owner(object: &Rendered) -> bool {
-    object.object.pointer("/metadata/ownerReferences").is_none()
+    !object.has_owner()
 }
 
 /// Creates the missing pods, so that their members can leave.

@@ -32,7 +32,7 @@ pub(crate) fn shape_users(observed: &mut Derived, security: &mut Security) {
     let Some(wanted) = &security.wanted.authentication else { return };
     let Some(Ok(revision)) = &security.passwords else { return };
     // While the only member restarts, no pod reports, and its open task still needs the list.
-    let is_listed = observed.config_map().is_some_and(|map| map.has_key(Users::KEY));
+    let is_listed = observed.config_map().is_some_and(|map| map.entry(Users::KEY).is_some());
     if !is_listed && observed.pods.iter().all(|pod| logins(pod).is_none()) {
         return;
     }

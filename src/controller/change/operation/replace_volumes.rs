@@ -182,7 +182,7 @@ fn renew_stateful_set(observed: &Observed, stay: impl Fn(String) -> StageEntry) 
     let Some(set) = observed.stateful_set().filter(|set| !set.is_terminating) else {
         return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
     };
-    if !observed.creates_other_claims(&set.object, Quantity::ne) {
+    if !set.as_set().is_some_and(|set| observed.creates_other_claims(set, Quantity::ne)) {
         return None;
     }
 

@@ -91,7 +91,7 @@ impl OperationKind for TakeSnapshot {
     fn expired(&self, observed: &Observed, _: &str) -> OpFault {
         let fault =
             observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
-        let because = fault.map(|(pod, fault)| format!(": {pod}: {fault}")).unwrap_or_default();
+        let because = fault.map_or_default(|(pod, fault)| format!(": {pod}: {fault}"));
         let name = &observed.etcd.name;
         OpFault::new(
             FAILED,

@@ -50,7 +50,7 @@ impl SecretPlanner<'_> {
             return PortCas::default();
         }
 
-        let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
+        let mut values = stored.map_or_default(|secret| secret.data.clone());
         let peers = self.plan_authority(Port::Peers, stored, &mut values);
         let clients = self.plan_authority(Port::Clients, stored, &mut values);
         let faults = self.faults.len();

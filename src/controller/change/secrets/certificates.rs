@@ -20,6 +20,7 @@ use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels, members_service, owner, with};
 use crate::controller::secret::SecretData;
+use crate::controller::typed::metadata_of;
 use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::desired::{CA_KEY, Holder, Issuer, Port};
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
@@ -252,7 +253,7 @@ impl SecretPlanner<'_> {
         });
 
         match live {
-            Some(live) if !was_created_for(live, etcd) => {
+            Some(live) if !was_created_for(&metadata_of(live), etcd) => {
                 let cause = format!("the Certificate {name} exists, and isn't this Etcd's");
                 self.note_foreign(cause, "Certificate", name);
             }

@@ -6,12 +6,12 @@ use serde_json::json;
 
 use super::{Takeover, TakeoverStage, hand_over, interim_role, relabel};
 use crate::base::member::ClusterRecord;
-use crate::controller::kind::{Kind, Resource};
+use crate::controller::kind::Resource;
 use crate::controller::observe::LiveObject;
+use crate::controller::observe::TypedObject;
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, DRUID, MANAGED_BY, MANAGER, members_service};
 use crate::etcd::desired::{COMPONENT, MEMBERS};
-use crate::etcd::raw::at;
 
 impl Takeover<'_> {
     /// Returns the first stage that isn't done.
@@ -59,15 +59,16 @@ impl Takeover<'_> {
 
 /// Lets a selector match the pods of both managers.
 fn widen_selector(live: &LiveObject) -> Option<Write> {
-    let (field, patch) = match live.kind {
-        Kind::Service => ("spec.selector", json!({MANAGED_BY: null})),
-        Kind::PodDisruptionBudget => (
-            "spec.selector.matchLabels",
+    let (labels, patch) = match live.typed() {
+        TypedObject::Service(service) => {
+            (&service.spec.as_ref()?.selector, json!({MANAGED_BY: null}))
+        }
+        TypedObject::PodDisruptionBudget(budget) => (
+            &budget.spec.as_ref()?.selector.as_ref()?.match_labels,
             json!({"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}),
         ),
         _ => return None,
     };
-    let is_narrow =
-        at(&live.object, field).get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
+    let is_narrow = labels.as_ref()?.get(MANAGED_BY)? == MANAGER;
     is_narrow.then(|| hand_over(live, json!({"spec": {"selector": patch}})))
 }

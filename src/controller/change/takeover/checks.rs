@@ -1,16 +1,17 @@
 //! What must hold before a takeover or the way back begins. The commands print the same list.
 
-use serde_json::Value;
-
 use super::{Takeover, has_agent, is_ready};
 use crate::base::member::{Config, TlsFiles};
 use crate::controller::kind::Kind;
+use crate::controller::observe::LiveObject;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::render::protection::Protection;
 use crate::controller::render::{Destination, RenderError, Target, claim_template, config};
+use crate::controller::render::{first_claim, mount_at};
+use crate::controller::typed::MetadataExt as _;
+use crate::controller::typed::PodLike as _;
 use crate::etcd::annotations::PREFIX;
-use crate::etcd::desired::{CONTAINER, Port};
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::desired::Port;
 use crate::etcd::{ConditionStatus, ConditionType, Minor, OwnedSecurity};
 
 /// What is checked, and the fault if the check fails.
@@ -73,7 +74,7 @@ impl Takeover<'_> {
             };
 
             // The admission policies haven't protected the annotations of etcd-druid's pods.
-            let mut annotations = at(pod, "metadata.annotations").as_object().into_iter().flatten();
+            let mut annotations = pod.metadata.annotations.iter().flatten();
             if has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX)) {
                 return Some(format!(
                     "{name} has an agent or annotations of etcd-warden: let etcd-druid replace it \
@@ -88,25 +89,21 @@ impl Takeover<'_> {
     /// Names a field that etcd-druid hasn't applied. etcd-druid applies a change only on request.
     fn unapplied(self) -> Option<String> {
         let Some(set) =
-            self.observed.object(Kind::StatefulSet, &self.etcd.name).map(|set| &set.object)
+            self.observed.object(Kind::StatefulSet, &self.etcd.name).and_then(LiveObject::as_set)
         else {
             return Some("there is no StatefulSet: let etcd-druid create it first".to_owned());
         };
 
         let spec = &self.etcd.spec;
-        let pod = at(set, "spec.template.spec");
-        let etcd = items_of(at(pod, "containers"))
-            .iter()
-            .find(|container| at(container, "name") == CONTAINER);
-        let mounts = etcd.map(|etcd| items_of(at(etcd, "volumeMounts"))).unwrap_or_default();
-        let mounts =
-            |files: TlsFiles| mounts.iter().any(|mount| at(mount, "mountPath") == files.server);
-        let template =
-            set.pointer("/spec/volumeClaimTemplates/0/metadata/name").and_then(Value::as_str);
+        let pod = set.pod_spec();
+        let mounts = |files: TlsFiles| mount_at(pod, files.server).is_some();
+        let replicas = set.spec.as_ref().and_then(|spec| u32::try_from(spec.replicas?).ok());
+        let template = first_claim(set).map(|claim| claim.metadata.name());
+        let user = pod.security_context.as_ref().and_then(|context| context.run_as_user);
         let fields = [
-            ("replicas", *at(set, "spec.replicas") == spec.replicas),
+            ("replicas", replicas == Some(spec.replicas)),
             ("volumeClaimTemplate", template == Some(claim_template(self.etcd))),
-            ("runAsRoot", (*at(pod, "securityContext.runAsUser") == 0) == spec.run_as_root),
+            ("runAsRoot", (user == Some(0)) == spec.run_as_root),
             ("etcd.peerUrlTls", mounts(TlsFiles::PEER) == spec.etcd.peer_url_tls.is_some()),
             ("etcd.clientUrlTls", mounts(TlsFiles::CLIENT) == spec.etcd.client_url_tls.is_some()),
         ];

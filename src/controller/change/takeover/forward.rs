@@ -1,7 +1,7 @@
 //! The stages of a takeover. Old pods keep their configuration and their permissions until the last
 //! old pod is gone.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     DRUID_FINALIZER, Takeover, TakeoverStage, hand_over, has_agent, has_druid_finalizer,
@@ -15,6 +15,7 @@ use crate::controller::observe::Pod;
 use crate::controller::plan::{Cost, MergePatch, Plan, Priority, Progress, Proposal, Write};
 use crate::controller::render::{Hold, MANAGED_BY, MANAGER, Rendered, Target, render_for};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::object_name;
 use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 use crate::etcd::annotations::TAKEOVER;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
@@ -137,7 +138,7 @@ impl Takeover<'_> {
         };
 
         json_patch::merge(&mut wanted.object, &change);
-        at(&wanted.object, "metadata.name").as_str()?.clone_into(&mut wanted.name);
+        object_name(&wanted.object).clone_into(&mut wanted.name);
         Some(wanted)
     }
 
@@ -242,16 +243,13 @@ impl Takeover<'_> {
         let mut writes = relabel(Resource::Claim, self.claims(), MANAGER);
         for wanted in rendered {
             let Some(live) = self.observed.own_object(wanted.kind, &wanted.name) else { continue };
-            let has = |object: &Value, path| !at(object, path).is_null();
-            let ports = |object| items_of(at(object, "spec.ports")).len();
-            let patch = if has(&live.object, "metadata.ownerReferences")
-                && !has(&wanted.object, "metadata.ownerReferences")
-            {
+            let ports = |object| at(object, "spec.ports");
+            let patch = if live.metadata().owner_references.is_some() && !wanted.has_owner() {
                 json!({"metadata": {"ownerReferences": null}})
-            } else if at(&live.object, "data").get(DRUID_CONFIG).is_some() {
+            } else if live.entry(DRUID_CONFIG).is_some() {
                 json!({"data": {DRUID_CONFIG: null}})
-            } else if ports(&live.object) > ports(&wanted.object) {
-                json!({"spec": {"ports": at(&wanted.object, "spec.ports")}})
+            } else if items_of(ports(live.json())).len() > items_of(ports(&wanted.object)).len() {
+                json!({"spec": {"ports": ports(&wanted.object)}})
             } else {
                 continue;
             };

@@ -8,19 +8,21 @@ mod forward;
 #[cfg(test)]
 mod tests;
 
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod as KubernetesPod};
 use serde_json::{Value, json};
 
 use crate::base::member::Config;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
-use crate::controller::observe::condition::RawCondition;
+use crate::controller::observe::node::condition;
 use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
+use crate::controller::typed::MetadataExt as _;
+use crate::controller::typed::PodLike as _;
 use crate::controller::way_out::Stall;
 use crate::etcd::ConditionType;
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
-use crate::etcd::raw::at;
 
 pub(crate) use checks::TakeoverCheck;
 
@@ -165,31 +167,27 @@ pub(crate) fn object_names(etcd: &str) -> impl Iterator<Item = (Kind, String)> {
         .chain([Kind::Role, Kind::RoleBinding].map(|kind| (kind, interim_role(etcd))))
 }
 
-fn label<'v>(object: &'v Value, name: &str) -> &'v str {
-    at(object, "metadata.labels").get(name).and_then(Value::as_str).unwrap_or_default()
+fn is_ready(pod: &KubernetesPod) -> bool {
+    pod.metadata.deletion_timestamp.is_none() && condition(pod, "Ready", "True").is_some()
 }
 
-fn is_ready(pod: &Value) -> bool {
-    at(pod, "metadata.deletionTimestamp").is_null()
-        && RawCondition::find(pod, "Ready").is_some_and(|ready| ready.is_true())
-}
-
-fn has_agent(pod: &Value) -> bool {
-    agent_of_pod(pod).is_some()
+fn has_agent(pod: &KubernetesPod) -> bool {
+    agent_of_pod(pod.pod_spec()).is_some()
 }
 
 fn hand_over(live: &LiveObject, patch: Value) -> Write {
-    Write::HandOver(MergePatch::for_object(Resource::Object(live.kind), &live.object, patch))
+    Write::HandOver(MergePatch::for_object(Resource::Object(live.kind), live.metadata(), patch))
 }
 
 /// Labels pods or PVCs as managed by `manager`.
-fn relabel<'v>(
+fn relabel<'v, K: kube::Resource + 'v>(
     resource: Resource,
-    all: impl IntoIterator<Item = &'v Value>,
+    all: impl IntoIterator<Item = &'v K>,
     manager: &str,
 ) -> Vec<Write> {
     let patch = json!({"metadata": {"labels": {MANAGED_BY: manager}}});
-    let others = all.into_iter().filter(|object| label(object, MANAGED_BY) != manager);
+    let others =
+        all.into_iter().map(K::meta).filter(|object| object.label(MANAGED_BY) != Some(manager));
     others
         .map(|object| Write::HandOver(MergePatch::for_object(resource, object, patch.clone())))
         .collect()
@@ -287,8 +285,9 @@ impl<'a> Takeover<'a> {
         stage
     }
 
-    fn is_druids(self, LiveObject { object, .. }: &LiveObject) -> bool {
-        label(object, MANAGED_BY) == DRUID && label(object, PART_OF) == self.etcd.name
+    fn is_druids(self, live: &LiveObject) -> bool {
+        let object = live.metadata();
+        object.label(MANAGED_BY) == Some(DRUID) && object.label(PART_OF) == Some(&self.etcd.name)
     }
 
     fn record(self) -> Option<&'a LiveObject> {
@@ -296,24 +295,23 @@ impl<'a> Takeover<'a> {
             .own_object(Kind::ConfigMap, &crate::base::member::ClusterRecord::name(&self.etcd.name))
     }
 
-    fn pod(self, ordinal: u32) -> Option<&'a Value> {
+    fn pod(self, ordinal: u32) -> Option<&'a KubernetesPod> {
         self.inventory
             .pods
             .iter()
-            .find(|pod| *at(pod, "metadata.name") == self.etcd.pod_name(ordinal))
+            .map(|pod| &**pod)
+            .find(|pod| pod.metadata.name() == self.etcd.pod_name(ordinal))
     }
 
-    fn pods(self) -> impl Iterator<Item = &'a Value> {
+    fn pods(self) -> impl Iterator<Item = &'a KubernetesPod> {
         (0..self.observed.target.pods).filter_map(move |ordinal| self.pod(ordinal))
     }
 
     /// Lists the members' PVCs, including the PVCs of members that have left.
-    fn claims(self) -> impl Iterator<Item = &'a Value> {
+    fn claims(self) -> impl Iterator<Item = &'a PersistentVolumeClaim> {
         let prefix =
             crate::controller::render::claim_name(self.etcd, &format!("{}-", self.etcd.name));
-        self.inventory.claims.iter().filter(move |claim| {
-            at(claim, "metadata.name").as_str().is_some_and(|name| name.starts_with(&prefix))
-        })
+        self.inventory.claims.iter().filter(move |claim| claim.metadata.name().starts_with(&prefix))
     }
 
     /// Deletes a StatefulSet without its pods.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::controller::render::{BELONGS_TO, client_secrets};
+use crate::controller::sample::{to_pod_spec, to_whole};
 use crate::etcd::LEAVE_FINALIZER;
 
 type Change = fn(&mut Etcd, &mut All);
@@ -46,18 +47,16 @@ fn decide(change: Change) -> Option<Next> {
         "spec": {"replicas": 3, "volumeClaimTemplates": [{"metadata": {"name": "main"}}]},
     });
 
-    let set = LiveObject {
-        kind: Kind::StatefulSet,
-        name: "main".into(),
-        uid: "s".into(),
-        is_terminating: false,
-        object,
-    };
+    let set = LiveObject::named(Kind::StatefulSet, "main", "s", object);
 
     let pods = (0..3).map(|ordinal| pod(ordinal, "change-permissions", true)).collect();
     let mut all = All { objects: vec![set], pods, druid: None };
     change(&mut etcd, &mut all);
-    let inventory = Some(Inventory { pods: all.pods, druid: all.druid, claims: Vec::new() });
+    let inventory = Some(Inventory {
+        pods: all.pods.iter().map(to_whole).collect(),
+        druid: all.druid,
+        claims: Vec::new(),
+    });
     let (state, plan) =
         next(&Derived::new(Inputs { etcd, objects: all.objects, inventory, ..Inputs::default() }))?;
 
@@ -151,7 +150,7 @@ fn commands_find_the_ca_in_the_pods_of_both_managers() {
         let pod = json!({
             "spec": {"containers": [{"name": "etcd", "volumeMounts": mounts}], "volumes": volumes}
         });
-        let [ca, ..] = client_secrets(&etcd, &pod).unwrap();
+        let [ca, ..] = client_secrets(&etcd, &to_pod_spec(&pod)).unwrap();
         assert_eq!(ca.key, expected);
     }
 }
@@ -160,7 +159,7 @@ fn commands_find_the_ca_in_the_pods_of_both_managers() {
 fn way_back_waits_if_a_rollout_would_take_a_second_member() {
     fn own(etcd: &mut Etcd, all: &mut All, down: u32) {
         etcd.annotations.insert(HAND_BACK.into(), "true".into());
-        all.objects[0].object["metadata"] = json!({"annotations": {BELONGS_TO: "u"}});
+        all.objects[0].json_mut()["metadata"] = json!({"annotations": {BELONGS_TO: "u"}});
         all.pods = (0..3).map(|ordinal| pod(ordinal, "copy-agent", ordinal != down)).collect();
     }
 

@@ -20,6 +20,7 @@ use crate::controller::plan::Progress;
 use crate::controller::render::config;
 use crate::controller::render::protection::{PodCredentials, Protection, SECURITY_HASH, TlsLevel};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::typed::PodLike as _;
 use crate::controller::way_out::Stall;
 use crate::etcd::ConditionType;
 use crate::etcd::desired::{Port, SecretNames};
@@ -236,10 +237,8 @@ fn distrusts_certificate(
 
 /// Whether all members are healthy, and have this protection.
 fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
-    let Some(set) = observed.stateful_set().map(|set| &set.object) else { return false };
-    let hash = set
-        .pointer("/spec/template/metadata/annotations")
-        .and_then(|all| all.get(SECURITY_HASH)?.as_str());
+    let Some(set) = observed.typed_set() else { return false };
+    let hash = set.pod_annotation(SECURITY_HASH);
     let is_back =
         |pod: &Pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
 

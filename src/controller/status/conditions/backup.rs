@@ -57,7 +57,7 @@ fn check_reports(observed: &Observed) -> Assessment {
     }
 
     let fault = reports().find_map(|report| report.failure());
-    let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
+    let because = fault.map_or_default(|fault| format!(": {fault}"));
     let Some(CoveredSpan { from, until }) = reports().filter_map(covered_span).max() else {
         return match fault {
             Some(_) => finding(Reason::BackupFailed, format!("no member is backed up{because}")),

@@ -61,7 +61,7 @@ impl Cluster {
     }
 
     pub(super) fn stateful_set(&self) -> &Value {
-        &self.world.stateful_set().unwrap().object
+        self.world.stateful_set().unwrap().json()
     }
 
     /// Gives the members PVCs of this size, as autoscaling or an earlier spec may have.
@@ -157,8 +157,9 @@ impl Cluster {
                 self.apply(Kind::StatefulSet, "main", successor.unwrap());
             }
             Write::DeleteClaim { .. } => self.has_lost_volumes = true,
-            Write::ApplyJob(job, _) => {
-                self.world.verification.insert(job)["metadata"]["uid"] = "job".into();
+            Write::ApplyJob(mut job, _) => {
+                job["metadata"]["uid"] = "job".into();
+                self.world.verification = Some(to_whole(&job));
             }
             Write::DeleteJob(_) => self.world.verification = None,
             Write::RequestTask(pod, request) => self.answer(&pod.name, request),
@@ -288,7 +289,8 @@ impl Cluster {
             let report = report_mut(pod);
             report.security.logins = has_token_key.then(Logins::default);
             report.security.authentication = has_token_key.then_some(authentication);
-            report.etcd_version = image(&set).unwrap().strip_prefix("etcd:v").map(str::to_owned);
+            report.etcd_version =
+                image(&to_typed(&set)).unwrap().strip_prefix("etcd:v").map(str::to_owned);
             report.usage.database_bytes = 20_480;
             (report.members, report.holds_v2) = (listed.clone(), Some(false));
         }

@@ -167,8 +167,8 @@ impl Cluster {
             .world
             .objects
             .iter()
-            .find_map(|object| object.object["data"]["security.json"].as_str());
-        text.map(|text| decode::<Protection>(text).unwrap()).unwrap_or_default().side(port).clone()
+            .find_map(|object| object.json()["data"]["security.json"].as_str());
+        text.map_or_default(|text| decode::<Protection>(text).unwrap()).side(port).clone()
     }
 
     /// Returns the certificate that the pods mount for a port.

@@ -20,6 +20,7 @@ use crate::etcd::operation::OpStage;
 use crate::etcd::{Operation, OperationResult};
 
 const INSPECTION_MESSAGE: &str = "the members are asked how far their data goes";
+const BEING_RECORDED: &str = "the present cluster is being recorded";
 
 /// Seconds for the preparation, which reads a whole backup.
 const PREPARE_SECONDS: u64 = 6 * 3600;
@@ -56,6 +57,9 @@ pub(super) fn prepare(
             )
         };
         return Ok(Next::Enter(StageEntry { replicas: Some(replicas), ..stage }, None));
+    }
+    if observed.record.is_none() && !kind.gives_up_others() {
+        return Err(Next::Waits(BEING_RECORDED.to_owned()));
     }
     if let Some(result) = operation.results_of(OpStage::Prepare).next() {
         if result.failed {
@@ -190,7 +194,7 @@ fn await_silence(observed: &Observed, member: &str) -> Result<(), Next> {
         return Err(Next::Waits(format!("{member} checks that nothing answers from {others}")));
     }
     if observed.record.is_none() {
-        return Err(Next::Waits("the present cluster is being recorded".to_owned()));
+        return Err(Next::Waits(BEING_RECORDED.to_owned()));
     }
     Ok(())
 }
@@ -206,6 +210,7 @@ fn recorded_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
             NOT_READY,
             format!("{} has no cluster yet. {}", etcd.name, advice.way_out()),
         )),
+        None if let Some(cluster) = observed.inherited_cluster() => Ok(cluster),
         None => {
             let message = format!(
                 "{} has no cluster yet: to begin with a backup, annotate it with \

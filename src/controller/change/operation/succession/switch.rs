@@ -25,8 +25,9 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
         return Next::Failed(fault);
     }
 
-    let is_off =
-        |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
+    let is_off = |set: &LiveObject| {
+        set.as_set().and_then(current_revision).is_some() && set.replicas() == Some(0)
+    };
     if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
         let stage = if observed.is_new {
             StageEntry::new(OpStage::Start, None, format!("cluster {cluster} starts"))

@@ -1,0 +1,33 @@
+//! Finds the cluster that a deleted Etcd has left on too few volumes for a quorum. The missing
+//! volumes may have had later writes, so only a person's `recover` or `restore` adopts that cluster.
+
+use std::collections::BTreeSet;
+
+use super::derived::Derived;
+use super::join::clusters;
+use super::pod::Pod;
+use crate::base::member::{ClusterId, Volume, WaitReason};
+
+impl Derived {
+    /// Returns that cluster, once every volume is known to be empty or to have its data.
+    pub(crate) fn inherited_cluster(&self) -> Option<ClusterId> {
+        let held: BTreeSet<ClusterId> = self.reports().flat_map(clusters).collect();
+        let is_empty =
+            |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
+        let is_proved = self.record.is_none()
+            && self.etcd.spec.source().is_none()
+            && self.missing_pod().is_none()
+            && self.pods.iter().all(|pod| is_empty(pod) || is_left_over(pod))
+            && held.len() == 1;
+        if is_proved { held.first().copied() } else { None }
+    }
+}
+
+/// Whether a pod doesn't start with a voter's data, which lists no voter of another owner. Such a
+/// voter could go on as a second cluster.
+fn is_left_over(pod: &Pod) -> bool {
+    let is_alone = pod.probe().is_some_and(|probe| {
+        probe.is_voter && probe.answering.is_empty() && probe.silent.is_empty()
+    });
+    is_alone && pod.has_data() && pod.wait_reason() == Some(WaitReason::DataLost)
+}
