@@ -7,10 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::ServerCertVerifier as _;
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::aws_lc_rs::default_provider;
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, Error, InconsistentKeys, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
@@ -64,23 +63,33 @@ impl KeyMaterial<'_> {
 
     /// Checks the certificate for a server at one of these hosts.
     pub(crate) fn check_server(self, hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
-        let (leaf, intermediates) = self.parse_chain(now)?;
-        let verifier =
-            WebPkiServerVerifier::builder_with_provider(self.roots(), Arc::new(default_provider()))
-                .build();
-        let verifier = verifier.map_err(|_| Flaw::Untrusted)?;
+        self.check_servers(&[hosts.to_vec()], now)
+    }
 
-        let checked = hosts.iter().filter_map(|host| {
-            let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok()?;
-            Some(classify_error(
-                verifier
-                    .verify_server_cert(&leaf, &intermediates, &name, &[], unix_time(now))
-                    .err(),
-                "serverAuth",
-                host,
-            ))
+    /// Checks the certificate for several servers, each at one of its hosts.
+    pub(crate) fn check_servers(self, servers: &[Vec<String>], now: Timestamp) -> Result<(), Flaw> {
+        let (leaf, intermediates) = self.parse_chain(now)?;
+        let roots = self.roots();
+        if roots.is_empty() {
+            return Err(Flaw::Untrusted);
+        }
+
+        let algorithms = default_provider().signature_verification_algorithms.all;
+        let verified = ParsedCertificate::try_from(&leaf).and_then(|leaf| {
+            let now = unix_time(now);
+            verify_server_cert_signed_by_trust_anchor(
+                &leaf,
+                &roots,
+                &intermediates,
+                now,
+                algorithms,
+            )?;
+            Ok(leaf)
         });
-        checked.reduce(|first, other| if other.is_ok() { other } else { first }).unwrap_or(Ok(()))
+        match verified {
+            Ok(leaf) => servers.iter().try_for_each(|hosts| check_hosts(&leaf, hosts)),
+            Err(error) => classify_error(Some(error), "serverAuth", ""),
+        }
     }
 
     /// Returns the certificate's subject alternative names.
@@ -118,6 +127,15 @@ impl KeyMaterial<'_> {
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(self.authorities).flatten());
         Arc::new(roots)
     }
+}
+
+/// Checks that a certificate names one of a server's hosts.
+fn check_hosts(leaf: &ParsedCertificate<'_>, hosts: &[String]) -> Result<(), Flaw> {
+    let checked = hosts.iter().filter_map(|host| {
+        let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok()?;
+        Some(classify_error(verify_server_name(leaf, &name).err(), "serverAuth", host))
+    });
+    checked.reduce(|first, other| if other.is_ok() { other } else { first }).unwrap_or(Ok(()))
 }
 
 fn unix_time(time: Timestamp) -> UnixTime {

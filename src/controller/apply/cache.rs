@@ -137,6 +137,18 @@ impl Cache {
         self.content().index.get(key).cloned().unwrap_or_default()
     }
 
+    /// Returns the Etcds to which the objects with a key belong, without parsing the objects.
+    pub(super) fn etcds_of(&self, key: &CacheKey) -> Vec<Name> {
+        let content = self.content();
+        let objects = content.index.get(key).into_iter().flatten();
+        let keys =
+            objects.filter_map(|name| content.objects.get(name)).flat_map(|object| &object.keys);
+        keys.filter_map(
+            |key| if let CacheKey::Etcd(etcd) = key { Some(etcd.clone()) } else { None },
+        )
+        .collect()
+    }
+
     pub(super) fn count(&self, key: &CacheKey) -> usize {
         self.content().index.get(key).map_or(0, BTreeSet::len)
     }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::cache::{CacheKey, Name};
 use super::index::own_sources;
-use super::watches::{Watches, belongs_to};
+use super::watches::Watches;
 use crate::base::member::{ClusterId, Config};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
@@ -42,8 +42,8 @@ impl Watches {
     pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
         let mut names = BTreeSet::new();
         for key in own.iter().map(|cluster| CacheKey::Cluster(cluster.to_string())) {
-            names.extend(self.pods.find(&key).iter().filter_map(belongs_to));
-            names.extend(self.find(Kind::ConfigMap, &key).iter().filter_map(belongs_to));
+            let caches = self.objects.get(&Kind::ConfigMap).into_iter().chain([&self.pods]);
+            names.extend(caches.flat_map(|cache| cache.etcds_of(&key)));
         }
 
         names.extend(own_sources(etcd).flat_map(|place| self.etcds.names(&place)));

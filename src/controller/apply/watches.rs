@@ -213,7 +213,7 @@ pub(super) fn start(
     let related = RelatedEtcds::default();
     for kind in Kind::ALL {
         let keys: KeyFunction = match kind {
-            Kind::ConfigMap => index::recorded_clusters,
+            Kind::ConfigMap => config_map_keys,
             Kind::StatefulSet => host_path_keys,
             _ => |_| Vec::new(),
         };
@@ -294,6 +294,10 @@ fn pod_keys(pod: &DynamicObject) -> Vec<CacheKey> {
     belongs_to(pod).map(CacheKey::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
 }
 
+fn config_map_keys(map: &DynamicObject) -> Vec<CacheKey> {
+    belongs_to(map).map(CacheKey::Etcd).into_iter().chain(index::recorded_clusters(map)).collect()
+}
+
 fn task_keys(task: &DynamicObject) -> Vec<CacheKey> {
     etcd_of_task(task).map(CacheKey::Etcd).into_iter().chain([ALL_TASKS]).collect()
 }
@@ -313,7 +317,7 @@ fn etcd_of_task(task: &DynamicObject) -> Option<Name> {
 }
 
 /// Finds the Etcd that an object belongs to, by its labels.
-pub(super) fn belongs_to(object: &DynamicObject) -> Option<Name> {
+fn belongs_to(object: &DynamicObject) -> Option<Name> {
     Some((
         object.metadata.namespace.clone()?,
         object.metadata.labels.as_ref()?.get(PART_OF)?.clone(),

@@ -181,19 +181,16 @@ impl<'a> Secrets<'a> {
     ) -> Result<(), SecretError> {
         let server = self.pair(&names.server, names)?;
         let now = self.inputs.now;
-        for ordinal in 0..config.replicas.max(1) {
-            let hosts = match port {
-                Port::Peers => config
-                    .peer_urls(ordinal)
-                    .iter()
-                    .map(|url| MemberUrl::read(url).host())
-                    .collect(),
-                Port::Clients => vec![config.host(ordinal)],
-            };
-            server
-                .check_server(&hosts, now)
-                .map_err(|flaw| SecretError::from_flaw(&names.server, names, flaw))?;
-        }
+        let hosts = |ordinal| match port {
+            Port::Peers => {
+                config.peer_urls(ordinal).iter().map(|url| MemberUrl::read(url).host()).collect()
+            }
+            Port::Clients => vec![config.host(ordinal)],
+        };
+        let members: Vec<Vec<String>> = (0..config.replicas.max(1)).map(hosts).collect();
+        server
+            .check_servers(&members, now)
+            .map_err(|flaw| SecretError::from_flaw(&names.server, names, flaw))?;
 
         let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
         let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
