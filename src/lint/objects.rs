@@ -4,7 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{
+    ConfigMap, PersistentVolumeClaim, Pod, ResourceQuota, Secret, Service, ServiceAccount,
+};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -95,8 +100,7 @@ impl FileObject<'_> {
         !status.is_null() && *status != json!({})
     }
 
-    /// Rejects an object that the controller can't parse, and would treat as missing. No message
-    /// quotes a Secret.
+    /// Rejects an object that the controller can't parse. No message quotes a Secret.
     fn check_types(&self) -> Result<(), NoEtcd> {
         let value = &self.value;
         if ObjectMeta::deserialize(at(value, "metadata")).is_err() {
@@ -108,14 +112,23 @@ impl FileObject<'_> {
         if let Some((span, message)) = &self.mistyped_status {
             return Err(fail_at(self.source, *span, message));
         }
-        if *at(value, "apiVersion") != "v1" {
-            return Ok(());
-        }
 
-        let fault = match at(value, "kind").as_str() {
-            Some("Pod") => Pod::deserialize(value).err(),
-            Some("PersistentVolumeClaim") => PersistentVolumeClaim::deserialize(value).err(),
-            Some("Secret") if Secret::deserialize(value).is_err() => {
+        let [version, kind] =
+            ["apiVersion", "kind"].map(|it| at(value, it).as_str().unwrap_or_default());
+        let fault = match (version, kind) {
+            ("v1", "Pod") => Pod::deserialize(value).err(),
+            ("v1", "PersistentVolumeClaim") => PersistentVolumeClaim::deserialize(value).err(),
+            ("v1", "ConfigMap") => ConfigMap::deserialize(value).err(),
+            ("v1", "ResourceQuota") => ResourceQuota::deserialize(value).err(),
+            ("v1", "Service") => Service::deserialize(value).err(),
+            ("v1", "ServiceAccount") => ServiceAccount::deserialize(value).err(),
+            ("apps/v1", "StatefulSet") => StatefulSet::deserialize(value).err(),
+            ("policy/v1", "PodDisruptionBudget") => PodDisruptionBudget::deserialize(value).err(),
+            ("rbac.authorization.k8s.io/v1", "Role") => Role::deserialize(value).err(),
+            ("rbac.authorization.k8s.io/v1", "RoleBinding") => {
+                RoleBinding::deserialize(value).err()
+            }
+            ("v1", "Secret") if Secret::deserialize(value).is_err() => {
                 return Err(self.fail(
 "this Secret has a value of a wrong type: write base64 in data, and put numbers in stringData in \
  quotes",
@@ -127,7 +140,7 @@ impl FileObject<'_> {
 
         let fault = escaped(&shortened(&fault.to_string(), 200));
         Err(self.fail(&format!(
-            "this object has a value of a wrong type ({fault}): write it as kubectl get prints it"
+            "this {kind} has a value of a wrong type ({fault}): write it as kubectl get prints it"
         )))
     }
 

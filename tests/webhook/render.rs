@@ -159,6 +159,7 @@ fn unusable_files_are_named_and_give_no_output() {
         (good.replace("1,", "3,"), "two versions"),
         (good.replace("Etcd", "etcd"), "has no kind"),
         (format!("a: {}", "[".repeat(500)), "1.yaml:1:"),
+        (object("Service", "spec: {ports: 3}"), "this Service has a value of a wrong type"),
         (object("Pod", "spec: {containers: 3}"), "wrong type (invalid type: integer `3`"),
         (object("PersistentVolumeClaim", "status: Bound"), "wrong type"),
         (object("Secret", "stringData: {password: 1234}"), "put numbers in stringData in quotes"),

@@ -413,7 +413,8 @@ impl Collector<'_> {
             };
             inputs.quotas = match listed {
                 Err(error) if error.is_forbidden() => Vec::new(),
-                listed => listed?.iter().map(parse).collect::<Result<_, _>>()?,
+                // A quota belongs to no single Etcd, and the dry run of a pod still applies it.
+                listed => listed?.iter().filter_map(|quota| parse(quota).ok()).collect(),
             };
         }
 

@@ -301,6 +301,7 @@ fn explain_lost_cluster(observed: &Observed) -> Option<Stall> {
     let etcd = &observed.etcd;
     let is_lost = observed.is_joined()
         && observed.record.is_none()
+        && record_write(observed).is_none()
         && observed.target.pods > 0
         && etcd.status.other_voters.is_empty()
         && explain_unready_members(observed).is_empty();

@@ -78,9 +78,18 @@ fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
     }
     let Some(pod) = observed.pod(ordinal) else { return stall };
     match remedy_for_data(observed, pod) {
+        // The members can't tell intact data without a quorum from a damaged WAL.
+        Some(remedy) if let Some(recover) = recover_inherited(observed) => {
+            stall.instead(recover).or(remedy)
+        }
         Some(remedy) => stall.instead(remedy),
         None => stall.or(remedy_for_volume(observed, pod)),
     }
+}
+
+fn recover_inherited(observed: &Observed) -> Option<WayOut> {
+    observed.inherited_cluster()?;
+    Remedy::Recover.way_out(observed).ok()
 }
 
 /// Returns the stall of members whose cluster another Etcd has replaced without them.
@@ -143,7 +152,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     }
     let has_usable_data =
         |pod: &Pod| pod.has_data() && pod.wait_reason() != Some(WaitReason::DataLost);
-    if observed.pods.iter().any(has_usable_data) || observed.inherited_cluster().is_some() {
+    if observed.pods.iter().any(has_usable_data) {
         return recover;
     }
     let restore = backup_store(&observed.etcd).ok().map(|_| Remedy::Restore.way_out(observed));

@@ -9,14 +9,15 @@ use super::pod::Pod;
 use crate::base::member::{ClusterId, Volume, WaitReason};
 
 impl Derived {
-    /// Returns that cluster, once every volume is known to be empty or to have its data.
+    /// Returns that cluster, once every volume is known to be empty or to have its data. After a
+    /// cancelled operation, the cluster is recorded already.
     pub(crate) fn inherited_cluster(&self) -> Option<ClusterId> {
         let held: BTreeSet<ClusterId> = self.reports().flat_map(clusters).collect();
         let is_empty =
             |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
-        let is_proved = self.record.is_none()
-            && self.etcd.spec.source().is_none()
+        let is_proved = !self.is_joining()
             && self.missing_pod().is_none()
+            && self.pods.iter().any(is_empty)
             && self.pods.iter().all(|pod| is_empty(pod) || is_left_over(pod))
             && held.len() == 1;
         if is_proved { held.first().copied() } else { None }

@@ -230,7 +230,7 @@ fn cluster_on_too_few_earlier_volumes_is_recorded_only_for_a_recovery() {
     let mut world = with_one_earlier_volume(&[]);
     assert!(!world.settle().iter().any(is_record));
     let message = world.condition("Stalled").message;
-    assert!(message.ends_with("etcd-warden recover main -n shop"), "{message}");
+    assert!(message.contains("etcd-warden recover main -n shop. "), "{message}");
 
     world.request("it", &json!({"recover": {}}));
     let mut writes = Vec::new();
@@ -241,6 +241,19 @@ fn cluster_on_too_few_earlier_volumes_is_recorded_only_for_a_recovery() {
     }
     assert!(writes.iter().any(is_record), "{writes:?}");
     assert!(!writes.iter().any(|write| matches!(write, Write::RequestTask(..))), "{writes:?}");
+}
+
+#[test]
+fn recovery_from_an_earlier_volume_is_advised_again_after_it_was_cancelled() {
+    let mut world = with_one_earlier_volume(&[]);
+    let record = World::recorded(&three()).cluster_record().cloned();
+    world.objects.extend(record);
+    world.settle();
+    world.make();
+    world.settle();
+
+    let message = world.condition("Stalled").message;
+    assert!(message.contains("etcd-warden recover main -n shop. "), "{message}");
 }
 
 #[test]

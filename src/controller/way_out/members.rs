@@ -130,13 +130,11 @@ impl WayOut {
             return way_out;
         }
 
-        let instruction = format!(
+        way_out.prepared_by(&format!(
             "A new cluster needs more free space on {}: first enlarge the volumes with \
-             spec.storageCapacity. {}",
-            full.join(", "),
-            way_out.instruction()
-        );
-        way_out.saying(instruction)
+             spec.storageCapacity",
+            full.join(", ")
+        ))
     }
 
     /// Lets these source members leave without a comparison, with those that are named already.

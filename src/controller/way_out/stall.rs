@@ -10,6 +10,8 @@ use crate::controller::etcd::Etcd;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct WayOut {
     action: Action,
+    /// What must be done first. It stays at the beginning of the instruction.
+    preparation: String,
     instruction: String,
     command: Option<String>,
 }
@@ -32,12 +34,18 @@ impl WayOut {
     }
 
     fn new((instruction, command): Text, action: Action) -> Self {
-        Self { action, instruction, command }
+        Self { action, preparation: String::new(), instruction, command }
     }
 
     /// Replaces the instruction, for example to say when the action is right. The command stays.
     pub(crate) fn saying(self, instruction: impl Into<String>) -> Self {
-        Self { instruction: instruction.into(), ..self }
+        Self { instruction: self.preparation.clone() + &instruction.into(), ..self }
+    }
+
+    /// Puts a sentence with a further step before the instruction.
+    pub(super) fn prepared_by(self, step: &str) -> Self {
+        let instruction = self.instruction.clone();
+        Self { preparation: format!("{step}. "), ..self }.saying(instruction)
     }
 
     #[cfg(test)]
