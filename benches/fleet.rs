@@ -5,7 +5,8 @@
 //! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, its requests while
 //! the agents only renew their reports, how soon it notices a password, the cost of a restart, and
 //! the admission server's memory. `ETCDS=20,200` sets the sizes, and `SECRETS` the number of
-//! unrelated Secrets. It needs root, 16 GiB of memory and `tests/cluster/bed build`.
+//! unrelated Secrets. `PROGRAM` names another build of the controller. It needs root, 16 GiB of
+//! memory and `tests/cluster/bed build`.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -168,7 +169,7 @@ fn measure_idle(bed: &Bed, count: u32, controller: &Process, folder: &Path) -> f
     let rate = f64::from(requests.values().sum::<u32>()) / took.as_secs_f64();
     let cpu = cpu_seconds(controller) - cpu_before;
     println!(
-        "  idle for {took:.0?}, with one round of reports: {cpu:.1} CPU seconds, {rate:.2} \
+        "  idle for {took:.0?}, with one round of reports: {cpu:.2} CPU seconds, {rate:.2} \
          requests a second: {requests:?}"
     );
     rate
@@ -196,8 +197,11 @@ fn measure(count: u32) -> Figures {
         std::env::var("SECRETS").map_or(10_000, |count| count.parse().unwrap()),
         &[create_unrelated_secret],
     );
+    let program = std::env::var_os("PROGRAM");
+    let program = program.unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into());
     let start = || {
-        process::spawn_controller(
+        process::listen_as_controller(
+            process::isolated(&program, folder.path()),
             folder.path(),
             &["--kubeconfig", kubeconfig, "--agent-image", "etcd-warden:1"],
         )
@@ -227,7 +231,7 @@ fn measure(count: u32) -> Figures {
         done >= Some(count)
     });
     println!(
-        "  after a restart: {:.1} CPU seconds, {} MiB",
+        "  after a restart: {:.2} CPU seconds, {} MiB",
         cpu_seconds(&controller),
         peak(&controller)
     );

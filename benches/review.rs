@@ -1,6 +1,6 @@
-//! The CPU time that a review costs over TLS: here, in a webhook as one writes it with
-//! controller-runtime (`peer/`), and in two servers on the same stack that show the floor: one
-//! parses the review's JSON, and the other doesn't even do that.
+//! The CPU time that a review costs over TLS, alone and with all other calls of its request: here,
+//! in a webhook as one writes it with controller-runtime (`peer/`), and in two servers on the same
+//! stack that show the floor: one parses the review's JSON, and the other doesn't even do that.
 //!
 //! `cargo bench --bench review` needs Go for the webhook. Its ratios are in `docs/performance.md`.
 //! `PROGRAMS=/one/etcd-warden:/another/etcd-warden` compares these builds with the webhook instead.
@@ -25,22 +25,31 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use etcd_warden::Stage;
 use etcd_warden::admission::{self, NoReview, Outcome, Policy};
 use etcd_warden::internal::admission::timed_out;
 use etcd_warden::internal::server::Validator;
+use serde_json::Value;
 
 mod bodies;
 #[path = "../tests/support/mod.rs"]
 mod support;
 
-use support::client::on_each;
+use support::client::{on_each, post};
 use support::process;
 
 const CONNECTIONS: usize = 16;
 /// Reviews in one round, on all connections together.
-const REVIEWS: usize = 4_000;
+const REVIEWS: usize = 2_000;
 const ROUNDS: usize = 5;
+/// The flags that the manifests set. The benchmark's Etcds join a source without TLS.
+const SHIPPED_FLAGS: [&str; 4] = [
+    "--controller-user=controller",
+    "--audit-log=-",
+    "--audit-after-mutation",
+    "--rule-levels=require-tls=off",
+];
 /// Arguments with which this program is a server without rules.
 const PARSES: &str = "--parses";
 const CONSTANT: &str = "--constant";
@@ -54,7 +63,7 @@ struct Constant {
 impl Validator for Constant {
     fn review(&self, _: Stage, review: &[u8]) -> Result<Outcome, NoReview> {
         if self.parses {
-            std::hint::black_box(serde_json::from_slice::<serde_json::Value>(review)?);
+            std::hint::black_box(serde_json::from_slice::<Value>(review)?);
         }
 
         let body = br#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","response":{"uid":"705ab4f5-6393-11e8-b7cc-42010a800002","allowed":true}}"#;
@@ -85,11 +94,20 @@ impl Validator for Constant {
     }
 }
 
+/// One call of a webhook, and whether its answer allows the request.
+struct Call {
+    path: &'static str,
+    review: String,
+    is_allowed: bool,
+}
+
 /// A server in a process of its own.
 struct Server {
     name: String,
     https: SocketAddr,
     process: Child,
+    /// Whether it is also registered as a mutating webhook.
+    mutates: bool,
 }
 
 impl Drop for Server {
@@ -105,7 +123,8 @@ impl Server {
         let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        Self { name: name.to_owned(), https: line.trim().parse().expect("an address"), process }
+        let https = line.trim().parse().expect("an address");
+        Self { name: name.to_owned(), https, process, mutates: false }
     }
 
     /// Returns the CPU time that the process has used, in seconds.
@@ -125,26 +144,70 @@ impl Server {
         line.split_whitespace().nth(1).unwrap().parse().unwrap()
     }
 
-    /// Sends reviews, and returns the microseconds of CPU time that each one costs the server.
-    async fn cost(&self, ca: &Path, review: &Arc<str>, allowed: bool) -> f64 {
+    /// Returns the one call of `/validate`.
+    fn single_call(&self, review: &str, is_valid: bool) -> Vec<Call> {
+        let is_allowed = is_valid || self.name.ends_with("no rules");
+        vec![Call { path: "/validate", review: review.to_owned(), is_allowed }]
+    }
+
+    /// Returns the calls that the API server makes for a request. It calls `/mutate` again while
+    /// the object has a mark that asks for that.
+    async fn all_calls(&self, ca: &Path, review: &str, is_valid: bool) -> Vec<Call> {
+        let mut calls = Vec::new();
+        let mut review: Value = serde_json::from_str(review).unwrap();
+        let mut is_mutating = self.mutates;
+        while is_mutating {
+            let text = review.to_string();
+            let answer = post(self.https, ca, "/mutate", &text).await;
+            calls.push(Call { path: "/mutate", review: text, is_allowed: answer.allowed() });
+            if !answer.allowed() {
+                assert!(!is_valid, "{}", answer.body);
+                return calls;
+            }
+
+            let object = &mut review["request"]["object"];
+            let answer: Value = serde_json::from_str(&answer.body).unwrap();
+            if let Some(patch) = answer["response"]["patch"].as_str() {
+                let patch = BASE64_STANDARD.decode(patch).unwrap();
+                let patch: json_patch::Patch = serde_json::from_slice(&patch).unwrap();
+                json_patch::patch(object, &patch).unwrap();
+            }
+            let mark = object["metadata"]["selfLink"].as_str().unwrap_or_default();
+            is_mutating = mark.ends_with("/found") || mark.ends_with("/deferred");
+        }
+
+        calls.extend(self.single_call(&review.to_string(), is_valid));
+        calls
+    }
+
+    /// Makes the calls `count` times, and returns the server's microseconds of CPU time for once.
+    async fn cost(&self, ca: &Path, calls: &Arc<Vec<Call>>, count: usize) -> f64 {
         let before = self.cpu();
         on_each(self.https, ca, CONNECTIONS, |_, mut client| {
-            let review = Arc::clone(review);
+            let calls = Arc::clone(calls);
             async move {
-                for _ in 0..REVIEWS / CONNECTIONS {
-                    let answer = client.post("/validate", &review).await.unwrap();
+                for call in (0..count / CONNECTIONS).flat_map(|_| calls.iter()).collect::<Vec<_>>()
+                {
+                    let answer = client.post(call.path, &call.review).await.unwrap();
                     assert_eq!(answer.status, 200);
-                    assert_eq!(
-                        answer.body.contains(r#""allowed":true"#),
-                        allowed,
-                        "{}",
-                        answer.body
-                    );
+                    let is_allowed = answer.body.contains(r#""allowed":true"#);
+                    assert_eq!(is_allowed, call.is_allowed, "{}", answer.body);
                 }
             }
         })
         .await;
-        (self.cpu() - before) * 1e6 / REVIEWS as f64
+        (self.cpu() - before) * 1e6 / count as f64
+    }
+
+    /// Returns the most memory that a large review on each connection takes, in kB.
+    async fn peak_memory(&self, ca: &Path) -> f64 {
+        let calls = Arc::new(self.single_call(&bodies::large(), true));
+        let mut load = std::pin::pin!(self.cost(ca, &calls, 10 * CONNECTIONS));
+        let mut peak = 0.0;
+        while tokio::time::timeout(Duration::from_millis(1), &mut load).await.is_err() {
+            peak = self.memory().max(peak);
+        }
+        peak
     }
 }
 
@@ -207,6 +270,7 @@ async fn main() {
             name: name.to_owned(),
             https: process.https,
             process: std::mem::replace(&mut process.child, placeholder),
+            mutates: true,
         }
     };
 
@@ -218,18 +282,8 @@ async fn main() {
 
     let mut servers = Vec::new();
     for program in std::env::split_paths(&programs) {
-        for flags in [&[][..], &["--controller-user", "controller"]] {
-            let name = format!(
-                "{} {}",
-                program.file_name().unwrap().display(),
-                flags.first().unwrap_or(&"")
-            );
-            servers.push(own(
-                &name,
-                &program,
-                &[flags, &["--audit-log", &format!("{}.log", servers.len())]].concat(),
-            ));
-        }
+        let name = program.file_name().unwrap().display().to_string();
+        servers.push(own(&name, &program, &SHIPPED_FLAGS));
     }
 
     if others.is_none() {
@@ -240,20 +294,43 @@ async fn main() {
     }
 
     servers.push(peer(at));
-    compare(&servers, &at.join("certs/ca.crt")).await;
+    let ca = at.join("certs/ca.crt");
+    compare(&servers, &ca, Extent::Review).await;
+    compare(&servers, &ca, Extent::Request).await;
+
+    let peer = servers[servers.len() - 1].peak_memory(&ca).await;
+    println!("peak memory for {CONNECTIONS} reviews of 490 KB at once");
+    for server in &servers[..servers.len() - 1] {
+        let peak = server.peak_memory(&ca).await;
+        println!("{:<30}{peak:6.0} kB × {:.2}", server.name, peak / peer);
+    }
+}
+
+/// What is measured.
+#[derive(Clone, Copy, strum::Display)]
+enum Extent {
+    /// One call of `/validate`.
+    #[strum(to_string = "CPU time of a review")]
+    Review,
+    /// All calls for one request to the API server.
+    #[strum(to_string = "CPU time of a whole request")]
+    Request,
 }
 
 /// Measures the servers in turns, and prints their ratios to the last one.
-async fn compare(servers: &[Server], ca: &Path) {
-    let reviews: Vec<(&str, Arc<str>)> =
-        bodies::usual().into_iter().map(|(name, body)| (name, body.into())).collect();
+async fn compare(servers: &[Server], ca: &Path, extent: Extent) {
+    let reviews = bodies::usual();
     let mut costs = vec![vec![Vec::new(); reviews.len()]; servers.len()];
     let mut memory = vec![Vec::new(); servers.len()];
     for _ in 0..=ROUNDS {
-        for (column, (name, body)) in reviews.iter().enumerate() {
+        for (column, (name, review)) in reviews.iter().enumerate() {
+            let is_valid = !name.ends_with("rejected");
             for (row, server) in servers.iter().enumerate() {
-                let allowed = server.name.ends_with("no rules") || !name.ends_with("rejected");
-                costs[row][column].push(server.cost(ca, body, allowed).await);
+                let calls = match extent {
+                    Extent::Review => server.single_call(review, is_valid),
+                    Extent::Request => server.all_calls(ca, review, is_valid).await,
+                };
+                costs[row][column].push(server.cost(ca, &Arc::new(calls), REVIEWS).await);
                 memory[row].push(server.memory());
             }
         }
@@ -264,11 +341,7 @@ async fn compare(servers: &[Server], ca: &Path) {
     let peak = |sizes: &[f64]| sizes.iter().copied().fold(0.0, f64::max);
     let peer = servers.len() - 1;
     let names: Vec<String> = reviews.iter().map(|(name, _)| format!("{name:>16}")).collect();
-    println!(
-        "{:<30}{}  peak memory, and its last round ÷ its second",
-        "CPU time of a review",
-        names.join(" ")
-    );
+    println!("{:<30}{}  peak memory, and its last round ÷ its second", extent, names.join(" "));
 
     for (row, server) in servers.iter().enumerate() {
         let cell = |column| {

@@ -164,3 +164,9 @@ pub(crate) fn all() -> Vec<(&'static str, String)> {
     ]
     .concat()
 }
+
+/// Returns a CREATE of 490 KB.
+#[allow(dead_code, reason = "one benchmark uses it")]
+pub(crate) fn large() -> String {
+    reviews::create(&with_managed_fields(ten_members(), 490_000)).to_string()
+}

@@ -14,15 +14,32 @@ use crate::controller::way_out::{Action, Cause, Command, Edit, ObjectChange, Sta
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
 use crate::etcd::{ALLOW_QUORUM_LOSS, OwnedStatus, RESTORE, RESTORE_PREFIX};
 
+/// The steps, ten a second, within which a starting member reports.
+const START_STEPS: usize = 100;
+
 impl Run {
-    /// Checks that each member that isn't ready reports why.
-    pub(super) fn check_waits(&self) {
-        let world = &mut *self.world.borrow_mut();
-        for pod in world.sites.iter().flat_map(Kubernetes::read_pods).collect::<Vec<_>>() {
-            if pod.waits_for().is_none() && !pod.is_ready {
-                world.violation(format!("{} isn't ready, and doesn't say why", pod.name));
+    /// Checks that each member that isn't ready reports why. A member whose etcd is starting at this
+    /// very step has a moment for that.
+    pub(super) fn check_waits(&mut self) {
+        let mut silent = self.list_silent_pods();
+        for _ in 0..START_STEPS {
+            if silent.is_empty() {
+                return;
             }
+            self.step();
+            let still = self.list_silent_pods();
+            silent.retain(|pod| still.contains(pod));
         }
+
+        for pod in silent {
+            self.world.borrow_mut().violation(format!("{pod} isn't ready, and doesn't say why"));
+        }
+    }
+
+    fn list_silent_pods(&self) -> Vec<String> {
+        let world = self.world.borrow();
+        let pods = world.sites.iter().flat_map(Kubernetes::read_pods);
+        pods.filter(|pod| pod.waits_for().is_none() && !pod.is_ready).map(|pod| pod.name).collect()
     }
 
     /// Carries out the first way out that applies, in any Etcd. Returns `false` if none does.

@@ -94,7 +94,11 @@ pub fn spawn_program_on(
 
 /// Starts a controller and waits until it listens. It only listens for probes.
 pub fn spawn_controller(directory: &Path, arguments: &[&str]) -> Process {
-    let mut command = command(directory);
+    listen_as_controller(command(directory), directory, arguments)
+}
+
+/// Starts a command that runs a controller, such as another build.
+pub fn listen_as_controller(mut command: Command, directory: &Path, arguments: &[&str]) -> Process {
     command
         .args(["controller", "--probes-listen", "127.0.0.1:0", "--log-format", "json"])
         .args(arguments);

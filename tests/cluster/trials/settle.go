@@ -13,6 +13,8 @@ const (
 	remedyTime = 90 * time.Second
 	// The kubelet waits up to five minutes before it starts a crashed container again.
 	backOffTime = 6 * time.Minute
+	// By the manual, the status relies on a report for six and a half minutes.
+	reportTime = 7 * time.Minute
 )
 
 // readyPods names the members' pods that are ready, each with its revision.
@@ -65,7 +67,8 @@ func (t *trial) settle() bool {
 		case hindered != nil && idle > 2*stableTime && !t.shouldHaveData():
 			t.stall("the actions have destroyed the data", obstacleOf(hindered))
 			return false
-		case admin.hasSeenStall && hindered.is("Stalled") && idle > remedyTime && (idle > backOffTime || !t.waitsForKubelet()):
+		case admin.hasSeenStall && hindered.is("Stalled") && idle > remedyTime && (idle > backOffTime || !t.waitsForKubelet()) &&
+			(idle > reportTime || !t.hasSilentAgent()):
 			t.judgeStall(obstacleOf(hindered), admin.shown)
 			return false
 		case clock() > deadline+staleTime, clock() > deadline && !t.isGreen() && admin.obstacle == "":
@@ -77,6 +80,11 @@ func (t *trial) settle() bool {
 }
 
 func (t *trial) shouldHaveData() bool { return !t.isDestroyed.Load() || t.ledger.clone().backedUp > 0 }
+
+// hasSilentAgent reports whether a member is cut off from the API server, so that the status may still show its last report.
+func (t *trial) hasSilentAgent() bool {
+	return slices.ContainsFunc(t.members(), func(pod object) bool { return t.faults.haveCause(pod.name(), apiServerCause) })
+}
 
 // waitsForKubelet reports whether a member without a fault has yet to be started again.
 func (t *trial) waitsForKubelet() bool {
