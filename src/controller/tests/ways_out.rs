@@ -288,3 +288,20 @@ fn advice_to_recover_names_the_volumes_without_room_for_it() {
     assert!(advice.contains("space on main-1: first enlarge"), "{advice}");
     assert!(advice.ends_with("recover main -n shop --lost src-0,src-1,src-2"), "{advice}");
 }
+
+#[test]
+fn voter_that_serves_in_another_etcd_is_not_to_be_removed() {
+    let mut world = joined();
+    set_unhealthy(&mut world, 3, true);
+    let advice = |world: &World| {
+        let derived = Derived::new(world.clone());
+        crate::controller::way_out::Stall::find_down_voters(&derived, "it waits")
+            .unwrap()
+            .to_string()
+    };
+    assert!(advice(&world).ends_with("member remove 3"), "{}", advice(&world));
+
+    let serving = vec!["src-0".to_owned()];
+    world.related_etcds = vec![RelatedEtcd { serving, ..RelatedEtcd::default() }];
+    assert_eq!(advice(&world), "it waits. Start src-0, or repair the network");
+}

@@ -51,8 +51,10 @@ impl Stall {
         let (id, name) = down.first_key_value()?;
         let start = WayOut::repair(Cause::Voters(down.values().cloned().collect()));
 
+        // On an overloaded node, a member can miss a check and still answer its own agent.
+        let serves = observed.related_etcds.iter().any(|related| related.serving.contains(name));
         // If members differ, the right copy may be on that voter.
-        let can_remove = has_quorum(observed) && observed.difference().is_none();
+        let can_remove = has_quorum(observed) && observed.difference().is_none() && !serves;
         let remove = WayOut::run(&observed.etcd, Command::RemoveMember(*id))
             .saying(format!("If {name} is gone for good, remove it"));
         Some(
