@@ -98,10 +98,10 @@ impl ReviewRequest<'_> {
             namespace,
             name,
             user: self.user,
-            object: &new,
-            old_object: &old,
+            object: new,
+            old_object: old,
         };
-        Ok(Review { body: request.to_review(), note })
+        Ok(Review { body: request.into_review(), note })
     }
 
     fn describe_ignored(&self, manifest: &Value, old: &Value) -> Option<&'static str> {

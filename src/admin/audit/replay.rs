@@ -199,10 +199,10 @@ fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> 
         namespace: &entry.object.namespace,
         name: &entry.object.name,
         user: &entry.user.name,
-        object: &object,
-        old_object: &old_object,
+        object,
+        old_object,
     };
-    let mut review = request.to_review();
+    let mut review = request.into_review();
 
     // A record has no options, but only this policy breaks that rule.
     if entry.rules().contains(&ORPHAN_DELETE) {

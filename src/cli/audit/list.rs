@@ -8,7 +8,8 @@ use std::time::Duration;
 use clap::ValueEnum;
 
 use crate::admin::audit::query::{Entry, Newest, Recorded};
-use crate::cli::format::{json_line, printable_yaml};
+use crate::base::text::printable_json;
+use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
 use crate::cli::{Failure, failed};
 use crate::webhook::audit::Stage;
@@ -197,9 +198,9 @@ impl Printer {
         written(match self {
             Self::Table(table) => table.row(short_row(&recorded.entry)),
             Self::Wide(table) => table.row(wide_row(&recorded.entry)),
-            Self::Json(out) => {
-                out.write_all(json_line(recorded.without_credentials().line()).as_bytes())
-            }
+            Self::Json(out) => out
+                .write_all(&printable_json(recorded.without_credentials().line()))
+                .and_then(|()| writeln!(out)),
             Self::Yaml(out) => write!(
                 out,
                 "---

@@ -13,12 +13,12 @@ pub(crate) struct EtcdRequest<'r> {
     pub(crate) namespace: &'r str,
     pub(crate) name: &'r str,
     pub(crate) user: &'r str,
-    pub(crate) object: &'r Value,
-    pub(crate) old_object: &'r Value,
+    pub(crate) object: Value,
+    pub(crate) old_object: Value,
 }
 
 impl EtcdRequest<'_> {
-    pub(crate) fn to_review(&self) -> Value {
+    pub(crate) fn into_review(self) -> Value {
         let mut request = json!({
             "uid": self.uid,
             "kind": {"group": GROUP, "version": VERSION, "kind": etcd::KIND},
@@ -28,13 +28,18 @@ impl EtcdRequest<'_> {
             "namespace": self.namespace,
             "operation": self.operation,
             "userInfo": {"username": self.user},
-            "object": self.object,
-            "oldObject": self.old_object,
         });
 
+        // `json!` would copy the objects.
         if let Value::Object(fields) = &mut request {
+            fields.insert("object".to_owned(), self.object);
+            fields.insert("oldObject".to_owned(), self.old_object);
             fields.retain(|_, field| !field.is_null());
         }
-        json!({"apiVersion": API_VERSION, "kind": KIND, "request": request})
+        Value::from_iter([
+            ("apiVersion", API_VERSION.into()),
+            ("kind", KIND.into()),
+            ("request", request),
+        ])
     }
 }

@@ -116,13 +116,16 @@ impl Recorded {
 
     /// Returns the whole record, unless an earlier release has left an evident credential in it.
     pub(crate) fn without_credentials(&self) -> Cow<'_, Self> {
+        if earlier::has_filtered_objects(&self.line) {
+            return Cow::Borrowed(self);
+        }
         self.redacted_if(evident::has_lost_credential)
     }
 
     fn redacted_if(&self, is_needed: fn(&Value, &Value) -> bool) -> Cow<'_, Self> {
         let record = parse_value(&String::from_utf8_lossy(&self.line));
         let redacted = earlier::redact(&record);
-        if redacted == record || !is_needed(&record, &redacted) {
+        if !is_needed(&record, &redacted) || redacted == record {
             return Cow::Borrowed(self);
         }
 

@@ -3,7 +3,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use serde::Deserialize as _;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::fields::is_garbled;
@@ -15,6 +16,21 @@ use crate::webhook::audit::{Before, restored};
 
 /// Number of quotation marks in a message between which a whole value is looked for.
 const MARKS_MAX: usize = 32;
+
+/// Whether the filter would leave the objects of a record as they are. That takes a fraction of the
+/// time of [`redact`]. A record with stored values never counts.
+pub(crate) fn has_filtered_objects(line: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    #[serde(bound = "Tree<'a>: Deserialize<'de>")]
+    struct Objects<'a> {
+        manifest: Tree<'a>,
+        #[serde(default)]
+        before: Vec<IgnoredAny>,
+    }
+
+    let Ok(Objects { manifest, before }) = serde_json::from_slice(line) else { return false };
+    before.is_empty() && Redacted::new(manifest.clone(), None).manifest == Some(manifest)
+}
 
 /// Returns a record with only the values that the server records today.
 pub(crate) fn redact(former: &Value) -> Value {
