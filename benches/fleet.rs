@@ -48,8 +48,8 @@ const CORE: &str = "/api/v1/namespaces/default";
 const STARTED: &str = "2026-12-01T00:00:00Z";
 const THREADS: usize = 4;
 const BATCH: usize = 5;
-/// Longer than any interval at which the controller would poll Secrets.
-const IDLE: Duration = Duration::from_mins(1);
+/// The time in which each agent renews its report once.
+const IDLE: Duration = Duration::from_mins(5);
 /// The controller's user, by which the audit log tells its requests from the script's.
 const USER: &str = "fleet-controller";
 /// The goals: mebibytes, CPU time per Etcd as a multiple of that in the smallest fleet, and idle
@@ -148,12 +148,21 @@ fn for_all(bed: &Bed, count: u32, steps: &[fn(&Api, &str)]) {
 
 /// Returns the requests a second while the agents only renew their reports.
 fn measure_idle(bed: &Bed, count: u32, controller: &Process, folder: &Path) -> f64 {
+    // The first report with a time is news.
+    for_all(bed, count, &[renew::<0>, renew::<1>, renew::<2>]);
+    std::thread::sleep(Duration::from_secs(5));
+
     let log = folder.join("requests.log");
     let offset = usize::try_from(log.metadata().unwrap().len()).unwrap();
     let cpu_before = cpu_seconds(controller);
     let began = Instant::now();
-    for_all(bed, count, &[renew]);
-    std::thread::sleep(IDLE.saturating_sub(began.elapsed()));
+    // Members have started at different times, and so they report.
+    for (third, renew) in (1..).zip([renew::<0>, renew::<1>, renew::<2>]) {
+        for_all(bed, count, &[renew]);
+        std::thread::sleep((IDLE * third / 3).saturating_sub(began.elapsed()));
+    }
+    // A reconciliation that is due after exactly five minutes counts, too.
+    std::thread::sleep(Duration::from_secs(5));
 
     let took = began.elapsed();
     let mut requests = BTreeMap::<String, u32>::new();
@@ -391,14 +400,18 @@ fn form(api: &Api, name: &str) {
 /// Changes the report of each member, given the annotations of its pod.
 fn change_reports(api: &Api, name: &str, change: impl Fn(&mut Value, &Value)) {
     for ordinal in 0..3 {
-        let path = format!("{CORE}/pods/{name}-{ordinal}");
-        let annotations = api.get(&path).body["metadata"]["annotations"].take();
-        let mut report: Value =
-            serde_json::from_str(annotations[MEMBER_REPORT].as_str().unwrap()).unwrap();
-        change(&mut report, &annotations);
-        let change = json!({"metadata": {"annotations": {MEMBER_REPORT: report.to_string()}}});
-        api.merge(&format!("{path}/status"), &change).ok();
+        change_report(api, name, ordinal, &change);
     }
+}
+
+fn change_report(api: &Api, name: &str, ordinal: u32, change: impl Fn(&mut Value, &Value)) {
+    let path = format!("{CORE}/pods/{name}-{ordinal}");
+    let annotations = api.get(&path).body["metadata"]["annotations"].take();
+    let mut report: Value =
+        serde_json::from_str(annotations[MEMBER_REPORT].as_str().unwrap()).unwrap();
+    change(&mut report, &annotations);
+    let change = json!({"metadata": {"annotations": {MEMBER_REPORT: report.to_string()}}});
+    api.merge(&format!("{path}/status"), &change).ok();
 }
 
 fn enable_authentication(api: &Api, name: &str) {
@@ -435,8 +448,8 @@ fn answer_request(api: &Api, name: &str) -> bool {
 
 /// Renews the members' reports. The first ones have no time, since this script is too slow to keep
 /// them valid.
-fn renew(api: &Api, name: &str) {
-    change_reports(api, name, |report, _| {
+fn renew<const ORDINAL: u32>(api: &Api, name: &str) {
+    change_report(api, name, ORDINAL, |report, _| {
         report["stamp"] =
             json!({"written": jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()});
     });

@@ -21,6 +21,7 @@ use super::observe::{Derived, Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
 use super::status::stall::find_obstacle;
 use super::status::{EtcdEvent, events, status, takeover_phase, takeover_status};
+use crate::base::member::stamp::RENEWED;
 use crate::etcd::{ConditionType, Operation, OwnedCondition, OwnedStatus};
 
 /// How soon an Etcd is reconciled again during a takeover. Objects of etcd-druid aren't watched.
@@ -58,6 +59,9 @@ pub(crate) struct Reconciled {
     pub(super) untried: Vec<Untried>,
     /// When time alone may change the decision.
     pub(super) again: Duration,
+    /// For how long the decision holds if the members only renew their reports. `None` unless the
+    /// Etcd is settled.
+    pub(super) rest: Option<Duration>,
     pub(super) waits: Waits,
     /// What the condition `Stalled` shows, for the model.
     #[cfg(test)]
@@ -123,7 +127,7 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
     }
 
     let events = events(&observed, &status, &plan);
-    let again = requeue_after(&observed, &plan, &status);
+    let (again, rest) = requeue_after(&observed, &plan, &status);
     let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();
     let least = if observed.security.is_changed || stops_pods {
         Risk::Irreversible
@@ -137,6 +141,7 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
         record,
         events,
         untried,
+        rest,
         #[cfg(test)]
         hindrance,
         ..Reconciled::new(observed.derived.into_etcd(), plan, status, risk, again)
@@ -197,6 +202,7 @@ impl Reconciled {
             risk,
             untried: Vec::new(),
             again,
+            rest: None,
             waits,
             #[cfg(test)]
             hindrance: None,
@@ -272,8 +278,13 @@ fn lacks_pod(observed: &Derived) -> bool {
     is_short && observed.etcd.status.find(ConditionType::Ready).is_some_and(is_late)
 }
 
-/// Returns when the Etcd is reconciled again, unless a watch brings a change before.
-fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
+/// Returns when the Etcd is reconciled again, unless a watch brings a change before, and
+/// [`Reconciled::rest`].
+fn requeue_after(
+    observed: &Observed,
+    plan: &Plan,
+    status: &OwnedStatus,
+) -> (Duration, Option<Duration>) {
     let of_mechanisms = plan.open().map(|(mechanism, progress)| match mechanism {
         Mechanism::Bootstrap | Mechanism::Return | Mechanism::Rollout if !observed.has_members => {
             REQUEUE_STARTING
@@ -304,10 +315,18 @@ fn requeue_after(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Dura
         times.extend(observed.pods.iter().filter_map(|pod| observed.time_to_reconnect(pod)));
     }
 
+    // No watch wakes an Etcd for the pods of a related one.
+    let is_settled = times.is_empty() && observed.related_etcds.is_empty();
+
+    let deadlines =
+        plan.waits.time_to_deadline(observed.now).into_iter().chain(time_to_renewal(observed));
+    times.extend(deadlines.map(|left| left + REQUEUE_AT_WORK));
+    // Schedules and maintenance windows are checked at least as often as one member reports.
+    let rest =
+        is_settled.then(|| times.iter().copied().fold(RENEWED.unsigned_abs(), Duration::min));
+
     let expiries =
         observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
-    let deadlines =
-        expiries.chain(plan.waits.time_to_deadline(observed.now)).chain(time_to_renewal(observed));
-    times.extend(deadlines.map(|left: Duration| left + REQUEUE_AT_WORK));
-    times.into_iter().fold(REQUEUE_IDLE, Duration::min)
+    times.extend(expiries.map(|left: Duration| left + REQUEUE_AT_WORK));
+    (times.into_iter().fold(REQUEUE_IDLE, Duration::min), rest)
 }

@@ -17,6 +17,7 @@ mod reconciler;
 mod recorder;
 mod related_etcds;
 mod requests;
+mod rests;
 mod secrets;
 mod takeover;
 mod tolerant;

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use jiff::Timestamp;
 use kube::Client;
 use kube::core::DynamicObject;
 use kube::runtime::controller::Action;
@@ -104,6 +105,11 @@ impl Reconciler {
             return Ok(Action::requeue(UNLISTED_REQUEUE_DELAY));
         }
 
+        let began = Timestamp::now();
+        if let Some(remaining) = self.watches.rests.remaining_or_begin(&name, began) {
+            return Ok(Action::requeue(remaining));
+        }
+
         let mut memory = self.with_memory(&name, |_, memory| memory.clone());
         let mut session = EtcdReconciler::new(self, &name);
         let again = Box::pin(reconcile(&mut session, &mut memory)).await;
@@ -124,11 +130,15 @@ impl Reconciler {
                 if !time.is_zero() {
                     self.with_memory(&name, |backoff, _| backoff.succeeded());
                 }
-                Ok(Action::requeue(if lookups.must_poll(&name) {
-                    time.min(POLL_INTERVAL)
-                } else {
-                    time
-                }))
+                if lookups.must_poll(&name) {
+                    return Ok(Action::requeue(time.min(POLL_INTERVAL)));
+                }
+
+                let Some(rest) = session.rest.filter(|_| !time.is_zero()) else {
+                    return Ok(Action::requeue(time));
+                };
+                self.watches.rests.rest(&name, began.checked_add(rest).unwrap_or(began));
+                Ok(Action::requeue(time.min(rest)))
             }
             Again::After(_) | Again::Never => {
                 self.forget(&name);
@@ -190,13 +200,15 @@ pub(super) struct EtcdReconciler<'a> {
     scope: LockScope,
     /// Whether the finalizer was removed, after which no reconciliation may follow.
     is_released: bool,
+    /// [`Reconciled::rest`] of the last decision.
+    rest: Option<Duration>,
 }
 
 impl<'a> EtcdReconciler<'a> {
     pub(super) fn new(reconciler: &'a Reconciler, name: &'a Name) -> Self {
         let (namespace, _) = name;
         let api = Namespaced { client: &reconciler.client, namespace };
-        Self { reconciler, api, name, scope: LockScope::new(), is_released: false }
+        Self { reconciler, api, name, scope: LockScope::new(), is_released: false, rest: None }
     }
 }
 
@@ -244,6 +256,7 @@ impl Environment for EtcdReconciler<'_> {
 
         self.scope.extend(lock_scope(&inputs));
         let outcome = decide(inputs);
+        self.rest = outcome.rest;
         if matches!(
             UpgradeState::from_upgrade(outcome.status.upgrade.as_ref()),
             None | Some(UpgradeState::Waiting)

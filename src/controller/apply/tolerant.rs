@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use kube::Resource;
-use kube::core::{ApiResource, DynamicObject, DynamicResourceScope, ObjectMeta};
+use kube::core::{ApiResource, DynamicObject, DynamicResourceScope, ObjectMeta, TypeMeta};
 use kube::runtime::watcher::Event;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -33,18 +33,28 @@ impl<const ONLY_METADATA: bool> Tolerant<ONLY_METADATA> {
 impl<'de, const ONLY_METADATA: bool> Deserialize<'de> for Tolerant<ONLY_METADATA> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let raw = Box::<RawValue>::deserialize(deserializer)?;
-        let whole = serde_json::from_str(raw.get());
-        whole
-            .or_else(|_| serde_json::from_value(read_parts(&raw)))
-            .map(Self)
-            .map_err(D::Error::custom)
+        read_object(&raw).map(Self).map_err(D::Error::custom)
     }
+}
+
+/// Builds the object from its parts, since `DynamicObject`'s own parser copies all of them twice.
+fn read_object(raw: &RawValue) -> Result<DynamicObject, serde_json::Error> {
+    let mut data = read_parts(raw);
+    let mut take = |name| data.as_object_mut().and_then(|parts| parts.remove(name));
+    let metadata = serde_json::from_value(take("metadata").unwrap_or_default())?;
+    let types = match (take("apiVersion"), take("kind")) {
+        (Some(Value::String(api_version)), Some(Value::String(kind))) => {
+            Some(TypeMeta { api_version, kind })
+        }
+        _ => None,
+    };
+    Ok(DynamicObject { types, metadata, data })
 }
 
 /// Parses each field of an object by itself.
 fn read_parts(object: &RawValue) -> Value {
     let parts: BTreeMap<String, &RawValue> = serde_json::from_str(object.get()).unwrap_or_default();
-    // `managedFields` is nested as deeply as the spec.
+    // No cache keeps `managedFields`, which is nested as deeply as the spec.
     let parts = parts.into_iter().filter(|(name, _)| name != "managedFields");
     parts.map(|(name, raw)| (name.clone(), read_part(&name, raw))).collect()
 }

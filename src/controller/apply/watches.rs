@@ -5,9 +5,10 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::future::ready;
 use futures_util::stream::{BoxStream, iter, select_all};
+use futures_util::{StreamExt, TryStreamExt as _};
+use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use kube::Client;
 use kube::core::DynamicObject;
@@ -24,6 +25,7 @@ use super::cache::{Cache, CacheKey, FirstList, KeyFunction, Name, name_of};
 use super::client::etcds;
 use super::feed::{CacheChange, Feed};
 use super::lookups::Lookups;
+use super::rests::{ReportingPod, Rests};
 use super::watcher::Watcher;
 use super::{index, phase_metrics, upgrades};
 use crate::base::member::{MEMBER_REPORT, Report, SeenStarts};
@@ -31,7 +33,7 @@ use crate::controller::apply::health::Health;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
 use crate::controller::typed::PodLike as _;
-use crate::controller::typed::parse;
+use crate::controller::typed::{MetadataExt as _, parse};
 use crate::etcd::namespaces::{Namespaces, WatchScope};
 
 /// How often the first lists are checked for their end.
@@ -52,6 +54,7 @@ pub(super) struct Watches {
     /// The members' PVCs, which bear the labels of their StatefulSet's selector.
     pub(super) claims: Arc<Cache>,
     pub(super) last_reports: LastReports,
+    pub(super) rests: Rests,
     pub(super) ops_tasks: Arc<Cache>,
     pub(super) related: RelatedEtcds,
     pub(super) lookups: Arc<Lookups>,
@@ -217,7 +220,7 @@ pub(super) fn start(
             Kind::StatefulSet => host_path_keys,
             _ => |_| Vec::new(),
         };
-        let (cache, changes) = ours.watch(Resource::Object(kind), keys, belongs_to, ignore);
+        let (cache, changes) = ours.watch(Resource::Object(kind), keys, belongs_to, always_wake);
         objects.insert(kind, cache);
         streams.push(if kind == Kind::PodDisruptionBudget {
             related.follow(changes)
@@ -227,11 +230,12 @@ pub(super) fn start(
     }
 
     let last_reports = LastReports::default();
-    let (pods, changes) = watch_pods(&ours, last_reports.clone());
+    let rests = Rests::default();
+    let (pods, changes) = watch_pods(&ours, last_reports.clone(), rests.clone());
     streams.push(changes);
-    let (claims, changes) = ours.watch(Resource::Claim, |_| Vec::new(), belongs_to, ignore);
+    let (claims, changes) = ours.watch(Resource::Claim, |_| Vec::new(), belongs_to, always_wake);
     streams.push(changes);
-    let (ops_tasks, changes) = all.watch(Resource::Task, task_keys, etcd_of_task, ignore);
+    let (ops_tasks, changes) = all.watch(Resource::Task, task_keys, etcd_of_task, always_wake);
     streams.push(changes);
 
     let watches = Watches {
@@ -241,13 +245,18 @@ pub(super) fn start(
         pods,
         claims,
         last_reports,
+        rests: rests.clone(),
         ops_tasks,
         related,
         lookups,
         namespaces: namespaces.clone(),
         ready: OnceCell::new(),
     };
-    (watches, select_all(streams).boxed())
+    let requests = select_all(streams).inspect_ok(move |request| {
+        let ObjectRef { namespace, name, .. } = &request.obj_ref;
+        rests.wake(&(namespace.clone().unwrap_or_default(), name.clone()));
+    });
+    (watches, requests.boxed())
 }
 
 /// Watches the Etcds, keeps their `names` up to date, and drops the lookups of a deleted Etcd.
@@ -269,6 +278,7 @@ fn watch_etcds(
                 names.apply_watcher_event(&Event::Delete(bare));
                 lookups.forget(&(namespace, name));
             }
+            true
         },
     )
 }
@@ -277,12 +287,17 @@ fn watch_etcds(
 fn watch_pods(
     factory: &WatchFactory<'_>,
     last_reports: LastReports,
+    rests: Rests,
 ) -> (Arc<Cache>, ReconcileRequests) {
     factory.watch(Resource::Pod, pod_keys, belongs_to, move |change, pod| {
         if change == CacheChange::Deleted {
             // A pod that never reported has nothing to remember.
             let _ = last_reports.record(pod);
         }
+
+        let Some(etcd) = belongs_to(pod) else { return true };
+        let version = if change == CacheChange::Stored { ReportingPod::read(pod) } else { None };
+        !rests.note_pod(&etcd, pod.metadata.name(), version, Timestamp::now())
     })
 }
 
@@ -324,7 +339,9 @@ fn belongs_to(object: &DynamicObject) -> Option<Name> {
     ))
 }
 
-const fn ignore(_: CacheChange, _: &DynamicObject) {}
+const fn always_wake(_: CacheChange, _: &DynamicObject) -> bool {
+    true
+}
 
 /// Starts watches that select the same objects, in all of the controller's namespaces.
 struct WatchFactory<'a> {
@@ -335,13 +352,14 @@ struct WatchFactory<'a> {
 }
 
 impl WatchFactory<'_> {
-    /// Fills a cache. `on_change` gets each change once the cache is updated.
+    /// Fills a cache. `on_change` gets each change once the cache is updated, and returns whether
+    /// the Etcd has to be reconciled.
     fn watch(
         &self,
         resource: Resource,
         keys: KeyFunction,
         etcd_of: fn(&DynamicObject) -> Option<Name>,
-        mut on_change: impl FnMut(CacheChange, &DynamicObject) + Send + 'static,
+        mut on_change: impl FnMut(CacheChange, &DynamicObject) -> bool + Send + 'static,
     ) -> (Arc<Cache>, ReconcileRequests) {
         let cache = Arc::new(Cache::new(keys));
         let feeds = self.namespaces.extents().into_iter().map(|extent| Feed {
@@ -352,8 +370,8 @@ impl WatchFactory<'_> {
 
         let touched =
             select_all(feeds.map(Feed::into_changes)).filter_map(move |(change, object)| {
-                on_change(change, &object);
-                ready(etcd_of(&object).map(|etcd| Ok(etcd_ref(&etcd).into())))
+                let is_news = on_change(change, &object);
+                ready(etcd_of(&object).filter(|_| is_news).map(|etcd| Ok(etcd_ref(&etcd).into())))
             });
         (cache, touched.boxed())
     }

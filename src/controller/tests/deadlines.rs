@@ -107,3 +107,12 @@ fn restore_is_named_only_with_a_store_and_without_any_data() {
         assert_eq!(advice.contains("etcd-warden restore"), is_named, "{advice}");
     }
 }
+
+#[test]
+fn only_a_settled_etcd_rests() {
+    let mut world = at_rest(&three());
+    assert_eq!(world.reconcile().rest, Some(std::time::Duration::from_mins(5)));
+
+    world.pods[1].is_ready = false;
+    assert_eq!(world.reconcile().rest, None);
+}
