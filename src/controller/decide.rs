@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::change;
 use super::change::adoption::adoptions;
+use super::change::operation::time_to_next_request;
 use super::change::record::record_status;
 use super::change::secrets::time_to_renewal;
 use super::change::takeover;
@@ -20,7 +21,9 @@ use super::observe::trial::trial_pod;
 use super::observe::{Derived, Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
 use super::status::stall::find_obstacle;
-use super::status::{EtcdEvent, events, status, takeover_phase, takeover_status};
+use super::status::{
+    EtcdEvent, events, status, takeover_phase, takeover_status, time_to_late_backup,
+};
 use crate::base::member::stamp::RENEWED;
 use crate::etcd::{ConditionType, Operation, OwnedCondition, OwnedStatus};
 
@@ -318,10 +321,14 @@ fn requeue_after(
     // No watch wakes an Etcd for the pods of a related one.
     let is_settled = times.is_empty() && observed.related_etcds.is_empty();
 
-    let deadlines =
-        plan.waits.time_to_deadline(observed.now).into_iter().chain(time_to_renewal(observed));
-    times.extend(deadlines.map(|left| left + REQUEUE_AT_WORK));
-    // Schedules and maintenance windows are checked at least as often as one member reports.
+    let deadlines = [
+        plan.waits.time_to_deadline(observed.now),
+        time_to_renewal(observed),
+        time_to_next_request(observed),
+        time_to_late_backup(observed),
+    ];
+    times.extend(deadlines.into_iter().flatten().map(|left| left + REQUEUE_AT_WORK));
+    // Maintenance windows are checked at least as often as one member reports.
     let rest =
         is_settled.then(|| times.iter().copied().fold(RENEWED.unsigned_abs(), Duration::min));
 

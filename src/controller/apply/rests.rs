@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use kube::core::{DynamicObject, ObjectMeta};
 
 use super::cache::Name;
-use crate::base::member::stamp::VALID;
+use crate::base::member::stamp::{RENEWED, VALID};
 use crate::base::member::{MEMBER_REPORT, Report};
 
 /// What is known of each Etcd. Clones share it.
@@ -63,7 +63,9 @@ impl EtcdRest {
     fn remaining(&self, now: Timestamp) -> Option<Duration> {
         let RestState::Until(until) = self.state else { return None };
         let end = self.pods.values().map(|pod| pod.expires).fold(until, Timestamp::min);
-        end.duration_since(now).try_into().ok().filter(|left: &Duration| !left.is_zero())
+        let left = end.duration_since(now);
+        // No rest is longer, unless the clock was set back.
+        (left.is_positive() && left <= RENEWED).then(|| left.unsigned_abs())
     }
 }
 
@@ -182,6 +184,11 @@ mod tests {
         assert_eq!(resting().remaining_or_begin(&main(), at(380)), Some(Duration::from_secs(10)));
         assert_eq!(resting().remaining_or_begin(&main(), at(391)), None);
         assert!(!renew(&resting(), 391));
+    }
+
+    #[test]
+    fn rest_ends_if_the_clock_is_set_back() {
+        assert_eq!(resting().remaining_or_begin(&main(), at(-3600)), None);
     }
 
     #[test]

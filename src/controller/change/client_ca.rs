@@ -14,6 +14,7 @@ use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
 use crate::controller::render::annotation;
 use crate::controller::render::protection::{Overlap, Side, overlapping_cas};
+use crate::controller::typed::metadata_of;
 use crate::etcd::OwnedIssuerRef;
 use crate::etcd::annotations::{CLIENT_CA_OVERLAP, overlap_seconds};
 use crate::etcd::desired::{Certificates, Issuer, Port, SecretNames};
@@ -170,7 +171,7 @@ pub(super) fn is_from_issuer(certificate: &Value, issuer: &OwnedIssuerRef) -> bo
 
 /// Whether cert-manager has followed the present spec of a Certificate.
 fn is_issued(certificate: &Value) -> bool {
-    let generation = certificate.pointer("/metadata/generation").and_then(Value::as_i64);
+    let generation = metadata_of(certificate).generation;
     RawCondition::find(certificate, "Ready")
         .is_some_and(|ready| ready.is_true() && ready.observed_generation == generation)
 }

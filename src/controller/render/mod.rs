@@ -43,6 +43,7 @@ use crate::base::member::{ClusterRecord, Config};
 use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
+use crate::controller::typed::metadata_of;
 use crate::etcd::desired::{COMPONENT, MEMBERS, NAME};
 use crate::etcd::{GROUP, KIND, Operator, VERSION};
 
@@ -118,7 +119,7 @@ pub struct Rendered {
 impl Rendered {
     /// Whether Kubernetes deletes the object together with the Etcd.
     pub(crate) fn has_owner(&self) -> bool {
-        self.object.pointer("/metadata/ownerReferences").is_some()
+        metadata_of(&self.object).owner_references.is_some()
     }
 }
 

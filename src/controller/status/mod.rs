@@ -29,6 +29,7 @@ use crate::base::member::Authentication;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::{Binding, ConditionStatus, ConditionType, CrossVersionRef, OwnedStatus, Reason};
 pub use conditions::conditions_written;
+pub(super) use conditions::time_to_late_backup;
 pub(crate) use events::EtcdEvent;
 pub(super) use events::events;
 pub(crate) use phase::Phase;

@@ -116,3 +116,11 @@ fn only_a_settled_etcd_rests() {
     world.pods[1].is_ready = false;
     assert_eq!(world.reconcile().rest, None);
 }
+
+#[test]
+fn request_from_a_clock_that_is_ahead_ends_the_rest() {
+    let mut world = at_rest(&three());
+    let time = world.now + jiff::SignedDuration::from_secs(2);
+    world.etcd.annotations.insert("etcd-warden.dev/defragment".to_owned(), time.to_string());
+    assert_eq!(world.reconcile().rest, Some(std::time::Duration::from_secs(3)));
+}

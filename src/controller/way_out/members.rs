@@ -48,20 +48,22 @@ impl Stall {
     /// Returns the ways out for the voters of other owners that are down.
     pub(crate) fn find_down_voters(observed: &Derived, cause: &str) -> Option<Self> {
         let down = unhealthy_others(observed);
-        let (id, name) = down.first_key_value()?;
+        if down.is_empty() {
+            return None;
+        }
         let start = WayOut::repair(Cause::Voters(down.values().cloned().collect()));
 
-        // On an overloaded node, a member can miss a check and still answer its own agent.
-        let serves = observed.related_etcds.iter().any(|related| related.serving.contains(name));
         // If members differ, the right copy may be on that voter.
-        let can_remove = has_quorum(observed) && observed.difference().is_none() && !serves;
-        let remove = WayOut::run(&observed.etcd, Command::RemoveMember(*id))
-            .saying(format!("If {name} is gone for good, remove it"));
-        Some(
-            Self::new(cause, start)
-                .or(can_remove.then_some(remove))
-                .or(WayOut::recover_alone(observed)),
-        )
+        let can_remove = has_quorum(observed) && observed.difference().is_none();
+        // On an overloaded node, a member can miss a check and still answer its own agent.
+        let serves =
+            |name| observed.related_etcds.iter().any(|related| related.serving.contains(name));
+        let remove =
+            down.iter().find(|(_, name)| can_remove && !serves(*name)).map(|(id, name)| {
+                WayOut::run(&observed.etcd, Command::RemoveMember(*id))
+                    .saying(format!("If {name} is gone for good, remove it"))
+            });
+        Some(Self::new(cause, start).or(remove).or(WayOut::recover_alone(observed)))
     }
 
     /// Returns the way out for an alarm of etcd.

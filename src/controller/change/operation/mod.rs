@@ -49,7 +49,7 @@ pub(super) use records::advance;
 pub(crate) use records::preflight;
 pub(crate) use remedy::Remedy;
 pub(super) use rotate_ca::CaRotation;
-pub(crate) use sources::{annotation_of, unusable_requests};
+pub(crate) use sources::{annotation_of, time_to_next_request, unusable_requests};
 
 /// Reads the parameters of a kind.
 type ReadParameters = fn(&Value) -> serde_json::Result<Box<dyn OperationKind>>;

@@ -118,6 +118,15 @@ fn annotated(etcd: &Etcd) -> impl Iterator<Item = RequestedOperation> {
     all.into_iter()
 }
 
+/// Returns how long it is until the next annotation or schedule is due. The clock of a command that
+/// has written an annotation may be ahead.
+pub(crate) fn time_to_next_request(observed: &Observed) -> Option<std::time::Duration> {
+    let schedule = observed.etcd.spec.etcd.defragmentation_schedule.as_deref();
+    let scheduled = schedule.and_then(|schedule| Schedule::read(schedule)?.next(observed.now));
+    let times = annotated(&observed.etcd).map(|requested| requested.time).chain(scheduled);
+    times.filter_map(|time| time.duration_since(observed.now).try_into().ok()).min()
+}
+
 /// Returns the annotation that can request a kind of operation instead of a task.
 pub(crate) fn annotation_of(kind: &str) -> Option<&'static str> {
     match kind {

@@ -92,6 +92,13 @@ fn check_reports(observed: &Observed) -> Assessment {
     }
 }
 
+/// Returns how long it is until the newest backup is too old, unless another one is reported.
+pub(crate) fn time_to_late_backup(observed: &Observed) -> Option<std::time::Duration> {
+    let newest = observed.pods.iter().filter_map(|pod| covered_span(pod.backup.as_ref()?)).max()?;
+    let due = next_backup(&observed.etcd.spec.backup, newest.until);
+    BACKUP_LATE.checked_sub(observed.now.duration_since(due))?.try_into().ok()
+}
+
 /// The report of a pod that isn't ready may be old.
 fn has_working_backup(pod: &Pod) -> bool {
     pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.failure().is_none())

@@ -21,6 +21,8 @@ use join::{bootstrapped, members_agree, sources_left};
 use progress::{all_members_updated, left, reconciling, scale_operation_complete, stalled};
 use security::{authentication_ready, tls_ready};
 
+pub(crate) use backup::time_to_late_backup;
+
 /// A condition's reason and message. The reason decides the condition's status.
 struct Assessment {
     reason: Reason,
