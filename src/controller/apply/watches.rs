@@ -36,8 +36,8 @@ use crate::controller::typed::PodLike as _;
 use crate::controller::typed::{MetadataExt as _, parse};
 use crate::etcd::namespaces::{Namespaces, WatchScope};
 
-/// How often the first lists are checked for their end.
-const LISTING_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// How often the first lists are checked for their end. `render` waits for that, too.
+const LISTING_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Each StatefulSet whose pods mount a directory of their node.
 pub(super) const WITH_HOST_PATH: CacheKey = CacheKey::Set("hostPath");
