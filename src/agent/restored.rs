@@ -33,9 +33,13 @@ impl Agent {
             Some(known) => known,
             None => self.read_restored(claim, is_learner)?,
         };
+        let voters =
+            members.iter().filter(|member| !member.learner).map(|voter| voter.name.as_str());
+        let empty =
+            self.context.api.configuration().await?.empty_voters.count(&volume.claim, voters);
         let restored = Restored {
             volume,
-            voters: count_voters(&members, &facts.config),
+            voters: count_voters(&members, &facts.config).with_empty(empty),
             siblings: self.context.api.siblings(&facts.config, facts.ordinal).await?,
         };
 

@@ -1,23 +1,23 @@
 //! A namespace is restored from volume snapshots of different moments, which arrive in any order.
 
 use super::incidents::Incident;
-use super::pairs::{conclude, settle, until_quiet};
+use super::pairs::{conclude, settle, until, until_quiet};
 use super::searches::one;
 use super::surroundings::begin;
-use super::world::{Volume, World};
+use super::world::{SOURCE, Scenario, Volume, World};
 use crate::controller::observe::Claim;
 use crate::long::at_most;
 
 impl World {
     /// Takes a snapshot of a member's volume, after another write.
-    fn take_snapshot(&mut self, ordinal: u32) -> Volume {
+    fn take_snapshot(&mut self, site: usize, ordinal: u32) -> Volume {
         self.write();
-        self.volumes[&self.sites[0].claims[&ordinal]].clone()
+        self.volumes[&self.sites[site].claims[&ordinal]].clone()
     }
 
     /// Gives a member a new PVC with the content of a snapshot. Returns its name.
-    fn restore_volume(&mut self, ordinal: u32, snapshot: Volume) -> String {
-        let site = &mut self.sites[0];
+    fn restore_volume(&mut self, site: usize, ordinal: u32, snapshot: Volume) -> String {
+        let site = &mut self.sites[site];
         let name = format!("{}-restored", site.claims[&ordinal]);
         let earlier = site.claims.insert(ordinal, name.clone()).unwrap();
         site.volumes
@@ -38,8 +38,8 @@ fn restore_in_order(order: &[u32], without: &'static str) -> Result<(), String> 
     let members = run.world.borrow().members(cluster);
     for ordinal in 0..replicas {
         let world = &mut *run.world.borrow_mut();
-        let snapshot = world.take_snapshot(ordinal);
-        let claim = world.restore_volume(ordinal, snapshot);
+        let snapshot = world.take_snapshot(0, ordinal);
+        let claim = world.restore_volume(0, ordinal, snapshot);
         world.sites[0].stranded.insert(claim);
     }
 
@@ -88,12 +88,48 @@ fn without_the_comparison_older_snapshots_lead() {
 fn snapshot_in_a_running_cluster_joins_as_a_new_member() {
     let mut run = begin(&one(0, 3, None), "");
     assert!(settle(&mut run), "no cluster is formed");
-    let snapshot = run.world.borrow_mut().take_snapshot(1);
+    let snapshot = run.world.borrow_mut().take_snapshot(0, 1);
     let earlier = snapshot.log.unwrap().member;
-    let claim = run.world.borrow_mut().restore_volume(1, snapshot);
+    let claim = run.world.borrow_mut().restore_volume(0, 1, snapshot);
     run.end_of_pods();
 
     assert!(settle(&mut run), "it doesn't return");
     conclude(&run, "one snapshot").unwrap();
     assert_ne!(run.world.borrow().volumes[&claim].log.unwrap().member, earlier);
+}
+
+/// Two Etcds of two members share a cluster, and one member's snapshot is empty. The order is that
+/// of the snapshots, each given as an Etcd and an ordinal.
+fn restore_shared_cluster(order: [(usize, u32); 4]) {
+    let etcds = &[(0, "main", 2), (0, "other", 2)];
+    let mut run = begin(&Scenario { sources: 1, etcds, wish: None }, "");
+    assert!(settle(&mut run), "no cluster is joined");
+    for site in 0..2 {
+        let is_admitted = run.world.borrow_mut().update(site, |manifest| {
+            let etcd = manifest["spec"]["etcd"].as_object_mut().unwrap();
+            etcd.remove("bootstrapWithExistingCluster");
+        });
+        assert!(is_admitted);
+    }
+    run.world.borrow_mut().upkeep.replaced.extend(["source-1".to_owned()]);
+    assert!(until(&mut run, |world| world.members(SOURCE).len() == 4), "the source stays");
+    until_quiet(&mut run, 18);
+
+    for (number, (site, ordinal)) in order.into_iter().enumerate() {
+        let world = &mut *run.world.borrow_mut();
+        let snapshot = world.take_snapshot(site, ordinal);
+        world.restore_volume(site, ordinal, if number == 0 { Volume::empty() } else { snapshot });
+    }
+    run.end_of_pods();
+
+    if !settle(&mut run) {
+        run.world.borrow_mut().violation("the members don't all return".to_owned());
+    }
+    conclude(&run, &format!("{order:?}")).unwrap_or_else(|found| panic!("{found}"));
+}
+
+#[test]
+fn shared_cluster_returns_if_one_snapshot_is_empty() {
+    restore_shared_cluster([(0, 1), (0, 0), (1, 1), (1, 0)]);
+    restore_shared_cluster([(1, 1), (0, 0), (0, 1), (1, 0)]);
 }

@@ -29,6 +29,8 @@ pub(crate) struct StoredVoters {
     /// The number of voters of other Etcds, or of no Etcd.
     others: usize,
     is_lowest_id_own: bool,
+    /// How many of the other voters are known to have empty volumes.
+    empty: usize,
 }
 
 impl StoredVoters {
@@ -36,15 +38,22 @@ impl StoredVoters {
     pub(crate) fn count(voters: &[(u64, bool)]) -> Self {
         let own = voters.iter().filter(|(_, is_own)| *is_own).count();
         let is_lowest_id_own = voters.iter().min().is_some_and(|(_, is_own)| *is_own);
-        Self { own, others: voters.len() - own, is_lowest_id_own }
+        Self { own, others: voters.len() - own, is_lowest_id_own, empty: 0 }
+    }
+
+    /// Notes how many of the other voters have empty volumes.
+    pub(crate) fn with_empty(self, empty: usize) -> Self {
+        Self { empty: empty.min(self.others), ..self }
     }
 
     /// Returns how many of this Etcd's volumes start. The shares of two Etcds add up to exactly a
-    /// quorum of their cluster.
+    /// quorum of their cluster. If the other Etcd has too few volumes with data for its share, all of
+    /// those start, and this Etcd makes up the rest.
     fn share(&self) -> usize {
         let breaks_tie =
             self.others == 0 || (self.others.is_multiple_of(2) && self.is_lowest_id_own);
-        if breaks_tie { quorum(self.own) } else { self.own.div_ceil(2).max(1) }
+        let half = if breaks_tie { quorum(self.own) } else { self.own.div_ceil(2).max(1) };
+        half.max(quorum(self.own + self.others).saturating_sub(self.others - self.empty))
     }
 }
 
@@ -129,6 +138,26 @@ impl Restored {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn volumes_with_data_start_exactly_a_quorum_if_they_have_one() {
+        for sizes in (1..=5).flat_map(|one| (1..=5).map(move |other| [one, other])) {
+            for empty in (0..sizes[0]).flat_map(|one| (0..=sizes[1]).map(move |other| [one, other]))
+            {
+                let ids = 0..(sizes[0] + sizes[1]) as u64;
+                let started = [0, 1].map(|etcd| {
+                    let is_own = |id| (id < sizes[0] as u64) == (etcd == 0);
+                    let voters: Vec<_> = ids.clone().map(|id| (id, is_own(id))).collect();
+                    let share = StoredVoters::count(&voters).with_empty(empty[1 - etcd]).share();
+                    share.min(sizes[etcd] - empty[etcd])
+                });
+
+                let with_data = sizes[0] + sizes[1] - empty[0] - empty[1];
+                let expected = quorum(sizes[0] + sizes[1]).min(with_data);
+                assert_eq!(started[0] + started[1], expected, "{empty:?} of {sizes:?} are empty");
+            }
+        }
+    }
 
     #[test]
     fn two_etcds_start_exactly_a_quorum() {

@@ -13,9 +13,9 @@ use crate::base::member::succession::read_former;
 use crate::base::member::users::Users;
 use crate::base::member::{
     BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord, Config,
-    DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST,
-    RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TASK_REQUEST, TaskRequest,
-    TooLong, WaitReason, format,
+    DRAIN_KEY, EVICTION_REQUEST, EmptyVoters, EvictionRequest, MEMBER_REPORT, PasswordRef,
+    REMOVAL_REQUEST, RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TASK_REQUEST,
+    TaskRequest, TooLong, WaitReason, format,
 };
 
 use crate::agent::decide::Blocked;
@@ -49,6 +49,7 @@ pub(crate) struct Configuration {
     pub(crate) config: Config,
     pub(crate) starts: Starts,
     pub(crate) has_source_left: bool,
+    pub(crate) empty_voters: EmptyVoters,
 }
 
 impl From<ApiFault> for Blocked {
@@ -138,8 +139,18 @@ impl ApiServer {
 
         let starts = map.data.as_ref().and_then(|data| data.get(Starts::KEY));
         let starts = starts.map(|text| Starts::read(text)).transpose().map_err(unusable)?;
+        let empty_voters = map
+            .data
+            .as_ref()
+            .and_then(|data| format::decode(data.get(EmptyVoters::KEY)?).ok())
+            .unwrap_or_default();
         let has_source_left = map.data.is_some_and(|data| data.contains_key(SOURCES_LEFT_KEY));
-        Ok(Configuration { config, starts: starts.unwrap_or_default(), has_source_left })
+        Ok(Configuration {
+            config,
+            starts: starts.unwrap_or_default(),
+            has_source_left,
+            empty_voters,
+        })
     }
 
     /// Reads the recorded cluster, or returns `None` if there is none.

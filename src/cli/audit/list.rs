@@ -9,6 +9,7 @@ use clap::ValueEnum;
 
 use crate::admin::audit::query::{Entry, Newest, Recorded};
 use crate::base::text::printable_json;
+use crate::base::util::tree::parse_value;
 use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
 use crate::cli::{Failure, failed};
@@ -220,10 +221,7 @@ impl Printer {
 
 /// Returns the whole record as YAML.
 pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
-    let whole: serde_json::Value = serde_json::from_slice(recorded.line()).map_err(|error| {
-        Failure::Failed(format!("can't read the record {}: {error}", recorded.entry.uid))
-    })?;
-    printable_yaml(&whole)
+    printable_yaml(&parse_value(&String::from_utf8_lossy(recorded.line())))
 }
 
 fn short_row(entry: &Entry) -> AuditRow {

@@ -10,7 +10,7 @@ use super::object::{LiveObject, TypedObject};
 use super::pod::{Membership, Pod};
 use super::source_set::SourceSet;
 use super::succession::Succession;
-use crate::base::member::{ClusterId, ClusterRecord, Config, MemberId, Starts};
+use crate::base::member::{ClusterId, ClusterRecord, Config, EmptyVoters, MemberId, Starts};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::render::{
@@ -224,6 +224,19 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
     names
 }
 
+/// Returns the other Etcd's members without data, while restored volumes of this Etcd wait. The
+/// agents can only share a quorum between two Etcds.
+fn find_empty_voters(inputs: &Inputs) -> Option<EmptyVoters> {
+    let restored =
+        inputs.pods.iter().filter_map(|pod| pod.report()?.stamp.volume.restored.as_ref());
+    let claims: Vec<String> = restored.map(|volume| volume.claim.clone()).collect();
+    let mut sharing = inputs.related_etcds.iter().filter(|related| !related.has_left);
+    let names = sharing.next()?.empty.clone();
+
+    let is_needed = sharing.next().is_none() && !claims.is_empty() && !names.is_empty();
+    is_needed.then_some(EmptyVoters { names, claims })
+}
+
 /// Reads what is recorded of the cluster.
 fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, RecordError>> {
     let record = inputs.cluster_record()?;
@@ -297,6 +310,7 @@ fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
             None => !has_members || Safeguard::RecreateAsItWas.is_on(),
         },
         former_accounts: former_accounts(inputs),
+        empty_voters: find_empty_voters(inputs),
         refused_store: inputs.refused_store.clone(),
         ..Target::from_etcd(etcd)
     }

@@ -10,8 +10,8 @@ use super::target::Target;
 use crate::base::member::format::encode_pretty;
 use crate::base::member::users::Users;
 use crate::base::member::{
-    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, SOURCES_LEFT_KEY,
-    Scheme, Source, Starts,
+    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, EmptyVoters, Endpoints, EtcdSettings, Owner,
+    SOURCES_LEFT_KEY, Scheme, Source, Starts,
 };
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Protection, Side, TlsLevel};
@@ -39,6 +39,7 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
         (DRAIN_KEY, render.installation.platform.drain_seconds.map(|seconds| seconds.to_string())),
         (Protection::KEY, protection.text()),
         (SOURCES_LEFT_KEY, render.target.has_source_left.then(|| true.to_string())),
+        (EmptyVoters::KEY, render.target.empty_voters.as_ref().map(encode_pretty)),
         (Clearances::KEY, render.target.clearances.text()),
     ];
     let data =

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::ResourceRequirements;
 use super::protection::Protection;
 use super::{Clearances, NeededClaims};
 use crate::base::member::users::Users;
-use crate::base::member::{Config, MemberId, Starts};
+use crate::base::member::{Config, EmptyVoters, MemberId, Starts};
 use crate::controller::etcd::Etcd;
 use crate::etcd::IntOrText;
 use crate::etcd::{DEFAULT_CAPACITY, Text};
@@ -66,6 +66,7 @@ pub struct Target {
     /// Whether the agents ignore the source's endpoints.
     pub(crate) has_source_left: bool,
     pub(crate) clearances: Clearances,
+    pub(crate) empty_voters: Option<EmptyVoters>,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub(crate) related_members: BTreeMap<String, Vec<String>>,
     /// The highest number of starts that each member has reported.
@@ -107,6 +108,7 @@ impl Target {
             source_endpoints: None,
             has_source_left: false,
             clearances: Clearances::default(),
+            empty_voters: None,
             related_members: BTreeMap::new(),
             starts: Starts::default(),
             departed: BTreeMap::new(),

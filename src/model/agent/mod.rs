@@ -22,7 +22,7 @@ use crate::agent::report::reporter::describe_volume;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::base::member::stamp::RestoredVolume;
 use crate::base::member::{
-    BootstrapPermit, ClusterId, Config, EvictionRequest, Identity, Listed, MemberId,
+    BootstrapPermit, ClusterId, Config, EmptyVoters, EvictionRequest, Identity, Listed, MemberId,
     RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, Task, TaskRequest, TaskResult,
     WaitReason, Waiting,
 };
@@ -246,6 +246,10 @@ impl Agent {
 
         let members = world.clusters[&log.cluster].members(log.length);
         let voters = members.iter().filter(|member| !member.learner);
+        let entry = site.text(&Config::name(&site.etcd.name), EmptyVoters::KEY);
+        let entry: EmptyVoters =
+            entry.map_or_default(|text| crate::base::member::format::decode(text).unwrap());
+        let empty = entry.count(&self.volume, voters.clone().map(|voter| voter.name.as_str()));
         let voters: Vec<_> =
             voters.map(|voter| (voter.id.0, site.etcd.ordinal(&voter.name).is_some())).collect();
         let restored = Restored {
@@ -255,7 +259,7 @@ impl Agent {
                 claim: self.volume.clone(),
                 learner: members.iter().any(|member| member.id == log.member && member.learner),
             },
-            voters: StoredVoters::count(&voters),
+            voters: StoredVoters::count(&voters).with_empty(empty),
             siblings: view.siblings.iter().map(with_stamp).collect(),
         };
 
