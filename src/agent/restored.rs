@@ -33,10 +33,10 @@ impl Agent {
             Some(known) => known,
             None => self.read_restored(claim, is_learner)?,
         };
-        let voters =
-            members.iter().filter(|member| !member.learner).map(|voter| voter.name.as_str());
+        let voters = members.iter().filter(|member| !member.learner);
+        let voters: Vec<&str> = voters.map(|voter| voter.name.as_str()).collect();
         let empty =
-            self.context.api.configuration().await?.empty_voters.count(&volume.claim, voters);
+            self.context.api.configuration().await?.empty_voters.count(&volume.claim, &voters);
         let restored = Restored {
             volume,
             voters: count_voters(&members, &facts.config).with_empty(empty),

@@ -67,7 +67,7 @@ fn wal_in_another_directory_is_asked_for_and_backed_up() {
 
     for entry in walkdir::WalkDir::new(store).min_depth(1).into_iter().flatten() {
         assert_eq!(
-            entry.metadata().unwrap().permissions().mode() & 0o077,
+            fs::metadata(entry.path()).unwrap().permissions().mode() & 0o077,
             0,
             "{}",
             entry.path().display()

@@ -15,10 +15,7 @@ pub fn seed() -> u64 {
 /// Sources without Git always get the same number.
 fn of_commit() -> u64 {
     let arguments = ["-C", env!("CARGO_MANIFEST_DIR"), "rev-parse", "HEAD"];
-    let commit = Command::new("git")
-        .args(arguments)
-        .output()
-        .map(|output| output.stdout)
-        .unwrap_or_default();
+    let commit =
+        Command::new("git").args(arguments).output().map_or_default(|output| output.stdout);
     crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, &commit)
 }

@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct EmptyVoters {
     /// The names of the other Etcd's members whose volumes are empty.
     pub(crate) names: Vec<String>,
+    /// The names of all its other members.
+    pub(crate) with_data: Vec<String>,
     /// The UIDs of the waiting members' PVCs. A ConfigMap from a backup names none of a later
     /// restore.
     pub(crate) claims: Vec<String>,
@@ -18,12 +20,13 @@ impl EmptyVoters {
     /// Key in the members' ConfigMap, which exists only while a restored volume waits.
     pub(crate) const KEY: &str = "empty-voters";
 
-    /// Counts the empty ones among the voters in the data on a PVC.
-    pub(crate) fn count<'v>(&self, claim: &str, voters: impl Iterator<Item = &'v str>) -> usize {
-        if !self.claims.iter().any(|own| own == claim) {
-            return 0;
-        }
-        voters.filter(|voter| self.names.iter().any(|name| name == voter)).count()
+    /// Counts the empty ones among the voters in the data on a PVC. None counts if that data is
+    /// from before a member joined: the voters in it could form a quorum without the newest volume.
+    pub(crate) fn count(&self, claim: &str, voters: &[&str]) -> usize {
+        let mut all = self.names.iter().chain(&self.with_data);
+        let is_proved = self.claims.iter().any(|own| own == claim)
+            && all.all(|name| voters.contains(&name.as_str()));
+        if is_proved { self.names.len() } else { 0 }
     }
 }
 
@@ -32,10 +35,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entry_of_an_earlier_restore_counts_no_voter() {
-        let entry =
-            EmptyVoters { names: vec!["b-1".into(), "b-2".into()], claims: vec!["1".into()] };
-        let count = |claim| entry.count(claim, ["a-0", "b-0", "b-1"].into_iter());
-        assert_eq!([count("1"), count("2")], [1, 0]);
+    fn voter_counts_only_for_this_restore_and_a_complete_list() {
+        let [names, with_data, claims] = ["b-1", "b-0", "1"].map(|text| vec![text.to_owned()]);
+        let entry = EmptyVoters { names, with_data, claims };
+        assert_eq!(entry.count("1", &["a-0", "b-0", "b-1"]), 1);
+        assert_eq!(entry.count("2", &["a-0", "b-0", "b-1"]), 0);
+        assert_eq!(entry.count("1", &["a-0", "b-1"]), 0);
     }
 }

@@ -3,6 +3,7 @@
 
 use std::ops::Deref;
 
+use super::census::VolumeCensus;
 use super::inputs::Inputs;
 use super::namesake::was_created_for;
 use super::node::Placement;
@@ -10,7 +11,9 @@ use super::object::{LiveObject, TypedObject};
 use super::pod::{Membership, Pod};
 use super::source_set::SourceSet;
 use super::succession::Succession;
-use crate::base::member::{ClusterId, ClusterRecord, Config, EmptyVoters, MemberId, Starts};
+use crate::base::member::{
+    ClusterId, ClusterRecord, Config, EmptyVoters, MemberId, Starts, quorum,
+};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::render::{
@@ -227,14 +230,21 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
 /// Returns the other Etcd's members without data, while restored volumes of this Etcd wait. The
 /// agents can only share a quorum between two Etcds.
 fn find_empty_voters(inputs: &Inputs) -> Option<EmptyVoters> {
-    let restored =
-        inputs.pods.iter().filter_map(|pod| pod.report()?.stamp.volume.restored.as_ref());
+    let restored = inputs.reports().filter_map(|report| report.stamp.volume.restored.as_ref());
     let claims: Vec<String> = restored.map(|volume| volume.claim.clone()).collect();
     let mut sharing = inputs.related_etcds.iter().filter(|related| !related.has_left);
-    let names = sharing.next()?.empty.clone();
+    let other = sharing.next()?.census.clone()?;
+    let own = VolumeCensus::take(&inputs.etcd, &inputs.pods)?;
 
-    let is_needed = sharing.next().is_none() && !claims.is_empty() && !names.is_empty();
-    is_needed.then_some(EmptyVoters { names, claims })
+    // Volumes that start in vain keep running, and would be too many once others are restored.
+    let with_data = own.with_data.len() + other.with_data.len();
+    let has_quorum = with_data >= quorum(with_data + own.empty.len() + other.empty.len());
+    let is_needed = !claims.is_empty() && !other.empty.is_empty();
+    (is_needed && has_quorum && sharing.next().is_none()).then_some(EmptyVoters {
+        names: other.empty,
+        with_data: other.with_data,
+        claims,
+    })
 }
 
 /// Reads what is recorded of the cluster.

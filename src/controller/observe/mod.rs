@@ -7,6 +7,7 @@ pub(super) mod absence;
 pub(super) mod agreement;
 pub(super) mod attendance;
 mod broken;
+mod census;
 mod claim;
 pub(super) mod condition;
 mod connection;

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
 use super::absence::{Absence, absences_of_other_etcd};
+use super::census::VolumeCensus;
 use super::connection::MemberIds;
 use super::object::LiveObject;
 use super::pod::Pod;
-use crate::base::member::{ClusterId, Config, Volume};
+use crate::base::member::{ClusterId, Config};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
@@ -44,8 +45,7 @@ pub(crate) struct RelatedEtcd {
     pub(crate) served: Option<ClusterId>,
     /// The members whose volumes fail, or lack their data.
     pub(crate) lost: Vec<String>,
-    /// The members whose volumes are empty.
-    pub(crate) empty: Vec<String>,
+    pub(crate) census: Option<VolumeCensus>,
     pub(crate) namespace: String,
     pub(crate) is_terminating: bool,
     /// Whether the Etcd has members that leave the cluster when the Etcd is deleted.
@@ -75,10 +75,7 @@ impl RelatedEtcd {
                 .find(|pod| pod.proves_quorum())
                 .and_then(|pod| pod.report()?.cluster),
             lost: members_if(Pod::has_lost_data),
-            empty: members_if(|pod| {
-                !pod.is_terminating
-                    && pod.report().is_some_and(|report| report.volume == Volume::Empty)
-            }),
+            census: VolumeCensus::take(etcd, pods),
             namespace: etcd.namespace.clone(),
             is_terminating: etcd.is_terminating,
             is_joiner: etcd.sources() > 0

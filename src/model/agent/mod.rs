@@ -249,7 +249,8 @@ impl Agent {
         let entry = site.text(&Config::name(&site.etcd.name), EmptyVoters::KEY);
         let entry: EmptyVoters =
             entry.map_or_default(|text| crate::base::member::format::decode(text).unwrap());
-        let empty = entry.count(&self.volume, voters.clone().map(|voter| voter.name.as_str()));
+        let names: Vec<&str> = voters.clone().map(|voter| voter.name.as_str()).collect();
+        let empty = entry.count(&self.volume, &names);
         let voters: Vec<_> =
             voters.map(|voter| (voter.id.0, site.etcd.ordinal(&voter.name).is_some())).collect();
         let restored = Restored {

@@ -240,7 +240,7 @@ fn report_has_no_planted_secret() {
     assert_eq!(said.stderr, "");
     let file = folder.path().join(said.ok().split(' ').nth(1).unwrap().trim_end_matches('.'));
     let mut archive = zip::ZipArchive::new(File::open(file).unwrap()).unwrap();
-    let names: Vec<String> = archive.file_names().map(str::to_owned).collect();
+    let names: Vec<String> = archive.file_names().map(|name| name.unwrap().into_owned()).collect();
     let all: String = names
         .iter()
         .map(|name| name.clone() + &read_to_string(archive.by_name(name).unwrap()).unwrap())

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::restored::{back_up, lose_namespace, restore, without_volumes};
 use super::surroundings::{command, until_hindered};
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Volume, eventually, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Volume, eventually, joining, spec};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -126,4 +126,50 @@ fn snapshot_from_before_a_promotion_names_the_recovery() {
     let left = shop.events("MemberLeft").join("\n");
     assert!(left.contains("main-0 has left"), "{left}");
     assert!(!left.contains("delete pvc main-main-0"), "{left}");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn shared_cluster_returns_without_one_of_four_snapshots() {
+    let shop = Installed::with_controller().namespace();
+    let old = Etcd::create(&shop, "old", &spec(2, IMAGE_3_6));
+    old.until_ready();
+    let main = Etcd::create(&shop, "main", &joining(2, IMAGE_3_6, &old.as_source()));
+    main.until_joined();
+
+    // The Etcd that has the member with the lowest id starts two volumes, and the other only one.
+    let (_, members) = main.members(0);
+    let lowest = &members.iter().min_by_key(|member| member.id).unwrap().name;
+    let (short, whole) = if lowest.starts_with("old") { (&old, &main) } else { (&main, &old) };
+
+    let mut backup = without_volumes(&back_up(&shop));
+    let kept = [(short, 0), (whole, 1), (whole, 0)];
+    let snapshots = kept.map(|(etcd, ordinal)| {
+        let puts = format!(
+            "for n in $(seq 20); do etcdctl put last {} || exit; done",
+            etcd.claim(ordinal)
+        );
+        etcd.script(ordinal, &puts).ok();
+        Volume::for_member(etcd, ordinal).snapshot()
+    });
+    lose_namespace(&shop, &backup);
+
+    for claim in backup.iter_mut().filter(|object| object["kind"] == "PersistentVolumeClaim") {
+        let name = claim["metadata"]["name"].as_str().unwrap().to_owned();
+        if name != short.claim(1) {
+            claim["spec"]["volumeName"] = format!("{}-{name}", shop.name).into();
+        }
+    }
+    restore(&shop, &backup);
+    for ((etcd, ordinal), snapshot) in kept.into_iter().zip(&snapshots) {
+        snapshot.provide(&shop.name, &etcd.claim(ordinal));
+    }
+
+    for etcd in [short, whole] {
+        etcd.until_ready();
+        assert_eq!(
+            [0, 1].map(|ordinal| etcd.get(ordinal, "last")),
+            [0, 0].map(|it| whole.claim(it))
+        );
+    }
 }

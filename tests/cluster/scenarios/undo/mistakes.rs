@@ -67,7 +67,7 @@ fn run_all(plane: &Plane, undos: &[Undo], flags: &str) -> Vec<(Output, bool)> {
 
 /// Returns the keys of the objects in some worlds, each with the revision of its last write.
 fn keys_of(worlds: &[World<'_>]) -> BTreeMap<String, u64> {
-    let mut keys = worlds.first().map(|world| world.plane.keys(0)).unwrap_or_default();
+    let mut keys = worlds.first().map_or_default(|world| world.plane.keys(0));
     keys.retain(|key, _| worlds.iter().any(|world| world.identify(key).is_some()));
     keys
 }
