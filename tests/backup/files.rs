@@ -59,7 +59,7 @@ fn read_at(client: &mut Client, revision: i64) -> Option<Versions> {
             .map(|it| {
                 (
                     bytes(&it["key"]),
-                    (number(&it["mod_revision"]), it.get("value").map(bytes).unwrap_or_default()),
+                    (number(&it["mod_revision"]), it.get("value").map_or_default(bytes)),
                 )
             })
             .collect(),
@@ -134,7 +134,7 @@ fn get_and_top_agree_with_etcd() {
             }
             let found = top(directory, "file.db");
             for group in found["groups"].as_array().unwrap().iter().chain([&found["total"]]) {
-                let prefix = group.get("prefixBase64").map(bytes).unwrap_or_default();
+                let prefix = group.get("prefixBase64").map_or_default(bytes);
                 let is_in = |key: &[u8]| {
                     key == prefix
                         || (key.starts_with(&prefix) && prefix.last().is_none_or(|it| *it == b'/'))

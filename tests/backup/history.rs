@@ -52,8 +52,7 @@ impl Clients<'_> {
     fn transact(&mut self) {
         let key = self.key();
         let found = self.ask("/v3/kv/range", &json!({"key": key}));
-        let found =
-            found.map(|answer| answer["kvs"][0]["mod_revision"].clone()).unwrap_or_default();
+        let found = found.map_or_default(|answer| answer["kvs"][0]["mod_revision"].clone());
         let revision = if found.is_null() || self.dice.one_in(5) { json!("0") } else { found };
         let write = if self.dice.one_in(3) {
             json!({"request_delete_range": {"key": key}})

@@ -1,6 +1,7 @@
 //! Backs up real clusters, and recovers them. The members are processes on addresses of the
 //! loopback network. `tests/run backup` builds etcd and the object stores, and runs the tests.
 #![allow(unreachable_pub, reason = "the crate is a test")]
+#![allow(clippy::manual_assert_eq, reason = "a failure would print megabytes of keys")]
 
 // Clippy recognizes helpers as test code only under this attribute.
 #[cfg(test)]

@@ -134,7 +134,10 @@ fn shared_cluster_returns_without_one_of_four_snapshots() {
     let shop = Installed::with_controller().namespace();
     let old = Etcd::create(&shop, "old", &spec(2, IMAGE_3_6));
     old.until_ready();
-    let main = Etcd::create(&shop, "main", &joining(2, IMAGE_3_6, &old.as_source()));
+    let mut source = old.as_source();
+    let second = source["members"][0].to_string().replace("old-0", "old-1");
+    source["members"].as_array_mut().unwrap().push(serde_json::from_str(&second).unwrap());
+    let main = Etcd::create(&shop, "main", &joining(2, IMAGE_3_6, &source));
     main.until_joined();
 
     // The Etcd that has the member with the lowest id starts two volumes, and the other only one.
