@@ -16,7 +16,7 @@ RUN --mount=type=cache,id=etcd-warden-crates,target=/cargo/registry,sharing=lock
     touch build.rs && CARGO_HOME=/cargo ETCD_WARDEN_COMMIT=$REVISION bash manifests/image/contents /contents
 
 FROM scratch
-ARG VERSION=0.7.0
+ARG VERSION=0.8.0
 ARG REVISION
 LABEL org.opencontainers.image.title="etcd-warden" \
       org.opencontainers.image.description="Keeps etcd clusters on Kubernetes from being broken by the manifests that describe them" \

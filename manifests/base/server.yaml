@@ -88,7 +88,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: server
-        image: etcd-warden:0.7.0
+        image: etcd-warden:0.8.0
         imagePullPolicy: IfNotPresent
         args: [serve]
         # Flags are variables here: an argument would override the variable that an overlay or Helm sets.

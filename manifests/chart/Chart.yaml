@@ -3,7 +3,7 @@ apiVersion: v2
 name: etcd-warden
 description: Keeps etcd clusters on Kubernetes safe. It checks their manifests, and runs them.
 type: application
-version: 0.7.0
-appVersion: 0.7.0
+version: 0.8.0
+appVersion: 0.8.0
 kubeVersion: ">=1.30.0-0"
 keywords: [etcd, admission, webhook, operator]

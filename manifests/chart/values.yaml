@@ -6,7 +6,7 @@ nextToDruid: false
 webhookOnly: false
 
 # etcd-warden's own image.
-image: etcd-warden:0.7.0
+image: etcd-warden:0.8.0
 # Members use the Secrets of these names in their own namespace.
 imagePullSecrets: []
 

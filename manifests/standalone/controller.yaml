@@ -47,7 +47,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: controller
-        image: etcd-warden:0.7.0
+        image: etcd-warden:0.8.0
         imagePullPolicy: IfNotPresent
         args: [controller]
         # Flags are variables here: an argument would override the variable that an overlay or Helm sets.
@@ -65,7 +65,7 @@ spec:
         # The controller's own image: members copy their agent from it. Whoever gives the controller another gives it here,
         # too.
         - name: ETCD_WARDEN_AGENT_IMAGE
-          value: etcd-warden:0.7.0
+          value: etcd-warden:0.8.0
         # For Etcds that name none in spec.etcd.image: etcd's own image. A change restarts their members, one at a time.
         - name: ETCD_WARDEN_ETCD_IMAGE
           value: gcr.io/etcd-development/etcd:v3.6.16

@@ -14,8 +14,8 @@ use crate::base::util::signals::Signals;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  etcd-warden controller --agent-image registry.example/etcd-warden:0.7.0
-  etcd-warden controller --kubeconfig ~/.kube/config --agent-image etcd-warden:0.7.0
+  etcd-warden controller --agent-image registry.example/etcd-warden:0.8.0
+  etcd-warden controller --kubeconfig ~/.kube/config --agent-image etcd-warden:0.8.0
 
 It waits while etcd-druid runs.
 Each flag has an environment variable: --agent-image is ETCD_WARDEN_AGENT_IMAGE, and so on.")]

@@ -26,7 +26,7 @@ patches:
           - name: server
             env:
             - {name: ETCD_WARDEN_CONTROLLER, value: "true"}
-            - {name: ETCD_WARDEN_AGENT_IMAGE, value: "etcd-warden:0.7.0"}
+            - {name: ETCD_WARDEN_AGENT_IMAGE, value: "etcd-warden:0.8.0"}
             - {name: ETCD_WARDEN_CONTROLLER_USER, value: ""}
 - target: {kind: RoleBinding, name: etcd-warden-loop}
   patch: |-
