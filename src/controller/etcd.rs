@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kube::core::DynamicObject;
+use kube::core::{DynamicObject, ObjectMeta};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -54,14 +54,17 @@ pub struct Unreadable {
 }
 
 impl Etcd {
+    /// Reads the metadata of an unreadable Etcd, and its status if that can be read.
+    pub(crate) fn read_without_spec(object: &DynamicObject) -> Self {
+        let status = read_status(object).unwrap_or_default();
+        Self { status, ..Self::from_metadata(object.metadata.clone()) }
+    }
+
     /// Reads an object of the API server.
     pub fn read(object: &DynamicObject) -> Result<Self, Unreadable> {
-        let metadata = object.metadata.clone();
         let raw = object.data.get("spec").cloned().unwrap_or_default();
         let spec: OwnedSpec = read_part("spec", raw.clone())?;
-        let mut status =
-            read_part("status", object.data.get("status").cloned().unwrap_or_default())?;
-        complete_operations(&mut status);
+        let status = read_status(object)?;
 
         let mut unknown = Vec::new();
         collect_unknown_fields(
@@ -71,7 +74,11 @@ impl Etcd {
             &mut unknown,
         );
 
-        Ok(Self {
+        Ok(Self { spec, status, unknown, ..Self::from_metadata(object.metadata.clone()) })
+    }
+
+    fn from_metadata(metadata: ObjectMeta) -> Self {
+        Self {
             name: metadata.name.unwrap_or_default(),
             namespace: metadata.namespace.unwrap_or_default(),
             uid: metadata.uid.unwrap_or_default(),
@@ -81,10 +88,8 @@ impl Etcd {
             is_terminating: metadata.deletion_timestamp.is_some(),
             annotations: metadata.annotations.unwrap_or_default(),
             finalizers: metadata.finalizers.unwrap_or_default(),
-            spec,
-            status,
-            unknown,
-        })
+            ..Self::default()
+        }
     }
 
     /// Returns namespace and name.
@@ -152,6 +157,12 @@ impl Etcd {
     pub(crate) fn allows_quorum_loss(&self) -> bool {
         self.annotations.get(ALLOW_QUORUM_LOSS).is_some_and(|value| value == "true")
     }
+}
+
+fn read_status(object: &DynamicObject) -> Result<OwnedStatus, Unreadable> {
+    let mut status = read_part("status", object.data.get("status").cloned().unwrap_or_default())?;
+    complete_operations(&mut status);
+    Ok(status)
 }
 
 fn read_part<T: DeserializeOwned + Default>(

@@ -90,7 +90,9 @@ impl Run {
             }
             // Only an obstacle knows the right value.
             Edit::Correct(_) => return false,
-            Edit::Recreate | Edit::StartEmpty(_) | Edit::JoinAgain(_) if world.must_complete() => {
+            Edit::Recreate | Edit::StartEmpty(_) | Edit::JoinAgain(_)
+                if world.must_complete() =>
+            {
                 return false;
             }
             Edit::JoinAgain(_) => {
@@ -107,7 +109,8 @@ impl Run {
             | Edit::MoveBackups(_) => {
                 world.update(at, |manifest| json_patch::merge(manifest, &patch_of(edit).unwrap()))
             }
-            Edit::Recreate
+            Edit::Delete
+            | Edit::Recreate
             | Edit::RecreateWithoutSource
             | Edit::ImportAgain
             | Edit::StartEmpty(_)
@@ -192,6 +195,7 @@ pub(super) fn patch_of(edit: &Edit) -> Option<Value> {
             Some(json!({"spec": {"backup": {"store": {"prefix": prefix}}}}))
         }
         Edit::Correct(_)
+        | Edit::Delete
         | Edit::Recreate
         | Edit::RecreateWithoutSource
         | Edit::ImportAgain

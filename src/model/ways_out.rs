@@ -165,9 +165,12 @@ fn volume_of_a_removed_member_is_deleted_only_on_proof() {
     let taken = take_each(|| after(3, 3, remove), World::is_complete);
     assert!(matches!(taken[..], [Action::Change(ObjectChange::DeleteVolume { .. })]), "{taken:?}");
 
-    let taken = take_each(|| after(3, 1, remove), World::is_complete);
+    let taken = take_each(|| after(3, 1, remove), |world| is_gone(world) || world.is_complete());
     assert!(
-        matches!(taken[..], [Action::Change(ObjectChange::SetVolumeAside { .. })]),
+        matches!(
+            taken[..],
+            [Action::Change(ObjectChange::SetVolumeAside { .. }), Action::Edit(Edit::Delete)]
+        ),
         "{taken:?}"
     );
 }

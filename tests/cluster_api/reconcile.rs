@@ -362,6 +362,27 @@ async fn unreadable_etcd_is_reported_once_and_runs_when_fixed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn etcd_with_an_unreadable_pod_is_not_ready_and_stalls() {
+    const POD: &str = "/api/v1/namespaces/shop/pods/main-1";
+    let bed = Bed::formed().await;
+    let condition = |kind: &str| {
+        let all = bed.etcd()["status"]["conditions"].as_array().unwrap().clone();
+        all.into_iter().find(|condition| condition["type"] == kind).unwrap()
+    };
+
+    bed.api.change(POD, |pod| pod["status"]["startTime"] = "9999-12-31T23:59:59Z".into());
+    until("it isn't ready", async || bed.etcd()["status"]["ready"] == false).await;
+    assert_eq!(condition("Ready")["status"], "Unknown");
+    let stalled = condition("Stalled");
+    assert_eq!(stalled["status"], "True");
+    assert!(stalled["message"].as_str().unwrap().contains("the Pod main-1"), "{stalled}");
+
+    bed.api.change(POD, |pod| pod["status"]["startTime"] = Value::Null);
+    until("it is ready again", async || bed.etcd()["status"]["ready"] == true).await;
+    assert_eq!(condition("Stalled")["status"], "False");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn missing_permission_is_reported_and_tried_again() {
     let bed = Bed::start(|api| {
         api.forbid("patch", "roles");

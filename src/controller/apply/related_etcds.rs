@@ -13,7 +13,8 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::{Claim, LiveObject, Pod, RelatedEtcd};
-use crate::controller::typed::{Unparsable, Whole};
+use crate::controller::render::Hold;
+use crate::controller::typed::{Unparsable, Whole, parse};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
 pub(super) struct RelatedObjects {
@@ -69,7 +70,8 @@ impl Watches {
             let etcd = format!("{namespace}/{name}");
             let why = format!("the Etcd {etcd}, of the same cluster, can't be read");
             let absences = vec![Absence::new(String::new(), Indication::Pod, why)];
-            return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
+            let hold = self.own_hold(namespace, name);
+            return Some(RelatedEtcd { etcd, absences, hold, ..RelatedEtcd::default() });
         };
 
         let mut pods: Vec<Pod> =
@@ -83,6 +85,12 @@ impl Watches {
             self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(read_config);
         let budget = objects.budget.as_ref().and_then(LiveObject::as_budget);
         Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget, objects.set.as_ref()))
+    }
+
+    /// Returns the hold of an Etcd that holds evictions back because one of its voters is away.
+    fn own_hold(&self, namespace: &str, name: &str) -> Option<Hold> {
+        let budget = parse(&self.object(Kind::PodDisruptionBudget, namespace, name)?).ok()?;
+        Some(Hold::from_budget(&budget)).filter(|hold| *hold == Hold::Own)
     }
 }
 
@@ -247,6 +255,33 @@ mod tests {
         let two = etcd("two", "http://other:2380", &["two-0"]);
         let found = seen(two, &[pod("two", 8, |_| {})], &[record]);
         assert_eq!(found[0].served, Some(ClusterId(8)));
+    }
+
+    #[test]
+    fn who_cannot_be_read_keeps_its_hold_on_evictions() {
+        let two = etcd("two", "http://src:2380", &["two-0"]);
+        let own = Etcd::read(&two).unwrap();
+        let etcd_image = Some("etcd:3.6".to_owned());
+        let installation = render::Installation { etcd_image, ..Default::default() };
+        let all = render::render_for(&installation, &own, &Target::from_etcd(&own)).unwrap();
+        let mut budget = all.into_iter().find(|it| it.kind == Kind::PodDisruptionBudget).unwrap();
+        Hold::Own.apply(&mut budget, 1);
+
+        let watches = watches::unconnected();
+        let odd = pod("two", 9, |pod| pod["spec"] = json!({"nodeName": ["a"]}));
+        for (cache, object) in [
+            (&watches.etcds, two),
+            (&watches.pods, odd),
+            (&watches.objects[&Kind::PodDisruptionBudget], object(budget.object)),
+        ] {
+            cache.apply(&WatchScope::All, &mut Event::Apply(object));
+        }
+
+        let name = own.key();
+        let found = watches.related_etcd(&name, watches.related_objects(&name), &BTreeMap::new());
+        let found = found.unwrap();
+        assert!(found.absences[0].why.contains("can't be read"), "{found:?}");
+        assert_eq!(found.hold, Some(Hold::Own));
     }
 
     #[test]

@@ -3,16 +3,13 @@
 
 use jiff::Timestamp;
 use kube::core::DynamicObject;
-use serde_json::{Value, json};
 
 use super::client::Namespaced;
 use super::reconciler::{ReconcileError, Reconciler};
 use crate::base::text::{escaped, shortened};
 use crate::controller::etcd::Etcd;
-use crate::controller::kind::Resource;
 use crate::controller::problem::ProblemCode;
-use crate::controller::status::{EtcdEvent, time};
-use crate::etcd::raw::items_of;
+use crate::controller::status::{EtcdEvent, unreadable_status};
 
 /// Longest description, in characters.
 const DESCRIPTION_LENGTH_MAX: usize = 900;
@@ -26,11 +23,7 @@ impl Reconciler {
         error: ReconcileError,
     ) -> ReconcileError {
         let message = escaped(&shortened(&error.to_string(), DESCRIPTION_LENGTH_MAX));
-        let is_known = object
-            .data
-            .pointer("/status/lastErrors")
-            .is_some_and(|errors| has_error(errors, &message));
-        if !is_known && let Err(failed) = Box::pin(self.write_unreadable(object, &message)).await {
+        if let Err(failed) = Box::pin(self.write_unreadable(object, message)).await {
             tracing::warn!(error = %failed, "failed to report an unreadable Etcd in its status");
         }
         error
@@ -39,44 +32,19 @@ impl Reconciler {
     async fn write_unreadable(
         &self,
         object: &DynamicObject,
-        message: &str,
+        message: String,
     ) -> Result<(), ReconcileError> {
-        let namespace = object.metadata.namespace.clone().unwrap_or_default();
-        let name = object.metadata.name.clone().unwrap_or_default();
-        let uid = object.metadata.uid.clone().unwrap_or_default();
-        let code = ProblemCode::Unreadable.to_string();
-        let error =
-            json!({"code": code, "description": message, "observedAt": time(Timestamp::now())});
-        let patch = json!({"metadata": {"uid": uid}, "status": {"lastErrors": [error]}});
+        let etcd = Etcd::read_without_spec(object);
+        let status = unreadable_status(&etcd, &message, Timestamp::now());
+        if status == etcd.status {
+            return Ok(());
+        }
+
         self.health.metrics.writes.inc();
-
-        let api = Namespaced { client: &self.client, namespace: &namespace };
-        api.patch_status(Resource::Etcd, &name, patch).await?;
-        let event = EtcdEvent::new(&code, "Reconcile", message.to_owned()).warning();
-        self.recorder.publish(&Etcd { name, namespace, uid, ..Etcd::default() }, &[event]).await;
+        let api = Namespaced { client: &self.client, namespace: &etcd.namespace };
+        api.write_status(&etcd, &status).await?;
+        let event = EtcdEvent::new(&ProblemCode::Unreadable.to_string(), "Reconcile", message);
+        self.recorder.publish(&etcd, &[event.warning()]).await;
         Ok(())
-    }
-}
-
-fn has_error(errors: &Value, message: &str) -> bool {
-    let code = ProblemCode::Unreadable.to_string();
-    items_of(errors).iter().any(|error| error["code"] == code && error["description"] == message)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_known_error_is_not_written_again() {
-        let errors = json!([{
-            "code": "ERR_UNREADABLE",
-            "description": "x",
-            "observedAt": "2026-11-29T20:00:00Z"
-        }]);
-        assert!(has_error(&errors, "x"));
-        assert!(!has_error(&errors, "y"));
-        assert!(!has_error(&json!([]), "x"));
-        assert!(!has_error(&Value::Null, "x"));
     }
 }

@@ -121,8 +121,11 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     match observed.join() {
         Some(Join::Unrecorded(cluster)) => return Some(cluster),
         // A recovery replaces the record, which tells the members whose data to set aside.
-        Some(Join::Waits { .. }) if is_giving_source_up(observed) => {
-            return observed.partly_joined_cluster();
+        Some(Join::Waits { .. }) | None
+            if is_giving_source_up(observed)
+                && let Some(shared) = observed.unrecorded_shared_cluster() =>
+        {
+            return Some(shared);
         }
         Some(Join::Waits { .. } | Join::Proved) => return None,
         Some(Join::Done) | None => {}

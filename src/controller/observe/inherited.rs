@@ -9,16 +9,19 @@ use super::pod::Pod;
 use crate::base::member::{ClusterId, Volume, WaitReason};
 
 impl Derived {
-    /// Returns that cluster, once every volume is known to be empty or to have its data. After a
-    /// cancelled operation, the cluster is recorded already.
+    /// Returns that cluster, once every volume is known to have its data, or to be empty or out of
+    /// reach. After a cancelled operation, the cluster is recorded already.
     pub(crate) fn inherited_cluster(&self) -> Option<ClusterId> {
         let held: BTreeSet<ClusterId> = self.reports().flat_map(clusters).collect();
-        let is_empty =
-            |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
+        let is_missing = |pod: &Pod| {
+            let is_empty = pod.report().is_some_and(|report| report.volume == Volume::Empty);
+            is_empty || self.is_stranded(pod) || pod.has_failing_disk()
+        };
         let is_proved = !self.is_joining()
             && self.missing_pod().is_none()
-            && self.pods.iter().any(is_empty)
-            && self.pods.iter().all(|pod| is_empty(pod) || is_left_over(pod))
+            && self.pods.iter().any(is_missing)
+            && self.pods.iter().any(is_left_over)
+            && self.pods.iter().all(|pod| is_missing(pod) || is_left_over(pod))
             && held.len() == 1;
         if is_proved { held.first().copied() } else { None }
     }

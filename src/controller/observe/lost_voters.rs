@@ -69,11 +69,12 @@ impl Derived {
         related.names.iter().any(|name| self.etcd.status.other_voters.contains(name))
     }
 
-    /// Returns the cluster of an incomplete join, once a member votes there. A learner may lack
-    /// any part of the data.
-    pub(crate) fn partly_joined_cluster(&self) -> Option<ClusterId> {
+    /// Returns the shared cluster of an Etcd without a record, once a member votes there. The join
+    /// is incomplete, or an earlier Etcd has made it. A learner may lack any part of the data.
+    pub(crate) fn unrecorded_shared_cluster(&self) -> Option<ClusterId> {
         let held: BTreeSet<ClusterId> = self.reports().flat_map(clusters).collect();
-        let is_proved = self.is_joining() && held.len() == 1 && self.pods.iter().any(Pod::has_vote);
+        let is_shared = self.is_joining() || !self.etcd.status.other_voters.is_empty();
+        let is_proved = is_shared && held.len() == 1 && self.pods.iter().any(Pod::has_vote);
         if is_proved { held.first().copied() } else { None }
     }
 
@@ -82,7 +83,7 @@ impl Derived {
         let status = &self.etcd.status;
         let is_outage = !has_quorum(self) && !self.etcd.is_terminating;
         let has_data = self.pods.iter().any(|pod| pod.has_data() && !self.has_lost_data(pod));
-        let has_cluster = self.cluster().or_else(|| self.partly_joined_cluster()).is_some();
+        let has_cluster = self.cluster().or_else(|| self.unrecorded_shared_cluster()).is_some();
         let may_be_lost = !status.other_voters.is_empty()
             && self.find_answering_voters().is_none()
             && self.find_etcd_in_cluster().is_none();

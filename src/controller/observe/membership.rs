@@ -72,11 +72,12 @@ pub(crate) fn other_voters(observed: &Derived) -> Vec<String> {
 }
 
 /// Names the other voters without a member list. If the source has failed right after the first
-/// promotion, no list has reached the status, and only that member's data names them.
+/// promotion, or before the Etcd was created again, no list has reached the status, and only a
+/// member's data names them.
 fn last_known_voters(observed: &Derived) -> Vec<String> {
     let known = &observed.etcd.status.other_voters;
     if known.is_empty()
-        && observed.is_joining()
+        && (observed.is_joining() || observed.record.is_none())
         && let Some(probe) = observed.pods.iter().filter_map(Pod::probe).find(|it| it.is_voter)
     {
         let names: BTreeSet<&String> = probe.answering.iter().chain(&probe.silent).collect();

@@ -7,7 +7,7 @@
 //! A template that fails isn't applied, so a member that is evicted meanwhile still returns.
 
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
-use serde::Deserialize as _;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::inputs::Inputs;
@@ -57,6 +57,21 @@ pub(crate) struct PodReference<'a> {
     pub(crate) keys: Vec<&'a str>,
 }
 
+/// What the volume sources, projections and key selectors of Secrets and `ConfigMaps` share.
+#[derive(Deserialize)]
+struct ReferenceSource<'a> {
+    #[serde(alias = "secretName")]
+    name: &'a str,
+    optional: Option<bool>,
+    key: Option<&'a str>,
+    items: Option<Vec<MountedKey<'a>>>,
+}
+
+#[derive(Deserialize)]
+struct MountedKey<'a> {
+    key: &'a str,
+}
+
 /// Lists the required Secrets and `ConfigMaps` in the volumes and variables of a pod's spec.
 pub(crate) fn references(value: &Value) -> Vec<PodReference<'_>> {
     let mut all: Vec<PodReference<'_>> = items_of(value).iter().flat_map(references).collect();
@@ -70,13 +85,12 @@ pub(crate) fn references(value: &Value) -> Vec<PodReference<'_>> {
             }
         };
 
-        let name = source.get("secretName").or_else(|| source.get("name")).and_then(Value::as_str);
-        if let Some(name) = name
-            && at(source, "optional") != true
+        if let Ok(source) = ReferenceSource::deserialize(source)
+            && source.optional != Some(true)
         {
-            let items = items_of(at(source, "items")).iter().chain([source]);
-            let keys = items.filter_map(|item| item.get("key")?.as_str()).collect();
-            all.push(PodReference { resource, name, keys });
+            let items = source.items.into_iter().flatten().map(|item| item.key);
+            let keys = items.chain(source.key).collect();
+            all.push(PodReference { resource, name: source.name, keys });
         }
     }
 

@@ -12,6 +12,7 @@ mod recommendations;
 pub(crate) mod stall;
 mod takeover;
 pub(crate) mod unnamed;
+mod unreadable;
 mod unsupported;
 
 use jiff::Timestamp;
@@ -36,6 +37,7 @@ pub(crate) use phase::Phase;
 pub(crate) use reasons::explanations;
 pub(super) use recommendations::recommend;
 pub(super) use takeover::{takeover_phase, takeover_status};
+pub(super) use unreadable::unreadable_status;
 #[cfg(test)]
 pub(super) use unsupported::is_named;
 pub use unsupported::why_ignored;

@@ -3,6 +3,7 @@
 use super::*;
 use crate::base::member::stamp::VoterProbe;
 use crate::base::member::{LastEntry, Task, TaskRequest, TaskResult};
+use crate::controller::observe::node::Placement;
 use crate::etcd::FormerCluster;
 
 /// Lets the members answer with these terms and indices. Returns the pod that is asked to prepare
@@ -257,9 +258,69 @@ fn recovery_from_an_earlier_volume_is_advised_again_after_it_was_cancelled() {
 }
 
 #[test]
-fn earlier_volume_with_voters_of_other_owners_is_not_recovered() {
+fn earlier_volume_with_voters_of_other_owners_needs_their_names() {
     let mut world = with_one_earlier_volume(&["src-0"]);
-    world.request("it", &json!({"recover": {}}));
+    assert!(!records_cluster_for(&mut world, &json!({})));
+
+    let OperationState { state, message } = world.operation("it");
+    assert_eq!(state, "Rejected");
+    assert!(message.ends_with("etcd-warden recover main -n shop --lost src-0"), "{message}");
+}
+
+#[test]
+fn earlier_volume_is_recovered_if_the_others_are_stranded() {
+    let mut world = with_one_earlier_volume(&[]);
+    for pod in &mut world.pods[1..] {
+        stop(pod, ReportState::Missing);
+        pod.placement = Placement::Unschedulable;
+        pod.trouble =
+            Some("0/1 nodes are available: 1 node(s) had volume node affinity conflict.".into());
+    }
+
+    world.settle();
+    world.assert_message_has("Stalled", "etcd-warden recover main -n shop");
+    assert!(records_cluster_for(&mut world, &json!({})), "{}", world.operation("it").message);
+}
+
+/// Returns an Etcd that was created again on three volumes, which also list three other voters.
+fn on_volumes_of_a_shared_cluster(answering: &[&str]) -> World {
+    let mut world = World::running(&three());
+    let at = world.now.to_string();
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        report_mut(pod).members.clear();
+        report_mut(pod).waiting = waits(WaitReason::Unhealthy);
+
+        let others = ["src-0", "src-1", "src-2"].map(str::to_owned).into_iter();
+        let (answering, silent) = others.partition(|name| answering.contains(&name.as_str()));
+        findings_mut(pod).probe =
+            Some(VoterProbe { at: at.clone(), is_voter: true, answering, silent });
+    }
+
+    world.settle();
+    world.make();
     assert!(!world.settle().iter().any(|write| matches!(write, Write::RecordCluster(_))));
-    assert!(world.operation("it").message.contains("has no cluster yet"));
+    world
+}
+
+#[test]
+fn earlier_volumes_go_on_without_a_silent_source() {
+    let lost = json!({"lost": ["src-0", "src-1", "src-2"]});
+    let mut world = on_volumes_of_a_shared_cluster(&[]);
+    world.assert_message_has("Stalled", "--lost src-0,src-1,src-2");
+    assert!(records_cluster_for(&mut world, &lost), "{}", world.operation("it").message);
+
+    let mut world = on_volumes_of_a_shared_cluster(&["src-1"]);
+    assert!(!world.condition("Stalled").message.contains("--lost"));
+    assert!(!records_cluster_for(&mut world, &lost));
+}
+
+/// Requests a recovery, and returns whether the present cluster is recorded for it.
+fn records_cluster_for(world: &mut World, parameters: &Value) -> bool {
+    world.request("it", &json!({"recover": parameters}));
+    (0..5).any(|_| {
+        let decided = world.reconcile();
+        world.etcd.status = decided.status;
+        decided.writes.iter().any(|write| matches!(write, Write::RecordCluster(_)))
+    })
 }

@@ -4,6 +4,7 @@ use super::comparison::set_unhealthy;
 use super::deletion::joined;
 use super::*;
 use crate::admin::overview::{Ages, Summary};
+use crate::controller::observe::node::Placement;
 
 /// Decides once, and keeps what a running controller keeps.
 fn step(world: &mut World, seconds: i64) -> Vec<Write> {
@@ -115,7 +116,72 @@ fn source_whose_members_have_all_left_is_to_be_deleted() {
 
     let advice = world.decide().status.recommendations;
     let way_out = advice.iter().find(|it| it.kind.ends_with("WayOut")).unwrap();
-    assert!(way_out.action.contains("delete this one"), "{way_out:?}");
+    assert_eq!(way_out.command, "kubectl delete etcd main -n shop");
+}
+
+/// Returns a join in which the first members vote, and the last of those has failed.
+fn join_with_failure(sources: usize, voters: usize, fail: fn(&mut Pod)) -> World {
+    let mut spec = joining();
+    let member =
+        |at| json!({"name": format!("src-{at}"), "peerUrls": [format!("http://s{at}:2380")]});
+    spec["etcd"]["bootstrapWithExistingCluster"]["members"] = (0..sources).map(member).collect();
+
+    let mut world = World::new(&spec);
+    let own = &["main-0", "main-1"][..voters];
+    for ordinal in (0..).take(voters) {
+        let pod = &mut world.pods[ordinal as usize];
+        *pod = voter(ordinal);
+        report_mut(pod).members = list(&[own, &["src-0", "src-1", "src-2"][..sources]].concat());
+    }
+    world.settle();
+    world.make();
+
+    world.pods[voters - 1].is_ready = false;
+    fail(&mut world.pods[voters - 1]);
+    step(&mut world, 0);
+    step(&mut world, 660);
+    world
+}
+
+#[test]
+fn joining_member_gets_a_new_volume_unless_its_vote_is_needed() {
+    let lose_node: fn(&mut Pod) = |pod| {
+        stop(pod, ReportState::Missing);
+        pod.node = Some("node".to_owned());
+        pod.placement = Placement::Lost;
+    };
+    let lose_disk: fn(&mut Pod) = |pod| {
+        lose_role(pod, WaitReason::Configuration);
+        report_mut(pod).stamp.volume.disk_fails = true;
+    };
+
+    for fail in [lose_node, lose_disk] {
+        for (sources, voters, is_spare) in [(3, 2, true), (2, 1, true), (1, 1, false)] {
+            let message = stalled(&join_with_failure(sources, voters, fail)).message;
+            assert_eq!(message.contains("kubectl delete pvc/"), is_spare, "{sources}: {message}");
+            assert_eq!(message.contains("lost-nodes.md#a-shared-cluster"), !is_spare, "{message}");
+        }
+    }
+}
+
+#[test]
+fn object_that_foreign_pods_may_need_is_not_to_be_deleted() {
+    let mut with_chart = World::new(&three());
+    with_chart.first_mut(Kind::StatefulSet)["metadata"] = json!({"name": "main"});
+    let mut named_default = World::new(&three());
+    named_default.etcd.name = "default".to_owned();
+    named_default.make();
+
+    for mut world in [with_chart, named_default] {
+        let name = world.etcd.name.clone();
+        world.pods.clear();
+        world.first_mut(Kind::ServiceAccount)["metadata"] = json!({"name": name});
+
+        let text = json!(world.decide().status).to_string();
+        assert!(text.contains("the ServiceAccount"), "{text}");
+        assert!(!text.contains("kubectl delete serviceaccount"), "{text}");
+        assert!(text.contains(&format!("kubectl delete etcd {name} -n shop")), "{text}");
+    }
 }
 
 /// etcd blames a member only if a majority agrees, and otherwise the id 0.

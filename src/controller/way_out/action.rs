@@ -26,6 +26,8 @@ pub(crate) enum Edit {
     MoveBackups(String),
     /// This field gets a value that only the person knows.
     Correct(&'static str),
+    /// The Etcd is deleted for good. Its PVCs stay.
+    Delete,
     /// The Etcd is deleted, and created again on its PVCs.
     Recreate,
     /// The same, and the new Etcd names no source.

@@ -3,8 +3,8 @@
 use super::action::{Cause, Command, Edit, KeptVolumes, ObjectChange};
 use super::other_copy::OtherCopy;
 use super::stall::{Stall, WayOut};
-use crate::base::member::{Listed, Report, Volume, WaitReason};
-use crate::controller::observe::membership::{has_quorum, is_own, unhealthy_others};
+use crate::base::member::{Listed, Report, Volume, WaitReason, quorum};
+use crate::controller::observe::membership::{has_quorum, is_own, new_members, unhealthy_others};
 use crate::controller::observe::node::{Blame, Placement};
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Pod, ReportState};
 use crate::controller::render::claim_name;
@@ -180,6 +180,38 @@ fn find_missing_part(observed: &Derived) -> Option<Cause> {
 
 /// Returns `None` if the member serves, or only waits for other members.
 fn find_own_fault(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
+    Some(find_repair(observed, pod, cause)?.or(for_volume_lost_in_join(observed, pod)))
+}
+
+/// Returns the way out if a joining member's node or disk stays lost. Once the cluster is recorded,
+/// `change::returning` advises on the volume.
+fn for_volume_lost_in_join(observed: &Derived, pod: &Pod) -> Option<WayOut> {
+    let is_lost = |pod: &Pod| observed.is_stranded(pod) || pod.has_failing_disk();
+    let is_joining = observed.is_joining() && observed.record.is_none();
+    if !is_joining || !is_lost(pod) || observed.may_only_lack_room(pod) {
+        return None;
+    }
+
+    let without_vote: Vec<String> = new_members(observed).collect();
+    let may_vote = |pod: &&Pod| {
+        !without_vote.contains(&observed.etcd.member(pod.ordinal))
+            && pod.probe().is_none_or(|probe| probe.is_voter)
+    };
+    let own = observed.pods.iter().filter(may_vote);
+    let voters = observed.target.others.all + own.clone().count();
+    let lost = own.filter(|pod| is_lost(pod)).count();
+
+    // An empty member can't join without a quorum, which the present volume may still restore.
+    Some(if voters - lost >= quorum(voters) {
+        WayOut::new_volume(observed, pod)
+            .saying("If its volume stays unusable, give the member a new one")
+    } else {
+        WayOut::repair(Cause::Manual("lost-nodes.md#a-shared-cluster"))
+            .saying("If its volume stays unusable")
+    })
+}
+
+fn find_repair(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
     let way_out = match &pod.report_state {
         _ if observed.lost_node(pod).is_some() => WayOut::repair(Cause::Node(pod.name.clone())),
         _ if pod.is_terminating => WayOut::repair(Cause::Pod(pod.name.clone())),
@@ -283,23 +315,13 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::Collision => return Some(for_collision(observed, report, cause)),
         WaitReason::Removed if observed.is_to_leave(pod) => return None,
         WaitReason::Removed if are_all_removed(observed) => {
-            let way_out = WayOut::new_volume(observed, pod);
-            let instruction = format!(
-                "If all members have moved to another Etcd, delete this one, and skip this step. {}",
-                way_out.instruction()
-            );
-            way_out.saying(instruction)
+            return Some(for_removed_members(observed, pod, cause));
         }
         WaitReason::Removed => WayOut::new_volume(observed, pod),
         // A member that leaves stops its etcd.
         WaitReason::EtcdCrashLooping if pod.is_leaving() => return None,
         WaitReason::EtcdCrashLooping => WayOut::repair(Cause::Member),
-        // Once the cluster is recorded, `change::returning` advises on the volume.
-        WaitReason::Configuration if pod.has_failing_disk() => {
-            let can_join = observed.is_joining() && observed.record.is_none();
-            let new_volume = can_join.then(|| WayOut::new_volume(observed, pod));
-            return Some(Stall::new(cause, WayOut::repair(Cause::Storage)).or(new_volume));
-        }
+        WaitReason::Configuration if pod.has_failing_disk() => WayOut::repair(Cause::Storage),
         WaitReason::Configuration => correct(observed, "spec.etcd")
             .saying("Correct the spec, or the image, Secret or storage that it names"),
         WaitReason::Restoring | WaitReason::RestoreFailed => WayOut::repair(Cause::BackupStore),
@@ -310,6 +332,17 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
 
 fn are_all_removed(observed: &Derived) -> bool {
     observed.pods.iter().all(|pod| pod.wait_reason() == Some(WaitReason::Removed))
+}
+
+/// All members of an Etcd without a source can only have been removed from a cluster that has moved.
+fn for_removed_members(observed: &Derived, pod: &Pod, cause: &str) -> Stall {
+    let delete = WayOut::edit(&observed.etcd, Edit::Delete);
+    let join_again = WayOut::new_volume(observed, pod);
+    if observed.has_source() {
+        Stall::new(cause, join_again).or(delete)
+    } else {
+        Stall::new(cause, delete).or(join_again)
+    }
 }
 
 fn remove(observed: &Derived, member: &Listed) -> WayOut {

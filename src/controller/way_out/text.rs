@@ -64,6 +64,10 @@ impl Edit {
                 )
             }
             Self::Correct(field) => (format!("Correct {field}"), None),
+            Self::Delete => with_command(
+                "If the cluster has moved to another Etcd, delete this one, which keeps its PVCs",
+                delete,
+            ),
             Self::Recreate => {
                 with_command("Delete the Etcd, which keeps its PVCs, and create it again", delete)
             }

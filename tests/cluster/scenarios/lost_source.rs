@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::operations::refused;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Source, Writer, joining};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Source, Writer, joining, spec};
 
 const STALLS_WITHIN: Duration = Duration::from_mins(5);
 
@@ -46,6 +46,33 @@ fn lost_source_is_given_up_by_the_advised_command() {
     main.until_ready();
     writer.until_more_than(writer.count() + 5);
     assert_eq!(source.voters(), ["old-0"]);
+    writer.nothing_is_lost_by(&main, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn lost_source_is_given_up_after_the_etcd_was_created_again() {
+    let shop = Installed::with_controller().namespace();
+    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
+    let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));
+    main.until_joined();
+    let writer = Writer::for_etcd(&main, 1);
+    writer.until_more_than(20);
+
+    source.end();
+    shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/allow-quorum-loss=true"]).ok();
+    main.delete();
+    main.until_gone();
+    Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+
+    let stall = main.until_within(STALLS_WITHIN, "Stalled", "True", "--lost old-0");
+    let (_, command) = stall.rsplit_once(": etcd-warden ").unwrap();
+    let arguments: Vec<&str> = command.split(' ').chain(["--yes"]).collect();
+    Output::run(&mut main.program(&arguments), "").ok();
+
+    main.until_ready();
+    assert_eq!(main.voters(0), ["main-0"]);
+    writer.until_more_than(writer.count() + 5);
     writer.nothing_is_lost_by(&main, 0);
 }
 

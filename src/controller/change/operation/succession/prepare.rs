@@ -176,10 +176,10 @@ fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
         return Err(OpFault::shared(etcd, &names.join(", "), &consequence));
     }
 
-    if observed.record.is_some() || !observed.is_joining() {
+    if observed.record.is_some() || advise_size(observed).is_some() {
         return recorded_cluster(observed);
     }
-    observed.partly_joined_cluster().ok_or_else(|| {
+    observed.unrecorded_shared_cluster().ok_or_else(|| {
         let message =
             format!("no member of {} is known to vote, and a learner may lack data", etcd.name);
         OpFault::new(NO_DATA, message)
