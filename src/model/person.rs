@@ -90,9 +90,7 @@ impl Run {
             }
             // Only an obstacle knows the right value.
             Edit::Correct(_) => return false,
-            Edit::Recreate | Edit::StartEmpty(_) | Edit::JoinAgain(_)
-                if world.must_complete() =>
-            {
+            Edit::Recreate | Edit::StartEmpty(_) | Edit::JoinAgain(_) if world.must_complete() => {
                 return false;
             }
             Edit::JoinAgain(_) => {

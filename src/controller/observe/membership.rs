@@ -71,14 +71,17 @@ pub(crate) fn other_voters(observed: &Derived) -> Vec<String> {
     others.into_iter().collect()
 }
 
-/// Names the other voters without a member list. If the source has failed right after the first
-/// promotion, or before the Etcd was created again, no list has reached the status, and only a
-/// member's data names them.
+/// Names the other voters without a member list. Only a member's data names them if no list has
+/// reached the status: the source has failed right after the first promotion, the Etcd was created
+/// again, or a restored volume is newer than the restored status.
 fn last_known_voters(observed: &Derived) -> Vec<String> {
     let known = &observed.etcd.status.other_voters;
+    let may_know_more = |pod: &&Pod| {
+        observed.is_joining() || observed.record.is_none() || pod.stamp().volume.restored.is_some()
+    };
+    let mut probes = observed.pods.iter().filter(may_know_more).filter_map(Pod::probe);
     if known.is_empty()
-        && (observed.is_joining() || observed.record.is_none())
-        && let Some(probe) = observed.pods.iter().filter_map(Pod::probe).find(|it| it.is_voter)
+        && let Some(probe) = probes.find(|probe| probe.is_voter)
     {
         let names: BTreeSet<&String> = probe.answering.iter().chain(&probe.silent).collect();
         return names.into_iter().cloned().collect();

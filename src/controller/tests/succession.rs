@@ -1,7 +1,7 @@
 //! Tests whose data a new cluster begins with, and when the present one must not stop.
 
 use super::*;
-use crate::base::member::stamp::VoterProbe;
+use crate::base::member::stamp::{RestoredVolume, VoterProbe};
 use crate::base::member::{LastEntry, Task, TaskRequest, TaskResult};
 use crate::controller::observe::node::Placement;
 use crate::etcd::FormerCluster;
@@ -313,6 +313,20 @@ fn earlier_volumes_go_on_without_a_silent_source() {
     let mut world = on_volumes_of_a_shared_cluster(&["src-1"]);
     assert!(!world.condition("Stalled").message.contains("--lost"));
     assert!(!records_cluster_for(&mut world, &lost));
+}
+
+#[test]
+fn restored_volume_names_voters_that_the_status_lacks() {
+    let mut world = at_rest(&three());
+    for pod in &mut world.pods {
+        pod.is_ready = false;
+        lose_role(pod, WaitReason::RolledBack);
+    }
+    set_probe(&mut world, 1, &[]);
+    assert_eq!(world.decide().status.other_voters, [""; 0]);
+
+    report_mut(&mut world.pods[1]).stamp.volume.restored = Some(RestoredVolume::default());
+    assert_eq!(world.decide().status.other_voters, ["src-0"]);
 }
 
 /// Requests a recovery, and returns whether the present cluster is recorded for it.
