@@ -22,6 +22,8 @@ pub(crate) struct Migration {
     step: Step,
     /// The names of the source's members that are still listed.
     sources: Vec<String>,
+    /// The names of those that the join has recorded.
+    recorded: Vec<String>,
     /// The command that removes a source member which the join hasn't named.
     removal_by_hand: Option<String>,
     has_difference: bool,
@@ -53,6 +55,8 @@ impl Migration {
         let step = match (is_joined, names_source) {
             (false, false) => return None,
             (true, _) if has_left && etcd.is_terminating => return None,
+            // This Etcd may be the source of the next move, and its members must keep running.
+            (true, _) if has_left && !etcd.status.other_voters.is_empty() => return None,
             (true, _) if has_left => {
                 let left =
                     etcd.status.find(ConditionType::SourcesLeft).filter(|it| !it.is_bad())?;
@@ -66,10 +70,13 @@ impl Migration {
         };
 
         let agreement = etcd.status.find(ConditionType::MembersAgree);
+        let recorded =
+            etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|it| &it.members);
         let are_running = sources.iter().all(|source| source.ready != Some(false));
         Some(Self {
             step,
             sources: sources.iter().map(|source| source.name.clone()).collect(),
+            recorded: recorded.map(|member| clean(&member.name)).collect(),
             removal_by_hand: unnamed.map(|recommendation| escaped(&recommendation.command)),
             has_difference: agreement.is_some_and(OwnedCondition::is_bad),
             lacks_comparison: are_running
@@ -133,7 +140,7 @@ impl Migration {
             ),
             Step::Leave => (
                 "step 4 of 4: the source's members leave".to_owned(),
-                "switch the source's machines off, once this returns".to_owned(),
+                "stop the old members for good, once this returns".to_owned(),
                 wait(&format!("condition={SOURCES_LEFT}")),
             ),
             Step::Cancel => (
@@ -141,7 +148,7 @@ impl Migration {
                 "point the clients back at those members, and wait".to_owned(),
                 wait("delete"),
             ),
-            Step::Over(since) => return describe_end(since),
+            Step::Over(since) => return describe_end(since, &self.recorded.join(", ")),
         };
 
         let until = if self.step == Step::Cancel { "" } else { " until they have left" };
@@ -171,10 +178,11 @@ impl Migration {
     }
 }
 
-fn describe_end(since: Timestamp) -> Vec<Line> {
+fn describe_end(since: Timestamp, former: &str) -> Vec<Line> {
     vec![
         line(Mark::Good, format!("  over since {since:.0}: the source's members have left")),
-        line(Mark::Plain, "  next: stop the old members for good, and remove their Services"),
+        line(Mark::Plain, format!("  if you haven't yet, stop the old members for good: {former}")),
+        line(Mark::Plain, "  in Kubernetes, delete their Etcd, or their StatefulSet and Services"),
         line(Mark::Plain, "  keep their data until you have a backup of this Etcd"),
     ]
 }

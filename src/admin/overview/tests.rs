@@ -303,8 +303,12 @@ fn each_step_of_a_move_names_the_next_command() {
             STARTED.parse::<jiff::Timestamp>().unwrap() + jiff::SignedDuration::from_hours(hours);
         shown(&Summary::new(etcd.clone(), &pods, Some(&[])), Ages::At(now))
     };
-    assert!(after(1).contains("stop the old members"), "{}", after(1));
+    let former = &etcd.status.bootstrap_with_existing_cluster.as_ref().unwrap().members[0].name;
+    assert!(after(1).contains(&format!("stop the old members for good: {former}")), "{}", after(1));
     assert!(!after(30 * 24).contains("migration"));
+
+    etcd.status.other_voters = vec!["next-0".to_owned()];
+    assert!(!status_of(&etcd, &pods).contains("stop the old members"));
 }
 
 #[test]

@@ -73,6 +73,8 @@ pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let is_zero = is_whole_number(retention) && retention.bytes().all(|byte| byte == b'0');
     if is_zero || Duration::read(retention).is_some_and(Duration::is_zero) {
         let fix = match mode {
+            // A new member that leads would compact the source's history.
+            _ if view.bootstrap().is_some() => "turn it on once the source has left".into(),
             CompactionMode::Periodic => removal("remove the field for the default"),
             CompactionMode::Revision => {
                 phrase!("write how many revisions to keep, such as {}", string("1000"))

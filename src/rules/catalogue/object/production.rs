@@ -106,7 +106,9 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
             let fix = phrase!("write \"tls: {}\", or set {}", value("{}"), own);
             let finding = required(ISSUED).because(problem).fix(fix);
             let has_plain_clients = view.tls(Port::Clients).is_on == Some(false);
-            Some(if has_plain_clients { finding.if_kept(MOVE_CLIENTS_TO_TLS_FIX) } else { finding })
+            // TLS can't change next to a source.
+            let can_move = has_plain_clients && view.bootstrap().is_none();
+            Some(if can_move { finding.if_kept(MOVE_CLIENTS_TO_TLS_FIX) } else { finding })
         }
         Some(TlsSource::Automatic) => {
             let problem = phrase!("TLS that authenticates {} is required here", port.name());

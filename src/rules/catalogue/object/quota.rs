@@ -43,10 +43,14 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     let room_mebibytes =
         capacity_bytes.saturating_sub(quota_amount.rounded_up().unwrap_or_default()) >> 20;
 
+    let quota_mebibytes = quota_amount.rounded_up().unwrap_or(u64::MAX).div_ceil(1 << 20);
     let fix = if has_fixed_capacity(view, warnings.operator) {
-        "lower the quota if the database is smaller, or expand the PVCs themselves"
+        "lower the quota if the database is smaller, or expand the PVCs themselves".into()
+    } else if quota_mebibytes < wal_mebibytes {
+        phrase!("raise the capacity to {}Mi", 2 * quota_mebibytes + wal_mebibytes)
     } else {
         "raise the capacity to twice the quota, or lower the quota if the database is smaller"
+            .into()
     };
     let finding = if quota_amount >= capacity_amount {
         let problem = phrase!(
