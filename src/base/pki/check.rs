@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, Error, InconsistentKeys, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 
+use super::proofs::{PROVIDER, prove_once};
 use super::{inspect, validity};
 
 /// What is wrong with a certificate, in words that follow the certificate's name.
@@ -51,7 +51,7 @@ impl KeyMaterial<'_> {
     pub(crate) fn check_client(self, now: Timestamp) -> Result<(), Flaw> {
         let (leaf, intermediates) = self.parse_chain(now)?;
         let verifier =
-            WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::new(default_provider()))
+            WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::clone(&PROVIDER))
                 .build();
         let checked = verifier.map_err(|_| Flaw::Untrusted)?.verify_client_cert(
             &leaf,
@@ -74,7 +74,7 @@ impl KeyMaterial<'_> {
             return Err(Flaw::Untrusted);
         }
 
-        let algorithms = default_provider().signature_verification_algorithms.all;
+        let algorithms = PROVIDER.signature_verification_algorithms.all;
         let verified = ParsedCertificate::try_from(&leaf).and_then(|leaf| {
             let now = unix_time(now);
             verify_server_cert_signed_by_trust_anchor(
@@ -108,8 +108,11 @@ impl KeyMaterial<'_> {
         let mut chain = CertificateDer::pem_slice_iter(self.certificate).flatten();
         let leaf = chain.next().ok_or(Flaw::NoCertificate)?;
         let key = PrivateKeyDer::from_pem_slice(self.key).map_err(|_| Flaw::NoKey)?;
-        let certified = CertifiedKey::from_der(vec![leaf.clone()], key, &default_provider());
-        if matches!(certified, Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {
+        let may_be_its_key = || {
+            let certified = CertifiedKey::from_der(vec![leaf.clone()], key, &PROVIDER);
+            !matches!(certified, Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)))
+        };
+        if !prove_once(&[b"key", &leaf, self.key], may_be_its_key) {
             return Err(Flaw::OtherKey);
         }
 

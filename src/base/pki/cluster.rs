@@ -15,6 +15,7 @@ use zeroize::Zeroizing;
 
 use super::check::KeyMaterial;
 use super::issue::{self, BACKDATED};
+use super::proofs::prove_once;
 use super::{inspect, issuer, names, validity};
 use crate::base::text::sha256;
 
@@ -79,8 +80,8 @@ impl ClusterCa {
 
     /// Whether the CA's key matches the CA's certificate.
     pub(crate) fn is_usable(&self) -> bool {
-        let key = KeyPair::from_pem(&self.key).map(Zeroizing::new);
-        key.is_ok_and(|key| {
+        prove_once(&[b"key of a CA", self.certificate.as_bytes(), self.key.as_bytes()], || {
+            let Ok(key) = KeyPair::from_pem(&self.key).map(Zeroizing::new) else { return false };
             parse_pem(&self.certificate).is_some_and(|der| inspect::has_key(&der, &key))
         })
     }

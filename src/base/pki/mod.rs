@@ -7,6 +7,7 @@ mod found;
 mod inspect;
 mod issue;
 pub(crate) mod managed;
+mod proofs;
 mod store;
 
 pub(crate) use files::{CertsError, Done, Files};

@@ -1,0 +1,124 @@
+//! Remembers which signatures were valid, and which keys belong to which certificates. Each
+//! reconciliation checks the same certificates several times, and the arithmetic would take a third
+//! of its time. Neither result depends on the time, so validity periods are still checked each time.
+
+use std::collections::HashSet;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+
+use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls_pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm};
+
+/// An Etcd needs about ten proofs. At this limit, they take 8 MiB, and all are forgotten.
+const PROOFS_MAX: usize = 200_000;
+
+static PROVED: LazyLock<Mutex<HashSet<[u8; SHA256_OUTPUT_LEN]>>> = LazyLock::new(Mutex::default);
+
+/// rustls' provider, with algorithms that verify each signature only once.
+pub(super) static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+    let mut provider = default_provider();
+    let algorithms = &mut provider.signature_verification_algorithms;
+    let all: &[Remembering] =
+        Vec::from_iter(algorithms.all.iter().copied().map(Remembering)).leak();
+    algorithms.all = Vec::from_iter(all.iter().map(|algorithm| algorithm as _)).leak();
+    Arc::new(provider)
+});
+
+/// Returns whether a claim holds. Calls `prove` unless it has succeeded for the same claim before.
+/// The claim must name the kind of proof, and all its inputs.
+pub(super) fn prove_once(claim: &[&[u8]], prove: impl FnOnce() -> bool) -> bool {
+    let mut context = Context::new(&SHA256);
+    for part in claim {
+        context.update(&part.len().to_le_bytes());
+        context.update(part);
+    }
+    let mut digest = [0; SHA256_OUTPUT_LEN];
+    digest.copy_from_slice(context.finish().as_ref());
+
+    let proved = || PROVED.lock().unwrap_or_else(PoisonError::into_inner);
+    if proved().contains(&digest) {
+        return true;
+    }
+    if !prove() {
+        return false;
+    }
+
+    let mut proved = proved();
+    if proved.len() >= PROOFS_MAX {
+        proved.clear();
+    }
+    proved.insert(digest);
+    true
+}
+
+#[derive(Debug)]
+struct Remembering(&'static dyn SignatureVerificationAlgorithm);
+
+impl SignatureVerificationAlgorithm for Remembering {
+    fn verify_signature(
+        &self,
+        public_key: &[u8],
+        message: &[u8],
+        signature: &[u8],
+    ) -> Result<(), InvalidSignature> {
+        let key_kind = self.public_key_alg_id();
+        let signature_kind = self.signature_alg_id();
+        let claim = [b"signature", &*key_kind, &*signature_kind, public_key, message, signature];
+        let verify = || self.0.verify_signature(public_key, message, signature).is_ok();
+        if prove_once(&claim, verify) { Ok(()) } else { Err(InvalidSignature) }
+    }
+
+    fn public_key_alg_id(&self) -> AlgorithmIdentifier {
+        self.0.public_key_alg_id()
+    }
+
+    fn signature_alg_id(&self) -> AlgorithmIdentifier {
+        self.0.signature_alg_id()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use jiff::Timestamp;
+
+    use super::*;
+    use crate::base::pki::check::{Flaw, KeyMaterial};
+    use crate::base::pki::cluster::{CertSubject, ClusterCa};
+
+    #[test]
+    fn only_the_same_successful_claim_is_remembered() {
+        assert!(!prove_once(&[b"test", b"ab", b"c"], || false));
+        assert!(prove_once(&[b"test", b"ab", b"c"], || true));
+        assert!(prove_once(&[b"test", b"ab", b"c"], || false));
+        assert!(!prove_once(&[b"test", b"a", b"bc"], || false));
+    }
+
+    #[test]
+    fn passed_check_hides_no_later_flaw() {
+        let now = Timestamp::now();
+        let life = Duration::from_hours(1);
+        let subject = CertSubject { common_name: "app".to_owned(), hosts: [].into() };
+        let [ca, other_ca] =
+            [(); 2].map(|()| ClusterCa::create("CA", "", None, now, life).unwrap());
+        let [(certificate, key), (_, other_key)] =
+            [(); 2].map(|()| ca.issue(&subject, now, life).unwrap());
+
+        let pair = KeyMaterial {
+            certificate: certificate.as_bytes(),
+            key: key.as_bytes(),
+            authorities: ca.certificate.as_bytes(),
+        };
+        assert_eq!(pair.check_client(now), Ok(()));
+        assert!(ca.is_usable());
+
+        assert!(matches!(pair.check_client(now + 2 * life), Err(Flaw::Expired(_))));
+        let with_other_key = KeyMaterial { key: other_key.as_bytes(), ..pair };
+        assert_eq!(with_other_key.check_client(now), Err(Flaw::OtherKey));
+        let with_other_ca = KeyMaterial { authorities: other_ca.certificate.as_bytes(), ..pair };
+        assert_eq!(with_other_ca.check_client(now), Err(Flaw::Untrusted));
+        assert!(!ClusterCa { key: other_key, ..ca }.is_usable());
+    }
+}
