@@ -8,6 +8,7 @@ use kube::{Api, Client};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
+use super::tolerant::Tolerant;
 use crate::base::kubernetes::{CallError, Target};
 use crate::controller::kind::Resource;
 use crate::controller::ops_task::{TASKS, ops_tasks};
@@ -89,12 +90,20 @@ pub(super) struct Namespaced<'a> {
 }
 
 impl Namespaced<'_> {
+    /// Prepares a request whose answer needs no `managedFields`, which are half of an object.
     pub(super) fn request(
         self,
         verb: &'static str,
         resource: Resource,
         name: &str,
-    ) -> (Api<DynamicObject>, Target) {
+    ) -> (Api<Tolerant>, Target) {
+        self.request_as(verb, resource, name)
+    }
+
+    fn request_as<K>(self, verb: &'static str, resource: Resource, name: &str) -> (Api<K>, Target)
+    where
+        K: kube::Resource<DynamicType = ApiResource, Scope = DynamicResourceScope>,
+    {
         let api =
             Api::namespaced_with(self.client.clone(), self.namespace, &resource.api_resource());
         let target = Target::in_namespace(verb, resource.name(), self.namespace, name);
@@ -106,8 +115,14 @@ impl Namespaced<'_> {
         resource: Resource,
         name: &str,
     ) -> Result<Option<DynamicObject>, CallError> {
+        // An adoption rewrites the `managedFields` of these.
+        if let Resource::Object(_) = resource {
+            let (api, target) = self.request_as("get", resource, name);
+            return unless_gone(target.call(api.get(name)).await);
+        }
+
         let (api, target) = self.request("get", resource, name);
-        unless_gone(target.call(api.get(name)).await)
+        unless_gone(target.call(api.get(name)).await.map(Into::into))
     }
 
     /// Returns whole objects. Typed objects would lack what a later Kubernetes adds.
@@ -120,7 +135,7 @@ impl Namespaced<'_> {
         let listed = Target { name: None, ..target }
             .call(api.list(&ListParams::default().labels(labels)))
             .await?;
-        Ok(listed.items.iter().map(|object| json!(object)).collect())
+        Ok(listed.items.into_iter().map(|object| into_json(object.into())).collect())
     }
 
     pub(super) async fn create(
@@ -145,7 +160,7 @@ impl Namespaced<'_> {
         object: &Value,
         params: PostParams,
     ) -> Result<DynamicObject, CallError> {
-        let (api, target) = self.request("create", resource, object_name(object));
+        let (api, target) = self.request_as("create", resource, object_name(object));
         let object = DynamicObject::deserialize(object)
             .map_err(|error| target.clone().odd(error.to_string()))?;
         target.call(api.create(&params, &object)).await
@@ -175,7 +190,7 @@ impl Namespaced<'_> {
             Err(error) if error.is_not_found() && resource == Resource::Certificate => {
                 Err(target.odd("the resource doesn't exist: install cert-manager"))
             }
-            answer => Ok(json!(answer?)),
+            answer => Ok(into_json(answer?.into())),
         }
     }
 
@@ -207,7 +222,8 @@ impl Namespaced<'_> {
         if resource == Resource::Etcd {
             target.resource = "etcds/status.druid.gardener.cloud";
         }
-        target.call(api.patch_status(name, &PatchParams::default(), &Patch::Merge(patch))).await
+        let patch = Patch::Merge(patch);
+        Ok(target.call(api.patch_status(name, &PatchParams::default(), &patch)).await?.into())
     }
 
     /// Deletes the object with this UID, and with this resource version unless the version is
@@ -225,6 +241,16 @@ impl Namespaced<'_> {
             params.preconditions(Preconditions { uid: Some(object.uid.clone()), resource_version });
         unless_gone(target.call(api.delete(&object.name, &params)).await).map(drop)
     }
+}
+
+/// Returns an object as JSON, without a copy of its content.
+pub(super) fn into_json(mut object: DynamicObject) -> Value {
+    let content = std::mem::replace(&mut object.data, json!({}));
+    let mut whole = json!(object);
+    if let (Some(fields), Value::Object(content)) = (whole.as_object_mut(), content) {
+        fields.extend(content);
+    }
+    whole
 }
 
 pub(super) fn version_preconditions(object: &VersionedRef) -> Value {

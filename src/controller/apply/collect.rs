@@ -12,7 +12,7 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::cache::{CacheKey, Name};
-use super::client::{CollectError, Namespaced};
+use super::client::{CollectError, Namespaced, into_json};
 use super::related_etcds::RelatedObjects;
 use super::secrets::read_secrets;
 use super::takeover::find_druid_pod;
@@ -458,7 +458,7 @@ impl Collector<'_> {
 }
 
 fn to_json(object: Option<DynamicObject>) -> Option<Value> {
-    object.map(|object| json!(object))
+    object.map(into_json)
 }
 
 fn parse_pods(pods: &[Value]) -> Result<Vec<Whole<KubernetesPod>>, Unparsable> {

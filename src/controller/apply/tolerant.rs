@@ -1,4 +1,4 @@
-//! Reads the objects of a watch so that no object can end the watch. A list fails as a whole, which
+//! Reads the API server's objects so that no object can end a watch. A list fails as a whole, which
 //! would stop the watch for all tenants.
 
 use std::borrow::Cow;
@@ -27,6 +27,12 @@ impl<const ONLY_METADATA: bool> Tolerant<ONLY_METADATA> {
             Event::Apply(object) => Event::Apply(object.0),
             Event::Delete(object) => Event::Delete(object.0),
         }
+    }
+}
+
+impl From<Tolerant> for DynamicObject {
+    fn from(object: Tolerant) -> Self {
+        object.0
     }
 }
 

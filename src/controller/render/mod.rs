@@ -240,7 +240,8 @@ pub(super) fn role_name(etcd: &str) -> String {
 
 /// Returns the SHA-256 of a value, in hexadecimal.
 pub(super) fn hash(value: &Value) -> String {
-    sha256(value.to_string().as_bytes())
+    // Serializing a `Value` can't fail.
+    sha256(&serde_json::to_vec(value).unwrap_or_default())
 }
 
 fn string_map<const N: usize>(entries: [(&str, &str); N]) -> BTreeMap<String, String> {
