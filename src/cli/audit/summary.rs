@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use clap::ValueEnum;
+use textwrap::core::display_width;
 
 use crate::admin::audit::query::{Recorded, Span, Summary, Tally, Timeline, span_name};
 use crate::base::text::{counted, escaped, shortened};
@@ -179,7 +180,7 @@ fn format_chart(title: &str, rows: &[(String, u64)], terminal: Option<usize>) ->
         return String::new();
     }
 
-    let name_width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or_default();
+    let name_width = rows.iter().map(|(name, _)| display_width(name)).max().unwrap_or_default();
     let most = rows.iter().map(|(_, count)| *count).max().unwrap_or_default();
     let count_width = most.to_string().len();
     let before_bar = name_width + count_width + 3 * "  ".len();
@@ -190,10 +191,9 @@ fn format_chart(title: &str, rows: &[(String, u64)], terminal: Option<usize>) ->
 
     let mut text = format!("\n{title}\n");
     for (name, count) in rows {
-        let line = format!(
-            "  {name:name_width$}  {count:>count_width$}  {}",
-            draw_bar(*count, most, longest)
-        );
+        let padding = " ".repeat(name_width - display_width(name));
+        let bar = draw_bar(*count, most, longest);
+        let line = format!("  {name}{padding}  {count:>count_width$}  {bar}");
         let _ = writeln!(text, "{}", line.trim_end());
     }
     text
@@ -241,6 +241,12 @@ mod tests {
                 "{terminal:?}\n{text}"
             );
         }
+    }
+
+    #[test]
+    fn wide_characters_take_two_columns() {
+        let rows = [("山田".to_owned(), 1), ("bob".to_owned(), 1)];
+        assert_eq!(format_chart("By user", &rows, Some(0)), "\nBy user\n  山田  1\n  bob   1\n");
     }
 
     #[test]
