@@ -27,7 +27,7 @@ fn manifest(spec: &Value) -> Value {
     json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",
-        "metadata": {"name": "main"},
+        "metadata": {"name": "main", "annotations": {"etcd-warden.dev/allow-insecure": "true"}},
         "spec": spec
     })
 }
