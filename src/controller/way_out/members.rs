@@ -68,7 +68,10 @@ impl Stall {
 
     /// Returns the way out for an alarm of etcd.
     pub(crate) fn find_alarm(observed: &Derived, cause: &str) -> Option<Self> {
-        if let Some((pod, proof)) = OtherCopy::find_outvoted(observed) {
+        // A member that is being scaled in can't be replaced.
+        if let Some((pod, proof)) = OtherCopy::find_outvoted(observed)
+            && pod.ordinal < observed.target.members
+        {
             let member = observed.etcd.member(pod.ordinal);
             let cause = format!("{cause}. {member} has other data than the other members");
             let replace = WayOut::run(&observed.etcd, Command::ReplaceMember(member, proof));
@@ -334,7 +337,7 @@ fn are_all_removed(observed: &Derived) -> bool {
     observed.pods.iter().all(|pod| pod.wait_reason() == Some(WaitReason::Removed))
 }
 
-/// All members of an Etcd without a source can only have been removed from a cluster that has moved.
+/// An Etcd without a source loses all its members only if its cluster has moved.
 fn for_removed_members(observed: &Derived, pod: &Pod, cause: &str) -> Stall {
     let delete = WayOut::edit(&observed.etcd, Edit::Delete);
     let join_again = WayOut::new_volume(observed, pod);
