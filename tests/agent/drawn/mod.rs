@@ -116,7 +116,9 @@ async fn migrate(draw: Draw) -> String {
         }
     };
     site.assert_source_writes();
-    if site.draw.flaw == Some(Flaw::DivergedAfterImport) && site.draw.needs_consent() {
+    // `import` can't compare such members either.
+    let has_diverged = matches!(site.draw.flaw, Some(Flaw::Diverged | Flaw::DivergedAfterImport));
+    if has_diverged && site.draw.needs_consent() {
         return site.find_difference_with_consent().await + &noticed;
     }
     let assert_equal = |site: &Site, endpoint| {
