@@ -1,6 +1,6 @@
 //! Remembers which signatures were valid, and which keys belong to which certificates. Each
-//! reconciliation checks the same certificates several times, and the arithmetic would take a third
-//! of its time. Neither result depends on the time, so validity periods are still checked each time.
+//! reconciliation checks the same certificates several times, and the arithmetic is slow. Neither
+//! result depends on the time, and validity periods are still checked each time.
 
 use std::collections::HashSet;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};

@@ -132,8 +132,8 @@ impl WayOut {
             return Self::spare_source(observed);
         }
 
-        // A StatefulSet may take the only copy of its data with it, and its pods may need the objects
-        // that are named after it. Any pod may use the ServiceAccount `default`.
+        // A StatefulSet may take the only copy of its data with it, and its pods may need the
+        // objects of its name. Any pod may use the ServiceAccount `default`.
         let set = observed.object(Kind::StatefulSet, &etcd.name);
         let may_be_needed = set.is_some_and(|set| !observed.owns(set))
             || (kind == Kind::ServiceAccount.name() && name == "default");
