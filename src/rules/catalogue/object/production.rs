@@ -12,9 +12,17 @@ use crate::rules::input::security::{
 use crate::rules::input::{CLIENT_TLS, PEER_TLS, STORE, STORE_PROVIDER, Settings, View};
 
 const ALLOW_INSECURE_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-insecure]";
+const RESTORE_LABEL_FIELD: &str = "metadata.labels[velero.io/restore-name]";
 /// The fields that decide whether the default demands TLS.
-const DEFAULT_FIELDS: &[&str] =
-    &[PEER_TLS, CLIENT_TLS, ISSUED, PEER_AUTO_TLS, CLIENT_AUTO_TLS, ALLOW_INSECURE_FIELD];
+const DEFAULT_FIELDS: &[&str] = &[
+    PEER_TLS,
+    CLIENT_TLS,
+    ISSUED,
+    PEER_AUTO_TLS,
+    CLIENT_AUTO_TLS,
+    ALLOW_INSECURE_FIELD,
+    RESTORE_LABEL_FIELD,
+];
 const MOVE_CLIENTS_TO_TLS_FIX: &str = "write \"tls: {}\" and \"plainClients: true\", move the \
                                        clients to https, and then remove plainClients";
 
