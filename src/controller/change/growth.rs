@@ -64,7 +64,7 @@ pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
 
 /// Whether the other volumes must wait for a volume that is growing.
 fn holds_up_others(observed: &Observed, pod: &Pod, claim: &Claim) -> bool {
-    if observed.is_stranded(pod) || pod.has_failing_disk() {
+    if observed.has_lost_volume(pod) {
         return false;
     }
     let since = claim.awaits_node.unwrap_or(observed.now);

@@ -61,7 +61,7 @@ impl AbsenceCause {
         match pod.wait_reason() {
             Some(WaitReason::ForeignData) => Self::ForeignData,
             Some(WaitReason::RolledBack | WaitReason::DataLost) => Self::Data,
-            _ if observed.is_stranded(pod) || pod.has_failing_disk() => Self::NodeOrDisk,
+            _ if observed.has_lost_volume(pod) => Self::NodeOrDisk,
             _ if pod.runs_no_etcd() || pod.trouble.is_some() => Self::Pod,
             _ => Self::Others,
         }
@@ -223,22 +223,18 @@ enum Remainder {
 }
 
 fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> Option<WayOut> {
-    let steps = |page, instruction| WayOut::repair(Cause::Manual(page)).saying(instruction);
     Some(match remainder {
         Remainder::OwnQuorum | Remainder::QuorumElsewhere if observed.may_only_lack_room(pod) => {
             return None;
         }
         Remainder::OwnQuorum => advise(observed, Remedy::Replace(pod)),
-        Remainder::QuorumElsewhere => WayOut::new_volume(observed, pod)
-            .saying("If its volume stays unusable, give the member a new one"),
-        Remainder::SharedCluster => recover_from_silence(observed).unwrap_or_else(|| {
-            steps("lost-nodes.md#a-shared-cluster", "If its volume stays unusable")
-        }),
+        Remainder::QuorumElsewhere => WayOut::rejoin_quorum_elsewhere(observed, pod),
+        Remainder::SharedCluster => {
+            recover_from_silence(observed).unwrap_or_else(WayOut::restore_shared_quorum)
+        }
         Remainder::Minority => advise(observed, Remedy::Recover),
-        Remainder::Nothing => steps(
-            "recover.md",
-            "No other member of this Etcd has the data. If its volume stays unusable",
-        ),
+        Remainder::Nothing => WayOut::repair(Cause::Manual("recover.md"))
+            .saying("No other member of this Etcd has the data. If its volume stays unusable"),
     })
 }
 

@@ -31,6 +31,11 @@ impl Pod {
 }
 
 impl Inputs {
+    /// Whether a member's node or disk is lost, at least for now.
+    pub(crate) fn has_lost_volume(&self, pod: &Pod) -> bool {
+        self.is_stranded(pod) || pod.has_failing_disk()
+    }
+
     /// Whether a member stays down until its node or its volume is repaired or replaced.
     pub(crate) fn is_broken(&self, pod: &Pod) -> bool {
         self.is_stranded(pod) || pod.has_unusable_volume()

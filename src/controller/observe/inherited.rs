@@ -15,7 +15,7 @@ impl Derived {
         let held: BTreeSet<ClusterId> = self.reports().flat_map(clusters).collect();
         let is_missing = |pod: &Pod| {
             let is_empty = pod.report().is_some_and(|report| report.volume == Volume::Empty);
-            is_empty || self.is_stranded(pod) || pod.has_failing_disk()
+            is_empty || self.has_lost_volume(pod)
         };
         let is_proved = !self.is_joining()
             && self.missing_pod().is_none()

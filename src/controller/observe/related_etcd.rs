@@ -43,6 +43,8 @@ pub(crate) struct RelatedEtcd {
     pub(crate) serving: Vec<String>,
     /// The cluster in which these members answer.
     pub(crate) served: Option<ClusterId>,
+    /// The number of all voters, in the member list of these members.
+    pub(crate) voters: Option<usize>,
     /// The members whose volumes fail, or lack their data.
     pub(crate) lost: Vec<String>,
     pub(crate) census: Option<VolumeCensus>,
@@ -66,14 +68,16 @@ impl RelatedEtcd {
         let members_if = |holds: fn(&Pod) -> bool| {
             pods.iter().filter(|pod| holds(pod)).map(|pod| etcd.member(pod.ordinal)).collect()
         };
+        let served = pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
 
         Self {
             endangered: members_if(|pod| pod.has_deleted_claim() && !pod.membership().is_removed()),
             serving: members_if(Pod::proves_quorum),
-            served: pods
-                .iter()
-                .find(|pod| pod.proves_quorum())
-                .and_then(|pod| pod.report()?.cluster),
+            served: served.clone().find_map(|report| report.cluster),
+            voters: served
+                .map(|report| report.members.iter().filter(|member| !member.learner).count())
+                .filter(|voters| *voters > 0)
+                .max(),
             lost: members_if(Pod::has_lost_data),
             census: VolumeCensus::take(etcd, pods),
             namespace: etcd.namespace.clone(),

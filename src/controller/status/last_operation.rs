@@ -1,9 +1,13 @@
 //! `status.lastOperation` and `status.lastErrors`: what the controller did last, and what failed.
 
+use jiff::Timestamp;
+
 use super::{MESSAGE_MAX, time};
 use crate::base::text::{escaped, shortened};
+use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::Plan;
+use crate::controller::problem::ProblemCode;
 use crate::etcd::{LastError, LastOperation};
 
 /// Describes whether every object matches the spec. The conditions describe the members.
@@ -39,23 +43,27 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
 
 /// Lists each problem once, with the time of its first observation.
 pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
-    let before = &observed.etcd.status.last_errors;
     let mut errors = Vec::new();
     for problem in &plan.problems {
-        let code = problem.code.to_string();
-        let description = escaped(&shortened(&problem.message, MESSAGE_MAX));
-        let known =
-            before.iter().find(|error| error.code == code && error.description == description);
-        let error = known.cloned().unwrap_or_else(|| LastError {
-            code,
-            description,
-            observed_at: time(observed.now),
-        });
-
+        let error = dated_error(&observed.etcd, problem.code, &problem.message, observed.now);
         if !errors.contains(&error) {
             errors.push(error);
         }
     }
 
     errors
+}
+
+/// Returns an entry of `status.lastErrors`. An error that lasts keeps its first time.
+pub(super) fn dated_error(
+    etcd: &Etcd,
+    code: ProblemCode,
+    message: &str,
+    now: Timestamp,
+) -> LastError {
+    let code = code.to_string();
+    let description = escaped(&shortened(message, MESSAGE_MAX));
+    let mut before = etcd.status.last_errors.iter();
+    let known = before.find(|error| error.code == code && error.description == description);
+    known.cloned().unwrap_or_else(|| LastError { code, description, observed_at: time(now) })
 }

@@ -3,20 +3,16 @@
 use jiff::Timestamp;
 
 use super::conditions::dated_condition;
+use super::last_operation::dated_error;
 use super::time;
 use crate::controller::etcd::Etcd;
 use crate::controller::problem::ProblemCode;
-use crate::etcd::{ConditionType, LastError, OwnedStatus, Reason};
+use crate::etcd::{ConditionType, OwnedStatus, Reason};
 
 /// Returns the status with the error. Nothing shows any more that the cluster serves.
 pub(crate) fn unreadable_status(etcd: &Etcd, message: &str, now: Timestamp) -> OwnedStatus {
-    let now = time(now);
     let mut status = etcd.status.clone();
-    let code = ProblemCode::Unreadable.to_string();
-    if !status.last_errors.iter().any(|error| error.code == code && error.description == message) {
-        let description = message.to_owned();
-        status.last_errors = vec![LastError { code, description, observed_at: now.clone() }];
-    }
+    status.last_errors = vec![dated_error(etcd, ProblemCode::Unreadable, message, now)];
 
     // Another controller may write the conditions.
     if !etcd.has_finalizer() {
@@ -29,8 +25,14 @@ pub(crate) fn unreadable_status(etcd: &Etcd, message: &str, now: Timestamp) -> O
         [(ConditionType::Ready, Reason::NotReported), (ConditionType::Stalled, Reason::NoProgress)]
     {
         let before = etcd.status.find(kind);
-        let condition =
-            dated_condition(kind, reason.status(), format!("{reason:?}"), message, before, &now);
+        let condition = dated_condition(
+            kind,
+            reason.status(),
+            format!("{reason:?}"),
+            message,
+            before,
+            &time(now),
+        );
         status.conditions.retain(|other| other.kind != kind);
         status.conditions.push(condition);
     }

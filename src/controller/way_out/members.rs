@@ -120,6 +120,18 @@ impl WayOut {
         Self::run(&observed.etcd, Command::ReplaceMember(member, proof))
     }
 
+    /// Gives up an unusable volume while only the voters of other owners have a quorum.
+    pub(crate) fn rejoin_quorum_elsewhere(observed: &Derived, pod: &Pod) -> Self {
+        Self::new_volume(observed, pod)
+            .saying("If its volume stays unusable, give the member a new one")
+    }
+
+    /// Gives up an unusable volume without which a shared cluster has no quorum.
+    pub(crate) fn restore_shared_quorum() -> Self {
+        Self::repair(Cause::Manual("lost-nodes.md#a-shared-cluster"))
+            .saying("If its volume stays unusable")
+    }
+
     /// Recovers without the voters of other owners, if the own members are too few for a quorum.
     pub(crate) fn recover_alone(observed: &Derived) -> Option<Self> {
         let lost = observed.voters_to_give_up()?.to_vec();
@@ -189,9 +201,8 @@ fn find_own_fault(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
 /// Returns the way out if a joining member's node or disk stays lost. Once the cluster is recorded,
 /// `change::returning` advises on the volume.
 fn for_volume_lost_in_join(observed: &Derived, pod: &Pod) -> Option<WayOut> {
-    let is_lost = |pod: &Pod| observed.is_stranded(pod) || pod.has_failing_disk();
     let is_joining = observed.is_joining() && observed.record.is_none();
-    if !is_joining || !is_lost(pod) || observed.may_only_lack_room(pod) {
+    if !is_joining || !observed.has_lost_volume(pod) || observed.may_only_lack_room(pod) {
         return None;
     }
 
@@ -202,15 +213,13 @@ fn for_volume_lost_in_join(observed: &Derived, pod: &Pod) -> Option<WayOut> {
     };
     let own = observed.pods.iter().filter(may_vote);
     let voters = observed.target.others.all + own.clone().count();
-    let lost = own.filter(|pod| is_lost(pod)).count();
+    let lost = own.filter(|pod| observed.has_lost_volume(pod)).count();
 
     // An empty member can't join without a quorum, which the present volume may still restore.
     Some(if voters - lost >= quorum(voters) {
-        WayOut::new_volume(observed, pod)
-            .saying("If its volume stays unusable, give the member a new one")
+        WayOut::rejoin_quorum_elsewhere(observed, pod)
     } else {
-        WayOut::repair(Cause::Manual("lost-nodes.md#a-shared-cluster"))
-            .saying("If its volume stays unusable")
+        WayOut::restore_shared_quorum()
     })
 }
 

@@ -61,16 +61,20 @@ impl OtherCopy {
     /// Whether the members of other Etcds that serve from lasting volumes are a quorum of all
     /// voters.
     pub(crate) fn have_others_a_lasting_quorum(observed: &Derived) -> bool {
-        let mut lasting = 0;
+        let (mut lasting, mut listed) = (0, None);
         for related in &observed.related_etcds {
             if observed.serves_another_cluster(related) {
                 continue;
             }
             let serving = related.serving.iter();
             lasting += serving.filter(|member| !related.endangered.contains(member)).count();
+            listed = listed.max(related.voters);
         }
+
+        // While no own member has a list, the status misses every change of the membership.
         let status = &observed.etcd.status;
-        lasting >= quorum(status.members.len() + status.other_voters.len().max(lasting))
+        let last_known = status.members.len() + status.other_voters.len().max(lasting);
+        lasting >= quorum(listed.unwrap_or(last_known))
     }
 }
 

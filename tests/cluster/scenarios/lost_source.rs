@@ -3,17 +3,24 @@
 use std::time::Duration;
 
 use super::operations::refused;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Source, Writer, joining, spec};
+use crate::harness::{
+    Etcd, IMAGE_3_6, Installed, Namespace, Output, Source, Writer, joining, spec,
+};
 
 const STALLS_WITHIN: Duration = Duration::from_mins(5);
+
+fn join_one_member<'a>(shop: &'a Namespace<'a>, sources: u32) -> (Source<'a>, Etcd<'a>) {
+    let source = Source::serving(shop, "old", sources, IMAGE_3_6);
+    let main = Etcd::create(shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));
+    main.until_joined();
+    (source, main)
+}
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn lost_source_is_given_up_by_the_advised_command() {
     let shop = Installed::with_controller().namespace();
-    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
-    let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));
-    main.until_joined();
+    let (source, main) = join_one_member(&shop, 1);
     let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(20);
     let before = main.members(0);
@@ -53,9 +60,7 @@ fn lost_source_is_given_up_by_the_advised_command() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn lost_source_is_given_up_after_the_etcd_was_created_again() {
     let shop = Installed::with_controller().namespace();
-    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
-    let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));
-    main.until_joined();
+    let (source, main) = join_one_member(&shop, 1);
     let writer = Writer::for_etcd(&main, 1);
     writer.until_more_than(20);
 
@@ -80,9 +85,7 @@ fn lost_source_is_given_up_after_the_etcd_was_created_again() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn lost_source_with_one_running_member_is_kept() {
     let shop = Installed::with_controller().namespace();
-    let source = Source::serving(&shop, "old", 3, IMAGE_3_6);
-    let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));
-    main.until_joined();
+    let (source, main) = join_one_member(&shop, 3);
     let before = main.members(0);
     source.stop(0);
     source.stop(1);

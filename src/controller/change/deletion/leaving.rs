@@ -53,7 +53,7 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
 /// Asks a serving member to remove a member that has lost its node or its disk, and so can't remove
 /// itself.
 fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
-    let broken = staying.iter().filter(|pod| pod.has_failing_disk() || observed.is_stranded(pod));
+    let broken = staying.iter().filter(|pod| observed.has_lost_volume(pod));
     let config = observed.config()?;
     let request =
         broken.clone().find_map(|pod| evict_if_unready(observed, &config, pod.ordinal))?.request;

@@ -229,9 +229,8 @@ fn can_work(pod: &Pod) -> bool {
 /// A backup is restored on a member's volume. Only a person may give up the last volumes with the
 /// present data.
 fn why_none_can_restore(observed: &Observed) -> Next {
-    let is_lost = |pod: &Pod| observed.is_stranded(pod) || pod.has_failing_disk();
     match observed.pods.first() {
-        Some(pod) if observed.pods.iter().all(is_lost) => {
+        Some(pod) if observed.pods.iter().all(|pod| observed.has_lost_volume(pod)) => {
             let cause = format!("no member has a usable volume ({})", pod.explain_unready());
             Next::Stalled(Stall::new(cause, WayOut::new_volume(observed, pod)))
         }
