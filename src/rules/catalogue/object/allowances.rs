@@ -74,8 +74,8 @@ fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding
         return None;
     }
 
-    let problem = "spec.backup.store: no backups are taken, since the controller's --local-stores \
-                   doesn't allow this Local store";
+    let problem = "spec.backup.store is a Local store outside the controller's --local-stores: no \
+                   backups are taken";
     let finding = warning(STORE, problem).fix(or_ask_administrator("write an object store"));
     Some(finding.reads(&["./**"]).unsafe_if(true))
 }

@@ -56,6 +56,12 @@ impl Runner {
         let set = &of_kind(Kind::StatefulSet)["spec"];
         self.create_pod_of(set)?;
         self.create_schedules(spec)?;
+        let mut containers = set["template"]["spec"]["containers"].as_array().unwrap().iter();
+        if spec["backup"]["store"].is_object()
+            && !containers.any(|it| it["name"] == "backup-restore")
+        {
+            return Err("it has a store, and no container takes backups".to_owned());
+        }
 
         let config = Config::read(of_kind(Kind::ConfigMap)["data"][Config::KEY].as_str().unwrap())?;
         let container = &set["template"]["spec"]["containers"][0];
