@@ -725,6 +725,10 @@ impl Drop for Shop {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.print_ends_of_source_logs();
+            match keep_logs(self.directory()) {
+                Ok(folder) => println!("the whole logs are in {}", folder.display()),
+                Err(error) => println!("the logs can't be kept: {error}"),
+            }
         }
 
         let members = self.members.values_mut().map(|member| &mut member.process);
@@ -733,6 +737,19 @@ impl Drop for Shop {
             let _ = process.wait();
         }
     }
+}
+
+/// Copies the logs of the members and clients to a folder that outlasts the test.
+fn keep_logs(directory: &Path) -> std::io::Result<PathBuf> {
+    let kept = tempfile::TempDir::with_prefix_in("logs-", env!("CARGO_TARGET_TMPDIR"))?.keep();
+    for entry in fs::read_dir(directory)? {
+        let name = entry?.file_name();
+        if name.to_string_lossy().starts_with("log-") {
+            fs::copy(directory.join(&name), kept.join(name))?;
+        }
+    }
+
+    Ok(kept)
 }
 
 fn config(replicas: u32) -> Config {
