@@ -139,7 +139,9 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
         matches!(AbsenceCause::find(observed, pod), AbsenceCause::Data | AbsenceCause::NodeOrDisk)
     };
     let survivors = voters.saturating_sub(observed.pods.iter().filter(is_lost).count());
-    if !is_restored && survivors >= quorum(voters) {
+    let keeps_quorum =
+        survivors >= quorum(voters) || OtherCopy::have_others_a_lasting_quorum(observed);
+    if !is_restored && keeps_quorum {
         return None;
     }
 

@@ -1,19 +1,20 @@
 //! Another Etcd whose members are in the same cluster, or join that cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
+use super::CORRUPT;
 use super::absence::{Absence, absences_of_other_etcd};
 use super::census::VolumeCensus;
 use super::connection::MemberIds;
 use super::object::LiveObject;
 use super::pod::Pod;
-use crate::base::member::{ClusterId, Config};
+use crate::base::member::{ClusterId, Config, MemberId};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::ConditionType;
+use crate::etcd::{ConditionType, OwnedCondition};
 
 /// Another Etcd whose members are in the same cluster, or join that cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,8 +44,10 @@ pub(crate) struct RelatedEtcd {
     pub(crate) serving: Vec<String>,
     /// The cluster in which these members answer.
     pub(crate) served: Option<ClusterId>,
-    /// The number of all voters, in the member list of these members.
-    pub(crate) voters: Option<usize>,
+    /// The voters of all owners, in the member lists of these members.
+    pub(crate) voters: BTreeSet<MemberId>,
+    /// Whether this Etcd has found that members of the cluster differ.
+    pub(crate) knows_difference: bool,
     /// The members whose volumes fail, or lack their data.
     pub(crate) lost: Vec<String>,
     pub(crate) census: Option<VolumeCensus>,
@@ -69,15 +72,21 @@ impl RelatedEtcd {
             pods.iter().filter(|pod| holds(pod)).map(|pod| etcd.member(pod.ordinal)).collect()
         };
         let served = pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
+        let mut alarms = pods.iter().filter_map(Pod::report).flat_map(|report| &report.alarms);
 
         Self {
             endangered: members_if(|pod| pod.has_deleted_claim() && !pod.membership().is_removed()),
             serving: members_if(Pod::proves_quorum),
             served: served.clone().find_map(|report| report.cluster),
             voters: served
-                .map(|report| report.members.iter().filter(|member| !member.learner).count())
-                .filter(|voters| *voters > 0)
-                .max(),
+                .flat_map(|report| &report.members)
+                .filter_map(|member| (!member.learner).then_some(member.id))
+                .collect(),
+            knows_difference: alarms.any(|alarm| alarm.kind == CORRUPT)
+                || etcd
+                    .status
+                    .find(ConditionType::MembersAgree)
+                    .is_some_and(OwnedCondition::is_bad),
             lost: members_if(Pod::has_lost_data),
             census: VolumeCensus::take(etcd, pods),
             namespace: etcd.namespace.clone(),

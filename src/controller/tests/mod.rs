@@ -17,6 +17,7 @@ mod join;
 mod needed_objects;
 mod operations;
 mod ops_task;
+mod other_copies;
 mod recommendations;
 mod released;
 mod repairs;

@@ -165,24 +165,6 @@ fn pvc_deletion_is_not_advised_for_the_last_lasting_copy() {
 }
 
 #[test]
-fn new_volume_is_advised_by_the_current_list_of_the_source() {
-    // The source has been scaled since this Etcd's only member had a list.
-    for (voters, is_advised) in [(3, true), (4, false)] {
-        let mut source = among(2, &["main-0", "main-1", "new-0", "new-1"][..voters]);
-        source.etcd.namespace = "other".to_owned();
-        let related = RelatedEtcd::new(&source.etcd, None, &source.pods, None, None);
-
-        for last_known in [&["main-0", "old-0", "old-1", "old-2"][..], &["main-0", "old-0"]] {
-            let mut world = among(1, last_known);
-            silence_node(&mut world, 0);
-            world.related_etcds = vec![related.clone()];
-            let message = world.condition("Stalled").message;
-            assert_eq!(message.contains("kubectl delete pvc"), is_advised, "{voters}: {message}");
-        }
-    }
-}
-
-#[test]
 fn another_cluster_with_the_same_names_proves_no_copy() {
     let mut world = among(1, &["main-0", "old-0", "old-1"]);
     silence_node(&mut world, 0);

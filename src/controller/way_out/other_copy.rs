@@ -1,10 +1,12 @@
 //! The proof that the data on a member's volume exists elsewhere.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
-use crate::base::member::{ClusterId, StoreListing, Volume, quorum};
+use crate::base::member::{ClusterId, MemberId, StoreListing, Volume, quorum};
 use crate::controller::observe::membership::has_quorum;
-use crate::controller::observe::{CORRUPT, Derived, Pod};
+use crate::controller::observe::{CORRUPT, Derived, Pod, RelatedEtcd};
 
 /// Proves that a quorum serves a volume's data from other volumes, or that a backup has it. Only
 /// this file creates the proof, and every way out that deletes data needs it.
@@ -15,7 +17,10 @@ impl OtherCopy {
     /// Returns the proof for a pod's volume.
     pub(crate) fn find(observed: &Derived, pod: &Pod) -> Option<Self> {
         // If members differ, this volume may have the right copy.
-        if observed.difference().is_some() || observed.has_alarm(CORRUPT) {
+        let is_disputed = observed.difference().is_some()
+            || observed.has_alarm(CORRUPT)
+            || etcds_in_cluster(observed).any(|related| related.knows_difference);
+        if is_disputed {
             return None;
         }
 
@@ -61,21 +66,36 @@ impl OtherCopy {
     /// Whether the members of other Etcds that serve from lasting volumes are a quorum of all
     /// voters.
     pub(crate) fn have_others_a_lasting_quorum(observed: &Derived) -> bool {
-        let (mut lasting, mut listed) = (0, None);
-        for related in &observed.related_etcds {
-            if observed.serves_another_cluster(related) {
-                continue;
-            }
-            let serving = related.serving.iter();
-            lasting += serving.filter(|member| !related.endangered.contains(member)).count();
-            listed = listed.max(related.voters);
-        }
+        let count_lasting = |related: &RelatedEtcd| {
+            related.serving.iter().filter(|member| !related.endangered.contains(member)).count()
+        };
+        let lasting: usize = etcds_in_cluster(observed).map(count_lasting).sum();
 
         // While no own member has a list, the status misses every change of the membership.
         let status = &observed.etcd.status;
-        let last_known = status.members.len() + status.other_voters.len().max(lasting);
-        lasting >= quorum(listed.unwrap_or(last_known))
+        let voters = match listed_elsewhere(observed).len() {
+            0 => status.members.len() + status.other_voters.len().max(lasting),
+            listed => listed,
+        };
+        lasting >= quorum(voters)
     }
+}
+
+fn etcds_in_cluster(observed: &Derived) -> impl Iterator<Item = &RelatedEtcd> {
+    observed.related_etcds.iter().filter(|related| !observed.serves_another_cluster(related))
+}
+
+/// Returns the voters that the serving members of other Etcds list.
+fn listed_elsewhere(observed: &Derived) -> BTreeSet<MemberId> {
+    etcds_in_cluster(observed).flat_map(|related| related.voters.iter().copied()).collect()
+}
+
+/// Whether other Etcds list a member of this one. A source that was restored to a time before the
+/// join has the cluster's id, but none of the later writes.
+fn is_listed_elsewhere(observed: &Derived) -> bool {
+    let listed = listed_elsewhere(observed);
+    let mut own = observed.pods.iter().filter_map(|pod| observed.member_id(pod.ordinal));
+    own.any(|id| listed.contains(&id))
 }
 
 /// Returns the cluster that another member serves with a quorum, from a lasting volume.
@@ -84,7 +104,9 @@ fn find_served_cluster(observed: &Derived, pod: &Pod) -> Option<ClusterId> {
     let witness = others.find(|other| other.proves_quorum() && !other.has_deleted_claim());
     match witness {
         Some(witness) if has_quorum(observed) => witness.report()?.cluster,
-        _ if OtherCopy::have_others_a_lasting_quorum(observed) => observed.cluster(),
+        _ if OtherCopy::have_others_a_lasting_quorum(observed) && is_listed_elsewhere(observed) => {
+            observed.cluster()
+        }
         _ => None,
     }
 }
