@@ -2,12 +2,12 @@
 
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::peer::PeerMember;
-use crate::agent::decide::restored::{Restored, StoredVoters};
+use crate::agent::decide::restored::{Restored, StoredVoters, shows_vote};
 use crate::agent::decide::{Blocked, Step, was_rolled_back};
 use crate::agent::state::Agent;
 use crate::backup::data_dir::wal;
 use crate::base::member::stamp::RestoredVolume;
-use crate::base::member::{Config, WaitReason};
+use crate::base::member::{Config, MemberId, WaitReason};
 
 impl Agent {
     /// Returns the step that replaces a decided start of etcd on a restored volume.
@@ -28,10 +28,9 @@ impl Agent {
         // Without access to the PVC, the pod's name identifies the volume.
         let claim = claim.unwrap_or_else(|| facts.pod());
         let members = self.context.volume.stored_cluster().members;
-        let is_learner = members.iter().any(|member| member.learner && member.name == facts.name());
         let volume = match known {
             Some(known) => known,
-            None => self.read_restored(claim, is_learner)?,
+            None => self.read_restored(claim, facts, &members)?,
         };
         let voters = members.iter().filter(|member| !member.learner);
         let voters: Vec<&str> = voters.map(|voter| voter.name.as_str()).collect();
@@ -66,11 +65,20 @@ impl Agent {
         }
     }
 
-    fn read_restored(&self, claim: String, learner: bool) -> Result<RestoredVolume, Blocked> {
+    fn read_restored(
+        &self,
+        claim: String,
+        facts: &Facts,
+        members: &[PeerMember],
+    ) -> Result<RestoredVolume, Blocked> {
         let last = wal::last_entry(&self.context.volume.data());
         let last = last
             .map_err(|error| Blocked::new(WaitReason::DataLost, error.to_string()))?
             .unwrap_or_default();
+        let voters = members.iter().filter(|member| !member.learner);
+        let voters: Vec<MemberId> = voters.map(|voter| MemberId(voter.id)).collect();
+        let own = facts.identity().and_then(|own| own.id_in(own.cluster()));
+        let learner = !shows_vote(own, &voters, last.index);
         Ok(RestoredVolume { term: last.term, index: last.index, claim, learner })
     }
 }

@@ -10,7 +10,7 @@ use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Facts, Sibling};
 use super::rollback::replace_data;
 use crate::base::member::stamp::{RestoredVolume, Stamp};
-use crate::base::member::{Volume, WaitReason, quorum};
+use crate::base::member::{MemberId, Volume, WaitReason, quorum};
 
 /// What is known about a volume that has got a new PVC, or was rolled back, since etcd's last
 /// start.
@@ -55,6 +55,12 @@ impl StoredVoters {
         let half = if breaks_tie { quorum(self.own) } else { self.own.div_ceil(2).max(1) };
         half.max(quorum(self.own + self.others).saturating_sub(self.others - self.empty))
     }
+}
+
+/// Whether a volume's data shows that its member votes. Early in a join, the data has no members at
+/// all, or not yet the learner. A founding member's WAL has entries before its database has voters.
+pub(crate) fn shows_vote(member: Option<MemberId>, voters: &[MemberId], last_index: u64) -> bool {
+    if voters.is_empty() { last_index > 0 } else { member.is_some_and(|id| voters.contains(&id)) }
 }
 
 impl Restored {
@@ -157,6 +163,15 @@ mod tests {
                 assert_eq!(started[0] + started[1], expected, "{empty:?} of {sizes:?} are empty");
             }
         }
+    }
+
+    #[test]
+    fn learner_shows_no_vote_before_its_data_lists_it() {
+        let [own, other] = [1, 2].map(MemberId);
+        assert!(!shows_vote(Some(own), &[], 0));
+        assert!(!shows_vote(Some(own), &[other], 40));
+        assert!(shows_vote(Some(own), &[other, own], 50));
+        assert!(shows_vote(Some(own), &[], 3), "a founding member");
     }
 
     #[test]

@@ -189,7 +189,7 @@ pub(crate) struct RestoredVolume {
     pub(crate) index: u64,
     /// The UID of the volume's PVC.
     pub(crate) claim: String,
-    /// Whether the data lists the volume's member as a learner.
+    /// Whether the data doesn't show a vote of the volume's member.
     pub(crate) learner: bool,
 }
 

@@ -9,7 +9,7 @@ use crate::agent::TaskSuccess;
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Sibling, Unseen};
 use crate::agent::decide::findings::add_findings;
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
-use crate::agent::decide::restored::{Restored, StoredVoters};
+use crate::agent::decide::restored::{Restored, StoredVoters, shows_vote};
 use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::source::mistake_in_source;
 use crate::agent::decide::{
@@ -250,6 +250,7 @@ impl Agent {
         let entry: EmptyVoters =
             entry.map_or_default(|text| crate::base::member::format::decode(text).unwrap());
         let names: Vec<&str> = voters.clone().map(|voter| voter.name.as_str()).collect();
+        let ids: Vec<_> = voters.clone().map(|voter| voter.id).collect();
         let empty = entry.count(&self.volume, &names);
         let voters: Vec<_> =
             voters.map(|voter| (voter.id.0, site.etcd.ordinal(&voter.name).is_some())).collect();
@@ -258,7 +259,7 @@ impl Agent {
                 term: 1,
                 index: log.length as u64,
                 claim: self.volume.clone(),
-                learner: members.iter().any(|member| member.id == log.member && member.learner),
+                learner: !shows_vote(Some(log.member), &ids, log.length as u64),
             },
             voters: StoredVoters::count(&voters).with_empty(empty),
             siblings: view.siblings.iter().map(with_stamp).collect(),
