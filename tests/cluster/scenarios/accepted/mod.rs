@@ -135,7 +135,9 @@ fn every_accepted_etcd_runs() {
     all.extend(extremes.map(|value| FILE.groups[0].sample("etcd.settings", value)));
 
     let home = bed.namespace();
-    let _warden = Warden::with_both_webhooks(&home, &["--controller-user", "controller"]);
+    // The samples aren't named after the namespace, as the default asks of a Local store.
+    let flags = ["--controller-user=controller", "--local-stores=exclusive"];
+    let _warden = Warden::with_both_webhooks(&home, &flags);
     let (namespace, runner) = (home.name.clone(), Runner::new(bed));
     let mut trial = Trial {
         api,
