@@ -1,5 +1,6 @@
 //! A namespace is restored from volume snapshots of different moments, which arrive in any order.
 
+use super::etcd::Member;
 use super::incidents::Incident;
 use super::pairs::{conclude, settle, until, until_quiet};
 use super::searches::one;
@@ -98,11 +99,15 @@ fn snapshot_in_a_running_cluster_joins_as_a_new_member() {
     assert_ne!(run.world.borrow().volumes[&claim].log.unwrap().member, earlier);
 }
 
-/// Two Etcds of two members share a cluster, and one member's snapshot is empty. The order is that
-/// of the snapshots, each given as an Etcd and an ordinal.
-fn restore_shared_cluster(order: [(usize, u32); 4]) {
+/// Two Etcds of two members share a cluster, and the first snapshot is spoilt. The order is that of
+/// the snapshots, each given as an Etcd and an ordinal.
+fn restore_shared_cluster(
+    order: [(usize, u32); 4],
+    without: &'static str,
+    spoil: fn(&World, Volume) -> Volume,
+) {
     let etcds = &[(0, "main", 2), (0, "other", 2)];
-    let mut run = begin(&Scenario { sources: 1, etcds, wish: None }, "");
+    let mut run = begin(&Scenario { sources: 1, etcds, wish: None }, without);
     assert!(settle(&mut run), "no cluster is joined");
     for site in 0..2 {
         let is_admitted = run.world.borrow_mut().update(site, |manifest| {
@@ -118,7 +123,8 @@ fn restore_shared_cluster(order: [(usize, u32); 4]) {
     for (number, (site, ordinal)) in order.into_iter().enumerate() {
         let world = &mut *run.world.borrow_mut();
         let snapshot = world.take_snapshot(site, ordinal);
-        world.restore_volume(site, ordinal, if number == 0 { Volume::empty() } else { snapshot });
+        let snapshot = if number == 0 { spoil(world, snapshot) } else { snapshot };
+        world.restore_volume(site, ordinal, snapshot);
     }
     run.end_of_pods();
 
@@ -128,8 +134,45 @@ fn restore_shared_cluster(order: [(usize, u32); 4]) {
     conclude(&run, &format!("{order:?}")).unwrap_or_else(|found| panic!("{found}"));
 }
 
+const ORDERS: [[(usize, u32); 4]; 2] =
+    [[(0, 1), (0, 0), (1, 1), (1, 0)], [(1, 1), (0, 0), (0, 1), (1, 0)]];
+
+/// Cuts a volume's log back to the last moment at which its member's entry passed a test.
+fn rewind(world: &World, mut volume: Volume, passes: fn(Option<&Member>) -> bool) -> Volume {
+    let log = volume.log.as_mut().unwrap();
+    let is_found = |length: &usize| {
+        let members = world.clusters[&log.cluster].members(*length);
+        passes(members.iter().find(|member| member.id == log.member))
+    };
+    log.length = (0..log.length).rev().find(is_found).unwrap();
+    volume
+}
+
+fn rewind_to_learner(world: &World, volume: Volume) -> Volume {
+    rewind(world, volume, |entry| entry.is_some_and(|member| member.learner))
+}
+
 #[test]
 fn shared_cluster_returns_if_one_snapshot_is_empty() {
-    restore_shared_cluster([(0, 1), (0, 0), (1, 1), (1, 0)]);
-    restore_shared_cluster([(1, 1), (0, 0), (0, 1), (1, 0)]);
+    for order in ORDERS {
+        restore_shared_cluster(order, "", |_, _| Volume::empty());
+    }
+}
+
+#[test]
+fn shared_cluster_returns_if_one_snapshot_is_older_than_the_record() {
+    for order in ORDERS {
+        restore_shared_cluster(order, "", rewind_to_learner);
+    }
+}
+
+/// The controller's record of a new member can be too old to show the rollback.
+#[test]
+fn shared_cluster_returns_if_one_snapshot_is_a_learners() {
+    for order in ORDERS {
+        restore_shared_cluster(order, "rolled_back", rewind_to_learner);
+        restore_shared_cluster(order, "rolled_back", |world, volume| {
+            rewind(world, volume, |entry| entry.is_none())
+        });
+    }
 }

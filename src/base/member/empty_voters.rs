@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct EmptyVoters {
-    /// The names of the other Etcd's members whose volumes are empty.
+    /// The names of the other Etcd's members whose volumes have no data that may vote.
     pub(crate) names: Vec<String>,
     /// The names of all its other members.
     pub(crate) with_data: Vec<String>,
