@@ -141,7 +141,13 @@ fn comes_back(members: u32) {
     );
 
     // The controller can remove a field that the restoring tool has written.
-    main.change(&json!({"schedulingConstraints": {"affinity": {"nodeAffinity": {}}}}));
+    let spread = json!({
+        "maxSkew": 1,
+        "topologyKey": "kubernetes.io/hostname",
+        "whenUnsatisfiable": "ScheduleAnyway",
+        "labelSelector": {"matchLabels": {"app.kubernetes.io/part-of": "main"}}
+    });
+    main.change(&json!({"schedulingConstraints": {"topologySpreadConstraints": [spread]}}));
     main.until_within(SOON, "AllMembersUpdated", "False", "");
     main.until_within(SOON, "AllMembersUpdated", "True", "");
     assert_eq!(main.pod(0)["spec"]["affinity"]["podAntiAffinity"], Value::Null);
