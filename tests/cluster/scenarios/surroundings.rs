@@ -173,7 +173,8 @@ fn status_stops_being_green_when_agents_cannot_report() {
     let writer = Writer::for_etcd(&main, 1);
     shop.kubectl(&["delete", "serviceaccount", "main"]).ok();
     main.until_within(Duration::from_mins(8), "Writable", "Unknown", "");
-    until_hindered(&main, "reaches the API server");
+    until_hindered(&main, "since its ServiceAccount was deleted");
+    until_hindered(&main, "kubectl delete pod main-0");
 
     assert_eq!(main.object()["status"]["ready"], false);
     main.replace_pods(&[0]);
