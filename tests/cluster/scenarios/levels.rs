@@ -43,7 +43,9 @@ fn list_etcds() -> [(&'static str, &'static str, Value, &'static str); 5] {
 }
 
 fn manifest(namespace: &str, name: &str, spec: &Value) -> String {
-    let metadata = json!({"namespace": namespace, "name": name});
+    // This lifts the controller's default, but no level that an administrator has set.
+    let annotations = json!({"etcd-warden.dev/allow-insecure": "true"});
+    let metadata = json!({"namespace": namespace, "name": name, "annotations": annotations});
     json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",

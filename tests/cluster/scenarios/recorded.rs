@@ -103,11 +103,7 @@ fn fifty_rejected_requests_give_fifty_records() {
         if summary["records"] == 50 { Ok(summary) } else { Err(summary.to_string()) }
     });
 
-    println!("{}", summary["decisions"]);
-    assert!(
-        summary["decisions"]["rejected"].as_u64() < Some(50),
-        "the CRD rejects some: {summary}"
-    );
+    assert_eq!(summary["decisions"], json!({"rejected": 50}));
     let free = json!({"metadata": {"annotations": {"etcd-warden.dev/deletion-protection": "false",
         "etcd-warden.dev/allow-quorum-loss": "true"}}});
 

@@ -220,10 +220,15 @@ fn five_violations_are_five_rejections_in_the_audit_log() {
             std::fs::read_to_string(format!("{FIXTURES}/{rule}/rejected-short.json")).unwrap();
         let review: Value =
             serde_json::from_str(&text.replace("main", rule).replace("shop", &shop.name)).unwrap();
+        let as_open = |object: &Value| {
+            let mut object = object.clone();
+            object["metadata"]["annotations"]["etcd-warden.dev/allow-insecure"] = "true".into();
+            object.to_string()
+        };
         if let Some(old) = review["request"].get("oldObject") {
-            shop.apply(&old.to_string());
+            shop.apply(&as_open(old));
         }
-        shop.kubectl_with(&["apply", "--filename=-"], &review["request"]["object"].to_string())
+        shop.kubectl_with(&["apply", "--filename=-"], &as_open(&review["request"]["object"]))
             .rejected();
     }
 
