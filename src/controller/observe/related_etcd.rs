@@ -18,6 +18,7 @@ use crate::etcd::{ConditionType, OwnedCondition};
 
 /// Another Etcd whose members are in the same cluster, or join that cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct RelatedEtcd {
     /// Namespace and name, for messages.
     pub(crate) etcd: String,

@@ -228,8 +228,8 @@ fn is_for_the_definition(case: &Case) -> bool {
     !case.only_warns() && !is_for_druid && !case.lacks_a_block()
 }
 
-/// Checks the full definition without a webhook.
-fn the_definition_rejects_what_it_says(bed: &Bed) {
+/// Checks the full definition without a webhook. Returns the results by rule.
+fn the_definition_rejects_what_it_says(bed: &Bed) -> BTreeMap<String, Tally> {
     let wall = Wall::new(bed, Some(Strength::Full));
     let mut tallies: BTreeMap<String, Tally> = BTreeMap::new();
     let mut validated = 0;
@@ -261,10 +261,13 @@ fn the_definition_rejects_what_it_says(bed: &Bed) {
         assert_eq!(by.schema || by.cel, tally.rejected > 0, "{}: {tally:?}", rule.id);
         assert_eq!(rule.beyond_crd.is_some(), !tally.passed.is_empty(), "{}: {tally:?}", rule.id);
     }
+
+    tallies
 }
 
-/// Checks that the structural definition alone enforces the rules about changes, and no others.
-fn the_structural_definition_holds_what_is_final(bed: &Bed) {
+/// Checks that the structural definition alone enforces the rules about changes, and no others. A
+/// limit that the rule's page names holds for both definitions.
+fn the_structural_definition_holds_what_is_final(bed: &Bed, full: &BTreeMap<String, Tally>) {
     let wall = Wall::new(bed, Some(Strength::Structural));
     for case in
         Case::all().iter().filter(|case| case.operation == "UPDATE" && is_for_the_definition(case))
@@ -274,7 +277,8 @@ fn the_structural_definition_holds_what_is_final(bed: &Bed) {
         if case.accepted {
             assert!(!by_cel, "{}/{} is rejected: {}", case.folder, case.name, answer.message());
         } else if Enforcement::of(&case.folder).structural {
-            assert!(!answer.is_ok(), "{}/{} is let pass", case.folder, case.name);
+            let is_beyond_crd = full[&case.folder].passed.contains(&case.name);
+            assert_eq!(answer.is_ok(), is_beyond_crd, "{}/{}", case.folder, case.name);
         }
     }
 }
@@ -378,8 +382,8 @@ fn what_predates_the_rules_is_not_stuck(bed: &Bed, strength: Strength, of_each: 
 fn both_walls(minor: &str, of_each: usize) {
     let bed = Bed::control_plane(minor);
     let of_each = if is_long() { usize::MAX } else { of_each };
-    the_definition_rejects_what_it_says(&bed);
-    the_structural_definition_holds_what_is_final(&bed);
+    let full = the_definition_rejects_what_it_says(&bed);
+    the_structural_definition_holds_what_is_final(&bed, &full);
     what_predates_the_rules_is_not_stuck(&bed, Strength::Full, of_each);
     what_predates_the_rules_is_not_stuck(&bed, Strength::Structural, of_each);
     the_webhook_decides_as_the_fixtures_say(&bed, of_each);
