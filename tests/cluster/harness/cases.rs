@@ -22,6 +22,8 @@ pub struct Case {
     pub object: Value,
     pub old: Value,
     pub user: Value,
+    /// Whether a deletion leaves the dependent objects.
+    pub orphans: bool,
     /// Flags of the server that validates it.
     pub flags: Vec<String>,
 }
@@ -90,6 +92,8 @@ impl Case {
             object,
             old,
             user: request["userInfo"].clone(),
+            orphans: request["options"]["propagationPolicy"] == "Orphan"
+                || request["options"]["orphanDependents"] == true,
             flags: flags(folder),
         })
     }

@@ -111,6 +111,7 @@ fn write(bed: &Bed, case: &Case) -> (String, Output) {
     let mut object = if case.operation == "DELETE" { Value::Null } else { case.written() };
     let replicas = format!("--replicas={}", object["spec"]["replicas"]);
     let command: Vec<&str> = match (case.operation.as_str(), case.subresource.as_str()) {
+        ("DELETE", _) if case.orphans => vec!["delete", "etcd", name, "--cascade=orphan"],
         ("DELETE", _) => vec!["delete", "etcd", name],
         (_, "/scale") => vec!["scale", "etcd", name, &replicas],
         (_, "/status") => vec!["replace", "--subresource=status", "--filename", "-"],
@@ -123,8 +124,10 @@ fn write(bed: &Bed, case: &Case) -> (String, Output) {
         object["metadata"]["name"] = json!(name);
     }
 
+    // A deletion that is let pass would wait for a finalizer for ever.
+    let no_wait: &[&str] = if case.operation == "DELETE" { &["--wait=false"] } else { &[] };
     let output = bed.kubectl_with(
-        &[&["--namespace", &case.namespace], &command[..]].concat(),
+        &[&["--namespace", &case.namespace], &command[..], no_wait].concat(),
         &object.to_string(),
     );
     (command.join(" "), output)

@@ -164,7 +164,9 @@ impl Wall {
     fn change(&self, case: &Case, stored: &Value) -> Answer {
         let path = format!("{}/{}", Self::collection(STRICT, &case.namespace), case.object_name);
         if case.operation == "DELETE" {
-            return self.api.request("DELETE", &format!("{path}?dryRun=All"), None, &case.user);
+            let policy = if case.orphans { "Orphan" } else { "Background" };
+            let path = format!("{path}?dryRun=All&propagationPolicy={policy}");
+            return self.api.request("DELETE", &path, None, &case.user);
         }
 
         let mut object = case.written();
