@@ -45,6 +45,7 @@ run_tests() { # run_tests THREADS [PREPARATION…]: the tests of the current tie
       names=$(awk '$1 == "test" && $3 == "..." { result[$2] = $4 } FILENAME == "-" && result[$1] != "ok"' "$record" - <<<"$names")
       echo "resuming $tier: $(grep -c . <<<"$names" || true) tests of $program haven't passed with these sources"
       resumed=1
+      touch "$results/.resumed-$tier" "$results/.resumed"
     fi
     [ -n "$names" ] || continue
     ((expected)) || "${prepare[@]}"
