@@ -10,7 +10,7 @@ use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Facts, Sibling};
 use super::rollback::replace_data;
 use crate::base::member::stamp::{RestoredVolume, Stamp};
-use crate::base::member::{MemberId, Volume, WaitReason, quorum};
+use crate::base::member::{MemberId, WaitReason, has_no_vote, quorum};
 
 /// What is known about a volume that has got a new PVC, or was rolled back, since etcd's last
 /// start.
@@ -103,7 +103,6 @@ impl Restored {
         };
         if self.volume.learner {
             // The learner may have been promoted before the other snapshots were taken.
-
             let message = format!(
                 "{fact} with a learner's data, and waits for a quorum of the voters. If they all \
                  run and have none, {remedy}"
@@ -133,11 +132,7 @@ impl Restored {
             return !other.learner && *other > self.volume;
         }
 
-        let is_empty = sibling.volume == Some(Volume::Empty);
-        let is_damaged = matches!(sibling.volume, Some(Volume::Unreadable(_)))
-            && sibling.why == Some(WaitReason::DataLost);
-        let never_votes = matches!(sibling.why, Some(WaitReason::RolledBack | WaitReason::Removed));
-        !is_empty && !is_damaged && !never_votes
+        !has_no_vote(sibling.volume.as_ref(), sibling.why)
     }
 }
 

@@ -187,6 +187,16 @@ pub enum Volume {
     Unreadable(String),
 }
 
+/// Whether a report proves that its member won't vote before the cluster has a quorum.
+pub(crate) fn has_no_vote(volume: Option<&Volume>, why: Option<WaitReason>) -> bool {
+    matches!(
+        (volume, why),
+        (Some(Volume::Empty), _)
+            | (Some(Volume::Unreadable(_)), Some(WaitReason::DataLost))
+            | (_, Some(WaitReason::RolledBack | WaitReason::Removed))
+    )
+}
+
 /// Role of a member in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -11,7 +11,7 @@ use crate::base::member::{Listed, MemberId};
 use crate::controller::render::{Clearance, Clearances, Cleared};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, member_names};
-use crate::etcd::{ConditionStatus, ConditionType, Reason};
+use crate::etcd::{ConditionType, Reason};
 
 impl Derived {
     fn listed_members(&self) -> impl Iterator<Item = &Listed> {
@@ -32,7 +32,7 @@ impl Derived {
     /// Returns the occasion of the comparison that is needed now. A known difference is checked
     /// again until the members agree.
     pub(crate) fn comparison_occasion(&self) -> Option<String> {
-        let had_difference = self.is_joined() && self.recorded_difference().is_some();
+        let had_difference = self.is_joined() && self.etcd.status.recorded_difference().is_some();
         let is_needed = had_difference
             || self.wished_comparison().is_some()
             || self.listed_members().any(|member| self.is_retired(member));
@@ -47,7 +47,9 @@ impl Derived {
 
     /// Returns the value of the annotation with which a person requests a comparison.
     pub(crate) fn wished_comparison(&self) -> Option<&str> {
-        if !self.is_joined() || (self.etcd.sources() == 0 && self.recorded_difference().is_none()) {
+        if !self.is_joined()
+            || (self.etcd.sources() == 0 && self.etcd.status.recorded_difference().is_none())
+        {
             return None;
         }
         self.etcd.annotations.get(COMPARE).map(String::as_str)
@@ -106,7 +108,7 @@ impl Derived {
         if self.latest_comparison().is_some_and(|comparison| self.ends_difference(comparison)) {
             return None;
         }
-        self.recorded_difference().cloned()
+        self.etcd.status.recorded_difference().cloned()
     }
 
     /// Says which members differ according to a comparison that a pod still reports.
@@ -155,11 +157,6 @@ impl Derived {
             .is_some_and(|comparison| comparison.scope == Some(Scope::History));
         let recorded = self.etcd.status.find(ConditionType::MembersAgree);
         is_reported || recorded.is_some_and(|condition| condition.reason == Reason::HashesDiffer)
-    }
-
-    fn recorded_difference(&self) -> Option<&String> {
-        let condition = self.etcd.status.find(ConditionType::MembersAgree)?;
-        (condition.status == ConditionStatus::False).then_some(&condition.message)
     }
 
     /// Decides whether a source voter may leave. The first row that matches counts.

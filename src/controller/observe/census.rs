@@ -1,15 +1,14 @@
-//! Sorts an Etcd's members by whether their volumes have data, for the restore of a shared cluster.
+//! Sorts an Etcd's members by whether their volumes can vote, for the restore of a shared cluster.
 
 use super::pod::Pod;
-use crate::base::member::{Volume, WaitReason};
+use crate::base::member::{Volume, has_no_vote};
 use crate::controller::etcd::Etcd;
 
 /// The names of all wanted members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct VolumeCensus {
-    /// The members that don't start before the cluster has a quorum: their volumes are empty,
-    /// damaged or rolled back, or have a learner's data.
-    pub(crate) empty: Vec<String>,
+    /// The members that don't start before the cluster has a quorum, learners included.
+    pub(crate) without_vote: Vec<String>,
     /// The members with a voter's data.
     pub(crate) with_data: Vec<String>,
 }
@@ -22,15 +21,12 @@ impl VolumeCensus {
             let pod = pods.iter().find(|pod| pod.ordinal == ordinal && !pod.is_terminating)?;
             let report = pod.report()?;
             let needs_quorum = match (&report.volume, &report.stamp.volume.restored) {
-                (Volume::Empty, _) => true,
                 (Volume::Data { .. }, Some(restored)) => restored.learner,
-                (Volume::Data { .. }, None) => pod.wait_reason() == Some(WaitReason::RolledBack),
-                (Volume::Unreadable(_), _) if pod.wait_reason() == Some(WaitReason::DataLost) => {
-                    true
-                }
-                (Volume::Unreadable(_), _) => return None,
+                (volume, _) if has_no_vote(Some(volume), pod.wait_reason()) => true,
+                (Volume::Data { .. }, None) => false,
+                (Volume::Empty | Volume::Unreadable(_), _) => return None,
             };
-            let kind = if needs_quorum { &mut census.empty } else { &mut census.with_data };
+            let kind = if needs_quorum { &mut census.without_vote } else { &mut census.with_data };
             kind.push(etcd.member(ordinal));
         }
         Some(census)

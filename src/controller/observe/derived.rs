@@ -238,10 +238,11 @@ fn find_empty_voters(inputs: &Inputs) -> Option<EmptyVoters> {
 
     // Volumes that start in vain keep running, and would be too many once others are restored.
     let with_data = own.with_data.len() + other.with_data.len();
-    let has_quorum = with_data >= quorum(with_data + own.empty.len() + other.empty.len());
-    let is_needed = !claims.is_empty() && !other.empty.is_empty();
+    let without_vote = own.without_vote.len() + other.without_vote.len();
+    let has_quorum = with_data >= quorum(with_data + without_vote);
+    let is_needed = !claims.is_empty() && !other.without_vote.is_empty();
     (is_needed && has_quorum && sharing.next().is_none()).then_some(EmptyVoters {
-        names: other.empty,
+        names: other.without_vote,
         with_data: other.with_data,
         claims,
     })

@@ -199,7 +199,7 @@ impl Inputs {
 
     /// Whether a member reports this alarm.
     pub(crate) fn has_alarm(&self, kind: &str) -> bool {
-        self.reports().flat_map(|report| &report.alarms).any(|alarm| alarm.kind == kind)
+        self.pods.iter().any(|pod| pod.has_alarm(kind))
     }
 
     /// Lists the reports that count.

@@ -365,6 +365,11 @@ impl Pod {
         self.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }))
     }
 
+    /// Whether the pod's member reports this alarm.
+    pub(crate) fn has_alarm(&self, kind: &str) -> bool {
+        self.report().is_some_and(|report| report.alarms.iter().any(|alarm| alarm.kind == kind))
+    }
+
     /// Returns the reason for which the agent reports to wait.
     pub(crate) fn wait_reason(&self) -> Option<WaitReason> {
         Some(self.report()?.waiting.as_ref()?.why)

@@ -14,7 +14,7 @@ use crate::base::member::{ClusterId, Config, MemberId};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
-use crate::etcd::{ConditionType, OwnedCondition};
+use crate::etcd::ConditionType;
 
 /// Another Etcd whose members are in the same cluster, or join that cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,7 +73,6 @@ impl RelatedEtcd {
             pods.iter().filter(|pod| holds(pod)).map(|pod| etcd.member(pod.ordinal)).collect()
         };
         let served = pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
-        let mut alarms = pods.iter().filter_map(Pod::report).flat_map(|report| &report.alarms);
 
         Self {
             endangered: members_if(|pod| pod.has_deleted_claim() && !pod.membership().is_removed()),
@@ -83,11 +82,8 @@ impl RelatedEtcd {
                 .flat_map(|report| &report.members)
                 .filter_map(|member| (!member.learner).then_some(member.id))
                 .collect(),
-            knows_difference: alarms.any(|alarm| alarm.kind == CORRUPT)
-                || etcd
-                    .status
-                    .find(ConditionType::MembersAgree)
-                    .is_some_and(OwnedCondition::is_bad),
+            knows_difference: pods.iter().any(|pod| pod.has_alarm(CORRUPT))
+                || etcd.status.recorded_difference().is_some(),
             lost: members_if(Pod::has_lost_data),
             census: VolumeCensus::take(etcd, pods),
             namespace: etcd.namespace.clone(),

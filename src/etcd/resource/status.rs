@@ -299,6 +299,12 @@ impl OwnedStatus {
         self.condition(kind.into())
     }
 
+    /// Returns how the members differ, according to `MembersAgree`.
+    pub(crate) fn recorded_difference(&self) -> Option<&String> {
+        let condition = self.find(ConditionType::MembersAgree)?;
+        (condition.status == ConditionStatus::False).then_some(&condition.message)
+    }
+
     /// Whether a condition is `True`.
     pub(crate) fn holds(&self, kind: ConditionType) -> bool {
         self.is_true(kind.into())
