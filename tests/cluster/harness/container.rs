@@ -1,4 +1,4 @@
-//! Faults within one pod on the first node: dropped packets, a killed etcd, and a read-only volume.
+//! Faults within one pod on the first node: a bad network, a killed etcd, and a read-only volume.
 
 use super::{Bed, Namespace, Volume};
 
@@ -42,6 +42,13 @@ impl<'a> Container<'a> {
     pub fn cut_from_peers(&self) {
         self.drop_packets("-p tcp --dport 2380");
         self.drop_packets("-p tcp --sport 2380");
+    }
+
+    /// Limits what the pod sends.
+    #[track_caller]
+    pub fn limit_bandwidth(&self, megabits_per_second: u32) {
+        let bucket = format!("tbf rate {megabits_per_second}mbit burst 256k latency 100ms");
+        self.run(&format!("nsenter -t $1 -n tc qdisc add dev eth0 root {bucket}"));
     }
 
     #[track_caller]

@@ -8,7 +8,8 @@ use serde_json::json;
 
 use super::releases::install_release;
 use crate::harness::{
-    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Shell, Source, Writer, eventually, joining,
+    Container, Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Shell, Source, Writer, eventually,
+    joining,
 };
 
 const IMAGE_3_4: &str = "docker.io/local/etcd:3.4";
@@ -236,6 +237,8 @@ fn comparison_outlasts_a_pause_of_its_member() {
         "for key in $(seq 60); do head -c 1000000 /dev/zero | etcdctl put $key || exit; done",
     )
     .ok();
+    // However quick the program is, reading the source's keys now takes 12 s.
+    Container::for_pod(&shop, "old-0").limit_bandwidth(40);
     let request_of = |ordinal| {
         main.pod(ordinal)["metadata"]["annotations"][TASK_REQUEST].as_str().map(str::to_owned)
     };
