@@ -10,7 +10,7 @@ use super::api::{Api, ETCDS};
 use super::{Namespace, Output, eventually};
 use crate::support::process;
 
-const ALLOW_INSECURE: &str = "etcd-warden.dev/allow-insecure";
+pub const ALLOW_INSECURE: &str = "etcd-warden.dev/allow-insecure";
 
 /// The image of etcd 3.5 in every node.
 pub const IMAGE_3_5: &str = "docker.io/local/etcd:3.5";

@@ -38,7 +38,8 @@ pub use bystander::Bystander;
 pub use container::Container;
 pub use dice::Dice;
 pub use etcd::{
-    Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure, spec,
+    ALLOW_INSECURE, Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure,
+    spec,
 };
 pub use follow::Follow;
 pub use installed::Installed;

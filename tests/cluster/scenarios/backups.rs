@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::upkeep::asked;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, secure};
+use crate::harness::{
+    ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, secure,
+};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -349,7 +351,7 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     let mut manifest = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
         "metadata": {"name": "main", "annotations": {
-            "etcd-warden.dev/restore": "latest", "etcd-warden.dev/allow-insecure": "true"
+            "etcd-warden.dev/restore": "latest", ALLOW_INSECURE: "true"
         }},
     });
     manifest["spec"] = wanted;

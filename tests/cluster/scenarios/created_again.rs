@@ -6,7 +6,9 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::backups::{backed_up, without_proxy};
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Writer, eventually, secure, spec};
+use crate::harness::{
+    ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Output, Writer, eventually, secure, spec,
+};
 
 const ROLLOUTS: Duration = Duration::from_mins(6);
 
@@ -135,7 +137,7 @@ fn apply_after_disaster(main: &Etcd<'_>, spec: &Value, restore: Option<&str>) {
     main.until_gone();
     main.shop.kubectl(&["delete", "pvc", &main.claim(0)]).ok();
 
-    let mut annotations = json!({"etcd-warden.dev/allow-insecure": "true"});
+    let mut annotations = json!({ALLOW_INSECURE: "true"});
     json_patch::merge(&mut annotations, &json!({"etcd-warden.dev/restore": restore}));
     let manifest = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",

@@ -3,13 +3,13 @@
 use serde_json::json;
 
 use crate::harness::chart::Chart;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Output, spec};
+use crate::harness::{ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Namespace, Output, spec};
 
 fn deploy(shop: &Namespace<'_>, replicas: u32, flags: &str) -> Output {
     let etcd = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",
-        "metadata": {"name": "main", "annotations": {"etcd-warden.dev/allow-insecure": "true"}},
+        "metadata": {"name": "main", "annotations": {ALLOW_INSECURE: "true"}},
         "spec": spec(replicas, IMAGE_3_6)
     });
     let commands = format!(

@@ -13,7 +13,7 @@ use super::walls::Wall;
 use crate::harness::api::Answer;
 use crate::harness::cases::Case;
 use crate::harness::chart::Chart;
-use crate::harness::{Bed, IMAGE_3_6, Installed, Output, druid, eventually, spec};
+use crate::harness::{ALLOW_INSECURE, Bed, IMAGE_3_6, Installed, Output, druid, eventually, spec};
 use crate::support::process;
 
 const SOON: Duration = Duration::from_mins(2);
@@ -44,7 +44,7 @@ fn list_etcds() -> [(&'static str, &'static str, Value, &'static str); 5] {
 
 fn manifest(namespace: &str, name: &str, spec: &Value) -> String {
     // This lifts the controller's default, but no level that an administrator has set.
-    let annotations = json!({"etcd-warden.dev/allow-insecure": "true"});
+    let annotations = json!({ALLOW_INSECURE: "true"});
     let metadata = json!({"namespace": namespace, "name": name, "annotations": annotations});
     json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",

@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Etcd, IMAGE_3_6, Installed, Namespace, Output, Source, eventually, joining, secure, spec,
+    ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Namespace, Output, Source, eventually, joining,
+    secure, spec,
 };
 use crate::support::process;
 
@@ -35,7 +36,7 @@ fn create(shop: &Namespace<'_>, spec: &Value) -> Value {
     let etcd = json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",
-        "metadata": {"name": "main", "annotations": {"etcd-warden.dev/allow-insecure": "true"}},
+        "metadata": {"name": "main", "annotations": {ALLOW_INSECURE: "true"}},
         "spec": spec
     });
     serde_json::from_str(
@@ -222,7 +223,7 @@ fn five_violations_are_five_rejections_in_the_audit_log() {
             serde_json::from_str(&text.replace("main", rule).replace("shop", &shop.name)).unwrap();
         let as_open = |object: &Value| {
             let mut object = object.clone();
-            object["metadata"]["annotations"]["etcd-warden.dev/allow-insecure"] = "true".into();
+            object["metadata"]["annotations"][ALLOW_INSECURE] = "true".into();
             object.to_string()
         };
         if let Some(old) = review["request"].get("oldObject") {

@@ -10,7 +10,7 @@ use super::forming::status_says_what_etcd_says;
 use super::security::etcdctl;
 use crate::harness::certificates::{secrets, with_tls};
 use crate::harness::{
-    Etcd, IMAGE_3_6, Installed, Listed, Namespace, Volume, eventually, secure, spec,
+    ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Listed, Namespace, Volume, eventually, secure, spec,
 };
 use crate::harness::{Output, part};
 use crate::support::pem::Authority;
@@ -249,7 +249,7 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
         &mut spec,
         &json!({"replicas": 1, "volumeClaimTemplate": "again", "backup": backup}),
     );
-    let annotations = json!({annotation: moment, "etcd-warden.dev/allow-insecure": "true"});
+    let annotations = json!({annotation: moment, ALLOW_INSECURE: "true"});
     let metadata = json!({"name": "main", "annotations": annotations});
     shop.apply(
         &json!({

@@ -17,7 +17,7 @@ use etcd_warden::internal::settings;
 use serde_json::{Value, json};
 
 use crate::harness::api::{Answer, Api, ETCDS};
-use crate::harness::{Bed, Dice, Installed, Warden, is_long};
+use crate::harness::{ALLOW_INSECURE, Bed, Dice, Installed, Warden, is_long};
 use crate::seed::seed;
 use crate::support::process::spawn_controller;
 use crate::support::spec_values::{self, FILE, Sample, kubernetes_type, samples, spec_with};
@@ -27,7 +27,7 @@ fn manifest(spec: &Value) -> Value {
     json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1",
         "kind": "Etcd",
-        "metadata": {"name": "main", "annotations": {"etcd-warden.dev/allow-insecure": "true"}},
+        "metadata": {"name": "main", "annotations": {ALLOW_INSECURE: "true"}},
         "spec": spec
     })
 }
