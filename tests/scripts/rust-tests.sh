@@ -33,7 +33,7 @@ find_record() {
 }
 
 run_tests() { # run_tests THREADS [PREPARATION…]: the tests of the current tier
-  local program path names record options=(--test-threads "$1") prepare=("${@:2}") expected=0 resumed=0
+  local program path names record options=(--test-threads "$1") prepare=("${@:2}") expected=0
   ((${#words[@]} == 0)) || options+=(--nocapture)
   record=$(find_record)
   touch "$record"
@@ -44,8 +44,7 @@ run_tests() { # run_tests THREADS [PREPARATION…]: the tests of the current tie
       # A test's last result counts.
       names=$(awk '$1 == "test" && $3 == "..." { result[$2] = $4 } FILENAME == "-" && result[$1] != "ok"' "$record" - <<<"$names")
       echo "resuming $tier: $(grep -c . <<<"$names" || true) tests of $program haven't passed with these sources"
-      resumed=1
-      touch "$results/.resumed-$tier" "$results/.resumed"
+      touch "$results/.resumed-$tier"
     fi
     [ -n "$names" ] || continue
     ((expected)) || "${prepare[@]}"
@@ -54,7 +53,8 @@ run_tests() { # run_tests THREADS [PREPARATION…]: the tests of the current tie
     RUSTC_BOOTSTRAP=1 xargs "$path" -Zunstable-options --report-time "${options[@]}" --ignored --exact <<<"$names" |
       tee -a "$results/$tier" "$record"
   done
-  (($(count_passed "$results/$tier") == expected && expected + resumed + ${#words[@]} > 0))
+  [ -e "$results/.resumed-$tier" ] || ((expected + ${#words[@]} > 0))
+  (($(count_passed "$results/$tier") == expected))
 }
 
 print_slowest() {
