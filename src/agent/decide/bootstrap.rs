@@ -140,8 +140,7 @@ pub(super) fn awaits_permit(facts: &Facts) -> Option<Step> {
         return Some(wait(WaitReason::SourceMismatch, message));
     }
 
-    let message =
-        "waits for the controller to start the cluster, which it does once every pod has reported";
+    let message = "waits for the controller to start the cluster";
     Some(wait(WaitReason::AwaitingBootstrap, message))
 }
 

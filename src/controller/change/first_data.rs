@@ -200,8 +200,7 @@ fn explain_other_node(observed: &Derived, found: &Found<'_>) -> Option<Stall> {
 }
 
 fn restore_latest(etcd: &Etcd) -> WayOut {
-    WayOut::edit(etcd, Edit::Restore("latest".to_owned()))
-        .saying("To restore the newest of these backups")
+    WayOut::edit(etcd, Edit::Restore("latest".to_owned())).saying("To restore the newest backup")
 }
 
 /// Advises a prefix next to the present one, which only this Etcd has.

@@ -94,7 +94,7 @@ fn is_due(observed: &Observed, pod: &Pod) -> bool {
 /// Says why a pod has to be replaced. Returns `None` if the pod is up to date.
 fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&'static str> {
     if pod.revision != revision {
-        return Some("the spec has changed");
+        return Some("its pod template has changed");
     }
     if pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now)) {
         return Some("its volume has grown, and its file system grows when it is mounted again");

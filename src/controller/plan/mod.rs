@@ -167,6 +167,17 @@ impl Plan {
         self.progress.get(&mechanism).unwrap_or(&Progress::Done)
     }
 
+    /// Returns the progress of a mechanism that can't use a Secret. No person is needed while the
+    /// controller writes its own Secrets.
+    pub(super) fn await_secret(&self, fault: String) -> Progress {
+        match self.progress(Mechanism::Secrets) {
+            Progress::Working(work) => Progress::Waits(work.clone()),
+            Progress::Done | Progress::Waits(_) | Progress::Stalled(_) => {
+                Stall::from_secret(fault).into()
+            }
+        }
+    }
+
     /// Lists the mechanisms that aren't done.
     pub(super) fn open(&self) -> impl Iterator<Item = (Mechanism, &Progress)> {
         self.progress.iter().map(|(mechanism, progress)| (*mechanism, progress))

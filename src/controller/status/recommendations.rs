@@ -28,7 +28,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::unnamed::{UNNAMED_VOTER, UnnamedVoters};
-use crate::base::member::{TlsFiles, Volume, WaitReason, quorum};
+use crate::base::member::{Authentication, TlsFiles, Volume, WaitReason, quorum};
 use crate::base::text::escaped;
 use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
@@ -505,7 +505,11 @@ fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
         let action = "remove spec.security.plainClients once all clients use TLS";
         (action, "clients can connect without it", json!({"plainClients": null}))
     } else if config.auth_secret_ref.is_none() && security.authentication.is_none() {
-        let evidence = "each client certificate can also remove members";
+        let evidence = if facts.observed.security.authentication == Some(Authentication::Enabled) {
+            "etcd has authentication on, as after a restore, but the binding Secret has no password"
+        } else {
+            "each client certificate can also remove members"
+        };
         ("set spec.security.authentication", evidence, json!({"authentication": {}}))
     } else {
         return None;

@@ -93,7 +93,7 @@ fn restore_is_advised_before_an_empty_start() {
     assert_eq!(
         world.condition("Stalled").message,
         "no empty cluster starts, since the prefix \"shop/main\" has backups until \
-         2026-11-29T19:00:00Z. To restore the newest of these backups: kubectl annotate etcd main \
+         2026-11-29T19:00:00Z. To restore the newest backup: kubectl annotate etcd main \
          -n shop --overwrite etcd-warden.dev/restore=latest. To start empty instead, back up to \
          another prefix, also in your manifest: kubectl patch etcd main -n shop --type=merge -p \
          '{\"spec\":{\"backup\":{\"store\":{\"prefix\":\"shop/main-5d1c\"}}}}'"

@@ -70,6 +70,20 @@ fn idle_etcd_wakes_when_a_renewal_is_due() {
 }
 
 #[test]
+fn secrets_that_are_being_written_hinder_nothing() {
+    for security in [json!({"tls": {}}), json!({"authentication": {}})] {
+        let mut world = super::at_rest(&super::three());
+        world.secrets = Some(Vec::new());
+        world.etcd.spec.security = serde_json::from_value(security).unwrap();
+        world.assert_condition("Stalled", "False", "nothing blocks");
+    }
+
+    let mut new = secured(&json!({"tls": {}, "authentication": {}}));
+    (new.objects, new.pods) = Default::default();
+    new.assert_condition("Stalled", "False", "nothing blocks");
+}
+
+#[test]
 fn a_secret_of_another_owner_is_named_and_never_written() {
     let mut world = secured(&json!({"tls": {}}));
     world.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);

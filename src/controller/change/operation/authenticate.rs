@@ -13,10 +13,9 @@ use crate::base::member::{Authentication, PasswordRef, Task};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
-use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
+use crate::controller::plan::{Cost, Plan, Priority, Progress, Proposal, Write};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::users::wanted_users;
-use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{OpStage, OpState};
@@ -74,9 +73,9 @@ pub(crate) fn pending_authentication(observed: &Observed) -> Option<&str> {
     is_outdated.then_some(wanted)
 }
 
-pub(crate) fn authentication(observed: &Observed) -> Progress {
+pub(crate) fn authentication(observed: &Observed, plan: &Plan) -> Progress {
     if let Some(Err(why)) = &observed.security.passwords {
-        return Stall::from_secret(why.to_string()).into();
+        return plan.await_secret(why.to_string());
     }
     if pending_authentication(observed).is_none() || observed.target.pods == 0 {
         return Progress::Done;
