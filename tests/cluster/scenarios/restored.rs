@@ -129,7 +129,7 @@ fn comes_back(members: u32) {
 
     lose_namespace(&shop, &backup);
     restore(&shop, &backup);
-    Shell::new(&shop, IMAGE_3_6).follow("Restore a namespace", 0);
+    Shell::new(&shop, IMAGE_3_6).follow("Restore volume snapshots", 0);
     main.until_ready();
     assert_eq!(main.members(0), formed);
     assert!(count_written(&main) >= written);
