@@ -56,6 +56,9 @@ jobs:
       with:
         go-version: "1.27"
         cache: false
+    - uses: actions/setup-node@v6
+      with:
+        node-version: "26"
     - uses: mamba-org/setup-micromamba@v3
     - uses: Swatinem/rust-cache@v2
       with:

@@ -79,7 +79,7 @@ recipe_registry() {
 }
 
 recipe_azure() {
-  command -v npm >/dev/null || die "no npm in PATH: install Node.js 20 or newer, and run bed build again"
+  command -v npm >/dev/null || die "no npm in PATH: install Node.js 26 or newer, and run bed build again"
   cp "$here"/modules/azure/*.json "$1/" && npm ci --prefix "$1" --ignore-scripts --no-audit --no-fund --silent
 }
 
