@@ -54,7 +54,15 @@ pub(super) async fn cancel(
         )?;
     }
 
-    match watch(&named, &etcd, |other| other.id == operation.id, None, wait).await? {
+    // The rest of a committed operation may wait for the person who runs this command.
+    let check_active = |latest: &Operation| match check_cancellable(latest) {
+        Err(why) if !awaits_effect(latest) => Err(Failure::Failed(format!(
+            "the request is taken back, but {title} goes on to its next safe step: {}",
+            escaped(&why.to_string())
+        ))),
+        _ => Ok(()),
+    };
+    match watch(&named, &etcd, |other| other.id == operation.id, check_active, None, wait).await? {
         (OpState::Cancelled, message) => {
             wait.say(&format!("{title} is cancelled\n"))?;
             wait.conclude(&named, operation.task.as_deref(), OpState::Cancelled.name(), &message)

@@ -15,6 +15,7 @@ use crate::cli::{Failure, usage};
 use crate::controller::CollectError;
 use crate::controller::operation::{NO_MEMBER, OpRequest, annotation_of};
 use crate::controller::{Etcd, find_refusal};
+use crate::etcd::Operation;
 use crate::etcd::operation::OpState;
 use crate::etcd::{ConditionStatus, ConditionType};
 
@@ -109,8 +110,8 @@ pub(super) async fn submit(
                 return wait.conclude(named, first.task.as_deref(), &first.state, &first.message);
             }
 
-            let ended =
-                watch(named, etcd, |operation| operation.id == first.id, None, wait).await?;
+            let is_first = |operation: &Operation| operation.id == first.id;
+            let ended = watch(named, etcd, is_first, |_| Ok(()), None, wait).await?;
             return conclude_ended(named, wait, &title, first.task.as_deref(), ended);
         }
         Some(Earlier::Task(task)) => {
@@ -135,8 +136,8 @@ pub(super) async fn submit(
         return wait.conclude(named, submitted.task(), OpState::Pending.name(), &effect);
     }
 
-    let ended =
-        watch(named, etcd, |operation| submitted.is(operation), Some(&submitted), wait).await?;
+    let is_submitted = |operation: &Operation| submitted.is(operation);
+    let ended = watch(named, etcd, is_submitted, |_| Ok(()), Some(&submitted), wait).await?;
     conclude_ended(named, wait, &submitted.to_string(), submitted.task(), ended)
 }
 

@@ -21,11 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const UNRECORDED_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Prints the progress of an operation until the operation ends. Returns the final state and
-/// message.
+/// message. `check_active` can end the wait for an operation that goes on.
 pub(super) async fn watch(
     named: &Named,
     etcd: &Etcd,
     is_watched: impl Fn(&Operation) -> bool,
+    check_active: impl Fn(&Operation) -> Result<(), Failure>,
     submitted: Option<&Submitted>,
     wait: &WaitArgs,
 ) -> Result<(OpState, String), Failure> {
@@ -55,6 +56,9 @@ pub(super) async fn watch(
                 {
                     Some(operation) => {
                         seen = Instant::now();
+                        if operation.is_active() {
+                            check_active(operation)?;
+                        }
                         progress.print(operation, wait)?
                     }
                     None => end_of_task(named, submitted).await,

@@ -158,6 +158,12 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
     let error =
         refused(&main, &["replace-member", "main", "main-1", "--new-volume", "--timeout", "1s"]);
     assert!(error.contains("the operation continues"), "{error}");
+    eventually(SOON, "the removal has begun", || {
+        let operations = main.object()["status"]["operations"].take();
+        operations.as_array().unwrap().iter().any(|operation| operation["memberID"].is_string())
+    });
+    let error = refused(&main, &["cancel", "main", "--timeout", "3m"]);
+    assert!(error.contains("has to join again"), "{error}");
     let advice = eventually(SOON, "status says what to delete", || {
         let shown = main.shown();
         let advice = shown
