@@ -35,6 +35,8 @@ impl<'a> Container<'a> {
 
     #[track_caller]
     pub fn cut_from_api_server(&self) {
+        // An open connection would otherwise deliver one more request.
+        self.run("nsenter -t $1 -n iptables -w -A OUTPUT -p tcp --dport 443 -j DROP");
         self.drop_packets("-p tcp --sport 443");
     }
 
@@ -53,7 +55,7 @@ impl<'a> Container<'a> {
 
     #[track_caller]
     pub fn reconnect(&self) {
-        self.run("nsenter -t $1 -n iptables -w -F INPUT");
+        self.run("nsenter -t $1 -n iptables -w -F");
     }
 
     /// Kills etcd, and leaves its agent running.

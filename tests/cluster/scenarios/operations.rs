@@ -182,6 +182,13 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
     });
     assert!(asked(&main, &["cancel", "main", "restart"]).contains("is cancelled"));
     shop.kubectl(&advice.split(' ').collect::<Vec<_>>()).ok();
+    // The cancellation may have deleted the task, so only the Etcd's status has the result.
+    eventually(IN_THE_END, "the replacement has succeeded", || {
+        let operations = main.object()["status"]["operations"].take();
+        let has_succeeded =
+            |it: &Value| it["type"] == "replaceMember" && it["state"] == "Succeeded";
+        operations.as_array().unwrap().iter().any(has_succeeded)
+    });
     until_at_most_active(&shop, 0);
     assert!(tasks(&shop).iter().all(|task| task["state"] == "Succeeded"), "{:?}", tasks(&shop));
     let (_, after) = main.members(0);

@@ -158,7 +158,9 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
     };
     for secret in [None, Some("main-binding")] {
         let error = ask_as(secret);
-        assert!(error.contains(" alert ") || error.contains("Connection reset"), "{error}");
+        // With TLS 1.3, the rejection follows the handshake, and can overtake curl's request.
+        let rejections = [" alert ", "Connection reset", "endpoint is not connected"];
+        assert!(rejections.iter().any(|rejection| error.contains(rejection)), "{error}");
     }
 
     let passwords =
