@@ -1,11 +1,12 @@
 //! A namespace is restored from volume snapshots of different moments, which arrive in any order.
 
-use super::etcd::Member;
+use super::etcd::{Entry, Member};
 use super::incidents::Incident;
 use super::pairs::{conclude, settle, until, until_quiet};
 use super::searches::one;
 use super::surroundings::begin;
 use super::world::{SOURCE, Scenario, Volume, World};
+use crate::agent::volume::record::{MembershipState, RecordState};
 use crate::controller::observe::Claim;
 use crate::long::at_most;
 
@@ -104,7 +105,7 @@ fn snapshot_in_a_running_cluster_joins_as_a_new_member() {
 fn restore_shared_cluster(
     order: [(usize, u32); 4],
     without: &'static str,
-    spoil: fn(&World, Volume) -> Volume,
+    spoil: fn(&mut World, Volume) -> Volume,
 ) {
     let etcds = &[(0, "main", 2), (0, "other", 2)];
     let mut run = begin(&Scenario { sources: 1, etcds, wish: None }, without);
@@ -148,7 +149,7 @@ fn rewind(world: &World, mut volume: Volume, passes: fn(Option<&Member>) -> bool
     volume
 }
 
-fn rewind_to_learner(world: &World, volume: Volume) -> Volume {
+fn rewind_to_learner(world: &mut World, volume: Volume) -> Volume {
     rewind(world, volume, |entry| entry.is_some_and(|member| member.learner))
 }
 
@@ -163,6 +164,19 @@ fn shared_cluster_returns_if_one_snapshot_is_empty() {
 fn shared_cluster_returns_if_one_snapshot_is_older_than_the_record() {
     for order in ORDERS {
         restore_shared_cluster(order, "", rewind_to_learner);
+    }
+}
+
+#[test]
+fn shared_cluster_returns_if_one_snapshot_is_of_a_member_that_has_left() {
+    for order in ORDERS {
+        restore_shared_cluster(order, "", |world, mut volume| {
+            let log = volume.log.unwrap();
+            assert!(world.commit(log.cluster, Entry::Remove(log.member)));
+            let RecordState::Record(record) = &mut volume.record else { panic!("{volume:?}") };
+            record.membership = MembershipState::Left { id: log.member, cluster: log.cluster };
+            volume
+        });
     }
 }
 

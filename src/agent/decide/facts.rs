@@ -92,6 +92,8 @@ pub(crate) struct Sibling {
     pub volume: Option<member::Volume>,
     /// The reason to wait that the pod reports.
     pub why: Option<member::WaitReason>,
+    /// Whether the pod reports that its member has left the cluster.
+    pub has_left: bool,
 }
 
 /// Explains why there is no list of the cluster's members.

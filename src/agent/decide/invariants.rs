@@ -110,6 +110,7 @@ fn controller_view() -> impl Strategy<Value = ControllerView> {
         pod: "main-1".to_owned(),
         volume,
         why,
+        has_left: false,
     });
     let context = (
         option::of(cluster_id()),

@@ -253,7 +253,7 @@ mod tests {
 
     /// Returns the facts of an empty volume in a joined Etcd. Only the source answers.
     fn next_to_sibling(volume: Option<Volume>, why: Option<WaitReason>) -> Facts {
-        let siblings = vec![Sibling { pod: "main-1".to_owned(), volume, why }];
+        let siblings = vec![Sibling { pod: "main-1".to_owned(), volume, why, has_left: false }];
         let view = ControllerView { formed: Some(CLUSTER), siblings, ..ControllerView::default() };
         Facts {
             config: config(2, &[("source-1", "http://source-1:2380")]),

@@ -132,7 +132,7 @@ impl Restored {
             return !other.learner && *other > self.volume;
         }
 
-        !has_no_vote(sibling.volume.as_ref(), sibling.why)
+        !has_no_vote(sibling.volume.as_ref(), sibling.why, sibling.has_left)
     }
 }
 

@@ -105,8 +105,9 @@ fn permit(attempt: u32) -> BootstrapPermit {
 
 fn set_siblings(facts: &mut Facts, volumes: [Option<Volume>; 2]) {
     let pods = ["main-1", "main-2"].into_iter().zip(volumes);
-    controller_view(facts).siblings =
-        pods.map(|(pod, volume)| Sibling { pod: pod.to_owned(), volume, why: None }).collect();
+    controller_view(facts).siblings = pods
+        .map(|(pod, volume)| Sibling { pod: pod.to_owned(), volume, why: None, has_left: false })
+        .collect();
 }
 
 fn data_of(member: u64, cluster: ClusterId) -> Volume {

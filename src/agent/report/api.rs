@@ -328,13 +328,14 @@ impl ApiServer {
             decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
         let Some(report) = report.filter(|report| report.etcd == etcd) else {
             return Ok((
-                Sibling { pod: pod.to_owned(), volume: None, why: None },
+                Sibling { pod: pod.to_owned(), volume: None, why: None, has_left: false },
                 Stamp::default(),
             ));
         };
 
         let why = report.waiting.map(|waiting| waiting.why);
-        Ok((Sibling { pod: pod.to_owned(), volume: Some(report.volume), why }, report.stamp))
+        let volume = Some(report.volume);
+        Ok((Sibling { pod: pod.to_owned(), volume, why, has_left: report.left }, report.stamp))
     }
 
     /// Writes the report. With `unchanged`, the write fails if the pod has changed since that read.

@@ -188,13 +188,18 @@ pub enum Volume {
 }
 
 /// Whether a report proves that its member won't vote before the cluster has a quorum.
-pub(crate) fn has_no_vote(volume: Option<&Volume>, why: Option<WaitReason>) -> bool {
-    matches!(
-        (volume, why),
-        (Some(Volume::Empty), _)
-            | (Some(Volume::Unreadable(_)), Some(WaitReason::DataLost))
-            | (_, Some(WaitReason::RolledBack | WaitReason::Removed))
-    )
+pub(crate) fn has_no_vote(
+    volume: Option<&Volume>,
+    why: Option<WaitReason>,
+    has_left: bool,
+) -> bool {
+    has_left
+        || matches!(
+            (volume, why),
+            (Some(Volume::Empty), _)
+                | (Some(Volume::Unreadable(_)), Some(WaitReason::DataLost))
+                | (_, Some(WaitReason::RolledBack | WaitReason::Removed))
+        )
 }
 
 /// Role of a member in its cluster.

@@ -22,7 +22,7 @@ impl VolumeCensus {
             let report = pod.report()?;
             let needs_quorum = match (&report.volume, &report.stamp.volume.restored) {
                 (Volume::Data { .. }, Some(restored)) => restored.learner,
-                (volume, _) if has_no_vote(Some(volume), pod.wait_reason()) => true,
+                (volume, _) if has_no_vote(Some(volume), pod.wait_reason(), report.left) => true,
                 (Volume::Data { .. }, None) => false,
                 (Volume::Empty | Volume::Unreadable(_), _) => return None,
             };

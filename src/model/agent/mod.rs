@@ -240,8 +240,13 @@ impl Agent {
         let with_stamp = |sibling: &Sibling| {
             let pod = site.pods.get(&site.etcd.ordinal(&sibling.pod).unwrap());
             // One read has both the wait and the stamp.
-            let why = pod.and_then(|pod| Some(pod.report.as_ref()?.1.waiting.as_ref()?.why));
-            (Sibling { why, ..sibling.clone() }, pod.map_or_default(|pod| pod.stamp.clone()))
+            let report = pod.and_then(|pod| Some(&pod.report.as_ref()?.1));
+            let why = report.and_then(|report| Some(report.waiting.as_ref()?.why));
+            let has_left = report.is_some_and(|report| report.left);
+            (
+                Sibling { why, has_left, ..sibling.clone() },
+                pod.map_or_default(|pod| pod.stamp.clone()),
+            )
         };
 
         let members = world.clusters[&log.cluster].members(log.length);
@@ -530,6 +535,7 @@ impl Agent {
             siblings.push(Sibling {
                 pod: config.pod(other),
                 why: report.as_ref().and_then(|report| Some(report.waiting.as_ref()?.why)),
+                has_left: report.as_ref().is_some_and(|report| report.left),
                 volume: report.map(|report| report.volume),
             });
         }
