@@ -95,7 +95,7 @@ fn decider(mechanism: Mechanism) -> Decider {
         Mechanism::Hibernation => BeforeGate(hibernation::next),
         Mechanism::Image => BeforeGate(|observed, _| image::next(observed)),
         Mechanism::Timing => BeforeGate(|observed, _| timing::next(observed)),
-        Mechanism::Tls => BeforeGate(|observed, draft| tls::next(observed, draft)),
+        Mechanism::Tls => BeforeGate(|observed, _| tls::next(observed)),
         Mechanism::SourceStop => BeforeGate(source_stop::next),
         Mechanism::Departure => BeforeGate(departure::next),
         Mechanism::Comparison => BeforeGate(comparison::next),
@@ -103,9 +103,7 @@ fn decider(mechanism: Mechanism) -> Decider {
         Mechanism::Replacement => {
             AfterGate(|observed, plan| operation::replacement(observed, plan))
         }
-        Mechanism::Authentication => {
-            AfterGate(|observed, plan| operation::authentication(observed, plan))
-        }
+        Mechanism::Authentication => AfterGate(|observed, _| operation::authentication(observed)),
         Mechanism::Return => AfterGate(|observed, _| returning::next(observed)),
         Mechanism::Growth => AfterGate(growth::next),
         Mechanism::Autoscaling => AfterGate(autoscaling::next),

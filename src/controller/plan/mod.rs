@@ -155,7 +155,15 @@ impl Plan {
         Ok(())
     }
 
-    pub(super) fn note(&mut self, mechanism: Mechanism, progress: Progress) {
+    /// Records a mechanism's progress. While the controller writes Secrets, no person is asked to
+    /// correct one: the write may do that, and the next reconciliation shows whether it has.
+    pub(super) fn note(&mut self, mechanism: Mechanism, mut progress: Progress) {
+        if let Progress::Working(work) = self.progress(Mechanism::Secrets)
+            && progress.stall().is_some_and(Stall::is_about_secret)
+        {
+            progress = Progress::Waits(work.clone());
+        }
+
         if progress == Progress::Done {
             self.progress.remove(&mechanism);
         } else {
@@ -165,17 +173,6 @@ impl Plan {
 
     pub(super) fn progress(&self, mechanism: Mechanism) -> &Progress {
         self.progress.get(&mechanism).unwrap_or(&Progress::Done)
-    }
-
-    /// Returns the progress of a mechanism that can't use a Secret. No person is needed while the
-    /// controller writes its own Secrets.
-    pub(super) fn await_secret(&self, fault: String) -> Progress {
-        match self.progress(Mechanism::Secrets) {
-            Progress::Working(work) => Progress::Waits(work.clone()),
-            Progress::Done | Progress::Waits(_) | Progress::Stalled(_) => {
-                Stall::from_secret(fault).into()
-            }
-        }
     }
 
     /// Lists the mechanisms that aren't done.

@@ -84,6 +84,27 @@ fn secrets_that_are_being_written_hinder_nothing() {
 }
 
 #[test]
+fn rollout_waits_for_a_deleted_secret_that_is_being_written_again() {
+    let security = json!({"tls": {}});
+    let mut new = secured(&security);
+    write_secrets(&mut new);
+    let mut world = World {
+        secrets: new.secrets,
+        ..World::running(&json!({"replicas": 3, "security": security}))
+    };
+    world.record("9");
+    world.make();
+
+    for pod in &mut world.pods {
+        pod.revision = "earlier".to_owned();
+    }
+    world.secrets.as_mut().unwrap().retain(|secret| secret.name != "main-peer-tls");
+    world.assert_condition("Stalled", "False", "nothing blocks");
+    let writes = world.reconcile_once().writes;
+    assert!(matches!(writes[..], [Write::PutSecret(_)]), "{writes:?}");
+}
+
+#[test]
 fn a_secret_of_another_owner_is_named_and_never_written() {
     let mut world = secured(&json!({"tls": {}}));
     world.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);

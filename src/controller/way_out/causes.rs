@@ -27,6 +27,11 @@ impl Stall {
         Self::new(error, WayOut::repair(Cause::Secret))
     }
 
+    /// Whether the only way out is to correct a Secret.
+    pub(crate) fn is_about_secret(&self) -> bool {
+        self.ways_out().eq([&WayOut::repair(Cause::Secret)])
+    }
+
     pub(crate) fn from_problem(observed: &Derived, problem: &Problem) -> Self {
         let way_out = match problem.code {
             ProblemCode::Unreadable | ProblemCode::Render => {

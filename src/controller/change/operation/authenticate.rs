@@ -13,9 +13,10 @@ use crate::base::member::{Authentication, PasswordRef, Task};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
-use crate::controller::plan::{Cost, Plan, Priority, Progress, Proposal, Write};
+use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::users::wanted_users;
+use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{OpStage, OpState};
@@ -73,9 +74,9 @@ pub(crate) fn pending_authentication(observed: &Observed) -> Option<&str> {
     is_outdated.then_some(wanted)
 }
 
-pub(crate) fn authentication(observed: &Observed, plan: &Plan) -> Progress {
+pub(crate) fn authentication(observed: &Observed) -> Progress {
     if let Some(Err(why)) = &observed.security.passwords {
-        return plan.await_secret(why.to_string());
+        return Stall::from_secret(why.to_string()).into();
     }
     if pending_authentication(observed).is_none() || observed.target.pods == 0 {
         return Progress::Done;

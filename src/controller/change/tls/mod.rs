@@ -16,11 +16,12 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::{Hazard, Security};
 use crate::controller::observe::{Derived, Observed, Pod};
-use crate::controller::plan::{Plan, Progress};
+use crate::controller::plan::Progress;
 use crate::controller::render::config;
 use crate::controller::render::protection::{PodCredentials, Protection, SECURITY_HASH, TlsLevel};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::typed::PodLike as _;
+use crate::controller::way_out::Stall;
 use crate::etcd::ConditionType;
 use crate::etcd::desired::{Port, SecretNames};
 use port::PortSwitch;
@@ -34,7 +35,7 @@ pub(super) fn shape(observed: &mut Derived) -> Security {
     security
 }
 
-pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
+pub(super) fn next(observed: &Observed) -> Progress {
     let security = &observed.security;
     let switching = Port::ALL.into_iter().find(|port| security.is_switching(*port));
     if switching.is_some() {
@@ -42,7 +43,7 @@ pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
             return Progress::Done;
         }
         if let Some(fault) = security.faults.first() {
-            return plan.await_secret(fault.clone());
+            return Stall::from_secret(fault).into();
         }
     }
 
