@@ -13,6 +13,9 @@ use crate::controller::safeguard::Safeguard;
 use crate::controller::way_out::Stall;
 use crate::etcd::Minor;
 
+/// Why an outdated pod restarts. The cause is a change of the spec, or of the controller.
+pub(super) const NEW_TEMPLATE: &str = "its pod template has changed";
+
 /// Checks that a pod which is deleted now would be created again, and that no other pod is being
 /// replaced.
 pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {

@@ -8,7 +8,7 @@
 
 use jiff::Timestamp;
 
-use super::restart::{check_replaceable, next_pod, propose};
+use super::restart::{NEW_TEMPLATE, check_replaceable, next_pod, propose};
 use super::upgrade::awaits_turn;
 use crate::base::member::Role;
 use crate::controller::observe::resize::{RESIZING, Resize, resize};
@@ -94,7 +94,7 @@ fn is_due(observed: &Observed, pod: &Pod) -> bool {
 /// Says why a pod has to be replaced. Returns `None` if the pod is up to date.
 fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&'static str> {
     if pod.revision != revision {
-        return Some("its pod template has changed");
+        return Some(NEW_TEMPLATE);
     }
     if pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now)) {
         return Some("its volume has grown, and its file system grows when it is mounted again");

@@ -9,7 +9,9 @@ use crate::base::member::EvictionRequest;
 use crate::controller::change::departure::{
     BlockedDeparture, evict_if_unready, next_to_leave, propose_removal,
 };
-use crate::controller::change::restart::{can_restart_at_no_cost, needs_repair, propose};
+use crate::controller::change::restart::{
+    NEW_TEMPLATE, can_restart_at_no_cost, needs_repair, propose,
+};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Plan, Priority, Progress, Proposal, Write};
@@ -128,8 +130,7 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
 
     let revision = observed.revision()?;
     for pod in stuck.filter(|pod| pod.revision != revision) {
-        let restart =
-            propose(observed, pod, Write::restart(pod, "the spec has changed"), Priority::Repair);
+        let restart = propose(observed, pod, Write::restart(pod, NEW_TEMPLATE), Priority::Repair);
         if plan.pass(observed, restart).is_ok() {
             return Some(DeletionPlan::RepairPods(Vec::new()));
         }

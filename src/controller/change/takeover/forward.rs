@@ -8,7 +8,7 @@ use super::{
     interim_role, relabel,
 };
 use crate::base::member::ClusterId;
-use crate::controller::change::restart::propose;
+use crate::controller::change::restart::{NEW_TEMPLATE, propose};
 use crate::controller::change::returning::progress_of_member;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Pod;
@@ -178,15 +178,7 @@ impl Takeover<'_> {
             !is_old(&pod.ordinal) && pod.outdated.is_some() && !pod.is_ready && !pod.is_terminating
         };
         let (pod, proposal) = if let Some(pod) = observed.pods.iter().find(is_broken) {
-            (
-                pod,
-                propose(
-                    observed,
-                    pod,
-                    Write::restart(pod, "the spec has changed"),
-                    Priority::Repair,
-                ),
-            )
+            (pod, propose(observed, pod, Write::restart(pod, NEW_TEMPLATE), Priority::Repair))
         } else if let Some(wait) =
             all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster))
         {
