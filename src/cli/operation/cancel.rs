@@ -15,6 +15,15 @@ fn too_late(title: &str, why: &dyn std::fmt::Display) -> Failure {
     Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why.to_string())))
 }
 
+/// Checks that a cancellation can still succeed. Only a command that waits learns whether a step
+/// that has begun comes to nothing.
+fn check_in_time(operation: &Operation, wait: &WaitArgs) -> Result<(), String> {
+    if awaits_effect(operation) && !wait.no_wait {
+        return Ok(());
+    }
+    check_cancellable(operation).map_err(|why| why.to_string())
+}
+
 pub(super) async fn cancel(
     etcd: &EtcdArgs,
     which: Option<&str>,
@@ -33,9 +42,7 @@ pub(super) async fn cancel(
 
     let operation = choose_operation(&etcd, which)?;
     let title = escaped(&operation.title());
-    if wait.no_wait || !awaits_effect(operation) {
-        check_cancellable(operation).map_err(|why| too_late(&title, &why))?;
-    }
+    check_in_time(operation, wait).map_err(|why| too_late(&title, &why))?;
 
     withdraw_request(&named, operation).await?.map_err(|why| too_late(&title, &why))?;
     if wait.no_wait {
@@ -55,12 +62,13 @@ pub(super) async fn cancel(
     }
 
     // The rest of a committed operation may wait for the person who runs this command.
-    let check_active = |latest: &Operation| match check_cancellable(latest) {
-        Err(why) if !awaits_effect(latest) => Err(Failure::Failed(format!(
-            "the request is taken back, but {title} goes on to its next safe step: {}",
-            escaped(&why.to_string())
-        ))),
-        _ => Ok(()),
+    let check_active = |latest: &Operation| {
+        check_in_time(latest, wait).map_err(|why| {
+            Failure::Failed(format!(
+                "the request is taken back, but {title} goes on to its next safe step: {}",
+                escaped(&why)
+            ))
+        })
     };
     match watch(&named, &etcd, |other| other.id == operation.id, check_active, None, wait).await? {
         (OpState::Cancelled, message) => {
