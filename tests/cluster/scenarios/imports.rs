@@ -130,7 +130,7 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
                     .request(MAPS, &["--json", &json!({"metadata": {"name": name}}).to_string()])
                 {
                     Ok(_) => written.push((Instant::now(), name)),
-                    Err(error) => failed.push(error),
+                    Err(error) => failed.push((written.len(), error)),
                 }
             }
 
@@ -153,9 +153,13 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
         written.len()
     );
     assert_eq!(Etcd::named(&shop, "main").voters(0), ["main-0", "main-1", "main-2"]);
-    // Each removal can cut off the request that is in flight.
     assert!(written.len() > 20, "{failed:?}");
-    assert!(failed.len() <= 3, "{failed:?}");
+    // Each removal can interrupt the writes once. The member refuses them from the end of its Raft
+    // node until it closes the connection, which cuts off at most one more.
+    let interruptions = failed.chunk_by(|(first, _), (next, _)| first == next);
+    assert!(interruptions.count() <= 3, "{failed:?}");
+    let cut_off = failed.iter().filter(|(_, error)| !error.contains("raft: stopped"));
+    assert!(cut_off.count() <= 3, "{failed:?}");
     drop(server);
     let listed = ApiServer::start(folder.path(), &store).request(MAPS, &[]).unwrap();
     assert!(written.iter().all(|(_, name)| listed.contains(&format!("\"{name}\""))), "{listed}");
