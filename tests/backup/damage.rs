@@ -149,6 +149,10 @@ pub fn pages(file: &[u8], flags: usize) -> Vec<Range<usize>> {
         .collect()
 }
 
+fn leaves_with(file: &[u8], mark: &[u8]) -> Vec<Range<usize>> {
+    pages(file, 2).into_iter().filter(|it| find(&file[it.clone()], mark).is_some()).collect()
+}
+
 /// Returns the place of the page that the newer meta page names.
 fn root(file: &[u8]) -> Range<usize> {
     let meta = [0, PAGE].into_iter().max_by_key(|at| word(file, at + 64)).unwrap();
@@ -157,8 +161,7 @@ fn root(file: &[u8]) -> Range<usize> {
 
 /// Zeroes the leaves that contain some bytes, also the free copies.
 pub fn zero_leaves(file: &mut [u8], mark: &[u8]) {
-    let leaves: Vec<_> =
-        pages(file, 2).into_iter().filter(|it| find(&file[it.clone()], mark).is_some()).collect();
+    let leaves = leaves_with(file, mark);
     assert!(!leaves.is_empty());
     for leaf in leaves {
         file[leaf].fill(0);
@@ -346,17 +349,12 @@ fn lost_root_meta_page_or_end_leaves_the_keys() {
         }
     }
 
-    // A leaf in the wrong place costs nothing.
-    let mut file = snapshot.clone();
-    let leaf = pages(&file, 2)
-        .into_iter()
-        .find(|it| find(&file[it.clone()], b"/k/100").is_some())
-        .unwrap();
-    file.truncate(file.len() - 32);
-    file.extend_from_within(leaf);
-    let mut rest = file.split_off(file.len() - PAGE);
+    // A leaf in the wrong place costs nothing. Freed pages can hold earlier versions of it.
+    let mut file = snapshot[..snapshot.len() - 32].to_vec();
     zero_leaves(&mut file, b"/k/100");
-    file.append(&mut rest);
+    for leaf in leaves_with(&snapshot, b"/k/100") {
+        file.extend(&snapshot[leaf]);
+    }
     let output = read(directory, &file, "--salvage");
     assert!(!output.status.success());
     assert_eq!(pairs(&output), expected);
