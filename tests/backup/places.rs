@@ -120,7 +120,7 @@ fn certificates_as_openssl_writes_them_work() {
         // etcd checks the certificate as an API server does, and then doesn't know the path.
         assert_fails(
             &alone(directory, "backup save main new.db --kubeconfig kubeconfig"),
-            "answers 404",
+            "there is no Etcd default/main",
         );
     }
 }
