@@ -16,7 +16,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use crate::agent::decide::facts::Member;
 use crate::agent::process::log_lines::Lines;
-use crate::base::member::WaitReason;
+use crate::base::member::{WaitReason, Waiting};
 use crate::base::telemetry;
 use crate::etcd::Release;
 
@@ -196,10 +196,12 @@ impl Child {
     fn describe(&self, status: io::Result<ExitStatus>) -> Ended {
         if status.as_ref().is_ok_and(|status| status.signal() == Some(Signal::KILL.as_raw())) {
             // etcd's last output has nothing to do with a kill.
-            let message = "etcd was killed (signal 9), which is mostly a lack of memory: check \
-                           the pod's last state and events, and raise \
-                           spec.etcd.resources.limits.memory";
-            return Ended { why: WaitReason::EtcdCrashLooping, message: message.to_owned() };
+            let message = format!(
+                "{}, which is mostly a lack of memory: check the pod's last state and events, and \
+                 raise spec.etcd.resources.limits.memory",
+                Waiting::KILLED
+            );
+            return Ended { why: WaitReason::EtcdCrashLooping, message };
         }
 
         let how = match status {

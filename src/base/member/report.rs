@@ -245,6 +245,15 @@ pub struct Waiting {
     pub since: String,
 }
 
+impl Waiting {
+    /// How the message begins if etcd was killed and its agent wasn't, as with cgroup v1.
+    pub(crate) const KILLED: &str = "etcd was killed (signal 9)";
+
+    pub(crate) fn was_killed(&self) -> bool {
+        self.message.starts_with(Self::KILLED)
+    }
+}
+
 /// Why a member waits. The set is closed, so that conditions and metrics have a bounded number of
 /// reasons. The aliases are the names that older releases wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -119,6 +119,29 @@ fn source_whose_members_have_all_left_is_to_be_deleted() {
     assert_eq!(way_out.command, "kubectl delete etcd main -n shop");
 }
 
+#[test]
+fn killed_etcd_needs_memory_and_crashed_etcd_its_log() {
+    for (message, command) in [
+        (
+            "etcd was killed (signal 9), which is mostly a lack of memory",
+            "kubectl edit etcd main -n shop",
+        ),
+        ("etcd ended (exit status: 2); it said last: panic", "kubectl logs -n shop"),
+    ] {
+        let mut world = at_rest(&three());
+        step(&mut world, 0);
+        for pod in &mut world.pods {
+            pod.is_ready = false;
+            lose_role(pod, WaitReason::EtcdCrashLooping);
+            report_mut(pod).waiting.as_mut().unwrap().message = message.to_owned();
+        }
+
+        let advice = world.decide().status.recommendations;
+        let way_out = advice.iter().find(|it| it.kind.ends_with("WayOut")).unwrap();
+        assert!(way_out.command.starts_with(command), "{way_out:?}");
+    }
+}
+
 /// Returns a join in which the first members vote, and the last of those has failed.
 fn join_with_failure(sources: usize, voters: usize, fail: fn(&mut Pod)) -> World {
     let mut spec = joining();

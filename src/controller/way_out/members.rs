@@ -282,7 +282,8 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         && observed.etcd.status.members.is_empty();
     let without_source = || WayOut::edit(&observed.etcd, Edit::RecreateWithoutSource);
 
-    let way_out = match report.waiting.as_ref()?.why {
+    let waiting = report.waiting.as_ref()?;
+    let way_out = match waiting.why {
         WaitReason::Unreachable if is_instead_of_join => {
             return Some(Stall::new(cause, WayOut::repair(Cause::Network)).or(without_source()));
         }
@@ -332,6 +333,10 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::Removed => WayOut::new_volume(observed, pod),
         // A member that leaves stops its etcd.
         WaitReason::EtcdCrashLooping if pod.is_leaving() => return None,
+        // The log of a killed etcd shows no cause.
+        WaitReason::EtcdCrashLooping if waiting.was_killed() => {
+            correct(observed, "spec.etcd.resources").saying("If that lasts, raise the memory limit")
+        }
         WaitReason::EtcdCrashLooping => WayOut::repair(Cause::Member),
         WaitReason::Configuration if pod.has_failing_disk() => WayOut::repair(Cause::Storage),
         WaitReason::Configuration => correct(observed, "spec.etcd")
