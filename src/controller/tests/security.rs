@@ -31,6 +31,19 @@ fn write_secrets(world: &mut World) -> Vec<String> {
     written.into_iter().map(|secret| secret.name).collect()
 }
 
+/// Returns three running members whose Secrets are written.
+fn running(security: &Value) -> World {
+    let mut new = secured(security);
+    write_secrets(&mut new);
+    let mut world = World {
+        secrets: new.secrets,
+        ..World::running(&json!({"replicas": 3, "security": security}))
+    };
+    world.record("9");
+    world.make();
+    world
+}
+
 const LEAVES: [&str; 4] = ["main-peer-tls", "main-server-tls", "main-agent-tls", "main-binding"];
 
 #[test]
@@ -46,16 +59,7 @@ fn certificates_and_cas_are_renewed_when_due_and_not_before() {
 
 #[test]
 fn idle_etcd_wakes_when_a_renewal_is_due() {
-    let security = json!({"tls": {"certificateLifetime": "47m", "caLifetime": "95m"}});
-    let mut new = secured(&security);
-    write_secrets(&mut new);
-    let mut world = World {
-        secrets: new.secrets,
-        ..World::running(&json!({"replicas": 3, "security": security}))
-    };
-    world.record("9");
-    world.make();
-
+    let mut world = running(&json!({"tls": {"certificateLifetime": "47m", "caLifetime": "95m"}}));
     let began = world.now;
     let mut renewals = Vec::new();
 
@@ -85,16 +89,7 @@ fn secrets_that_are_being_written_hinder_nothing() {
 
 #[test]
 fn rollout_waits_for_a_deleted_secret_that_is_being_written_again() {
-    let security = json!({"tls": {}});
-    let mut new = secured(&security);
-    write_secrets(&mut new);
-    let mut world = World {
-        secrets: new.secrets,
-        ..World::running(&json!({"replicas": 3, "security": security}))
-    };
-    world.record("9");
-    world.make();
-
+    let mut world = running(&json!({"tls": {}}));
     for pod in &mut world.pods {
         pod.revision = "earlier".to_owned();
     }
