@@ -26,7 +26,8 @@ pub(super) fn run_cert_manager(bed: &Bed) -> Follow {
     Follow::program(program.env_clear().env("KUBECONFIG", bed.kubeconfig()).stderr(Stdio::null()))
 }
 
-/// Creates an Issuer with a CA of its own, as cert-manager's documentation describes it.
+/// Creates an Issuer with a CA of its own, as cert-manager's documentation describes it, and waits
+/// for the CA.
 fn issuer(shop: &Namespace<'_>, name: &str) {
     let object = |kind: &str, name: &str, spec: Value| {
         json!({
@@ -51,6 +52,13 @@ fn issuer(shop: &Namespace<'_>, name: &str) {
         object("Issuer", name, json!({"ca": {"secretName": name}})),
     ];
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+    until_issued(shop, name);
+}
+
+fn until_issued(shop: &Namespace<'_>, secret: &str) {
+    eventually(SOON, &format!("cert-manager has issued {secret}"), || {
+        shop.kubectl(&["get", "secret", secret]).attempt()
+    });
 }
 
 /// Checks that the former and the new binding both work during the overlap, and only the new one
@@ -140,9 +148,7 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     // The peers' CA gets a new key, and signs their certificate.
     let former = value(&shop, "peers", "tls.crt");
     shop.kubectl(&["delete", "secret", "peers"]).ok();
-    eventually(SOON, "the CA is issued again", || {
-        shop.kubectl(&["get", "secret", "peers"]).attempt()
-    });
+    until_issued(&shop, "peers");
     let peers = names.split(' ').find(|name| name.contains("-peer")).unwrap();
     shop.kubectl(&["delete", "secret", peers]).ok();
     let authority = value(&shop, "peers", "tls.crt");
