@@ -103,6 +103,9 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
     const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+    // etcd gives up a request after 7 s. A removed member stops after 1 s, and may wait 5 s for a
+    // peer's connection. The rest is for connecting to another member.
+    const LONGEST_PAUSE: Duration = Duration::from_secs(20);
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 3, IMAGE_3_5);
@@ -146,8 +149,8 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
         drop(end);
         writer.join().unwrap()
     });
-    let pause =
-        written.array_windows().map(|[(before, _), (next, _)]| *next - *before).max().unwrap();
+    let times: Vec<_> = written.iter().map(|(time, _)| *time).chain([Instant::now()]).collect();
+    let pause = times.array_windows().map(|[before, next]| *next - *before).max().unwrap();
     println!(
         "{} writes, the longest pause was {pause:.1?}, and these failed: {failed:?}",
         written.len()
@@ -160,6 +163,7 @@ fn kube_apiserver_keeps_answering_while_its_etcd_moves() {
     assert!(interruptions.count() <= 3, "{failed:?}");
     let cut_off = failed.iter().filter(|(_, error)| !error.contains("raft: stopped"));
     assert!(cut_off.count() <= 3, "{failed:?}");
+    assert!(pause < LONGEST_PAUSE, "{pause:?}: {failed:?}");
     drop(server);
     let listed = ApiServer::start(folder.path(), &store).request(MAPS, &[]).unwrap();
     assert!(written.iter().all(|(_, name)| listed.contains(&format!("\"{name}\""))), "{listed}");
