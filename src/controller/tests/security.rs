@@ -136,16 +136,7 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
 
 #[test]
 fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
-    let mut world = secured(&json!({"tls": {}, "authentication": {}}));
-    write_secrets(&mut world);
-    let secrets = world.secrets.clone();
-    let mut world = World {
-        secrets,
-        ..World::running(&json!({"replicas": 3, "security": world.etcd.spec.security}))
-    };
-    world.record("9");
-    world.make();
-
+    let mut world = running(&json!({"tls": {}, "authentication": {}}));
     assert_eq!(world.condition("TLSReady").status, "True");
     let mut other = secured(&json!({"tls": {}, "authentication": {}}));
     write_secrets(&mut other);
