@@ -96,6 +96,18 @@ pub(crate) struct Sibling {
     pub has_left: bool,
 }
 
+impl Sibling {
+    /// Reads what a pod reports, if it has reported.
+    pub(crate) fn new(pod: &str, report: Option<&member::Report>) -> Self {
+        Self {
+            pod: pod.to_owned(),
+            volume: report.map(|report| report.volume.clone()),
+            why: report.and_then(|report| Some(report.waiting.as_ref()?.why)),
+            has_left: report.is_some_and(|report| report.left),
+        }
+    }
+}
+
 /// Explains why there is no list of the cluster's members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Unseen {

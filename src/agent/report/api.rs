@@ -326,16 +326,8 @@ impl ApiServer {
 
         let report: Option<Report> =
             decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
-        let Some(report) = report.filter(|report| report.etcd == etcd) else {
-            return Ok((
-                Sibling { pod: pod.to_owned(), volume: None, why: None, has_left: false },
-                Stamp::default(),
-            ));
-        };
-
-        let why = report.waiting.map(|waiting| waiting.why);
-        let volume = Some(report.volume);
-        Ok((Sibling { pod: pod.to_owned(), volume, why, has_left: report.left }, report.stamp))
+        let report = report.filter(|report| report.etcd == etcd);
+        Ok((Sibling::new(pod, report.as_ref()), report.map_or_default(|report| report.stamp)))
     }
 
     /// Writes the report. With `unchanged`, the write fails if the pod has changed since that read.

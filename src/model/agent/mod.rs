@@ -241,12 +241,7 @@ impl Agent {
             let pod = site.pods.get(&site.etcd.ordinal(&sibling.pod).unwrap());
             // One read has both the wait and the stamp.
             let report = pod.and_then(|pod| Some(&pod.report.as_ref()?.1));
-            let why = report.and_then(|report| Some(report.waiting.as_ref()?.why));
-            let has_left = report.is_some_and(|report| report.left);
-            (
-                Sibling { why, has_left, ..sibling.clone() },
-                pod.map_or_default(|pod| pod.stamp.clone()),
-            )
+            (Sibling::new(&sibling.pod, report), pod.map_or_default(|pod| pod.stamp.clone()))
         };
 
         let members = world.clusters[&log.cluster].members(log.length);
@@ -526,18 +521,9 @@ impl Agent {
         for other in (0..config.replicas).filter(|other| *other != self.ordinal) {
             self.call_api_server().await?;
             let world = self.world.borrow();
-            let report = world.sites[self.site]
-                .pods
-                .get(&other)
-                .and_then(|pod| pod.report.clone())
-                .map(|(_, report)| report);
-
-            siblings.push(Sibling {
-                pod: config.pod(other),
-                why: report.as_ref().and_then(|report| Some(report.waiting.as_ref()?.why)),
-                has_left: report.as_ref().is_some_and(|report| report.left),
-                volume: report.map(|report| report.volume),
-            });
+            let pod = world.sites[self.site].pods.get(&other);
+            let report = pod.and_then(|pod| Some(&pod.report.as_ref()?.1));
+            siblings.push(Sibling::new(&config.pod(other), report));
         }
 
         let reported: Option<SeenStarts> = own.report.as_ref().and_then(Report::seen);
