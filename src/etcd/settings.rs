@@ -38,8 +38,6 @@ const V3_6: Minor = Minor::new(3, 6);
 pub type Settings = BTreeMap<String, Value>;
 
 impl Schema for Settings {
-    type Owned = Self;
-
     fn schema() -> Value {
         json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
     }

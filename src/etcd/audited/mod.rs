@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use super::json::audit::content::{ANY, IDENTIFIER, LABEL_KEY, LABEL_VALUE, OBJECT_NAME, TIME};
 use super::json::audit::{Content, Layout};
 use super::json::schema::Schema as _;
-use super::{Spec, Status};
+use super::{OwnedSpec, OwnedStatus};
 pub(crate) use annotations::annotation_content;
 
 /// Returns the layout of a whole Etcd. A Scale has a part of its fields.
@@ -18,8 +18,8 @@ pub(crate) fn etcd_layout() -> &'static Layout {
             ("apiVersion", Layout::Scalar(LABEL_KEY)),
             ("kind", Layout::Scalar(IDENTIFIER)),
             ("metadata", metadata()),
-            ("spec", Spec::layout(Content::Unknown)),
-            ("status", Status::layout(Content::Unknown)),
+            ("spec", OwnedSpec::layout(Content::Unknown)),
+            ("status", OwnedStatus::layout(Content::Unknown)),
         ])
     });
     &ETCD

@@ -1,11 +1,11 @@
 //! Sets the defaults of the CRD, as an API server does.
 
 use crate::etcd::json::schema::Schema;
-use crate::etcd::resource::object::Spec;
+use crate::etcd::resource::object::OwnedSpec;
 use serde_json::{Map, Value};
 use std::sync::LazyLock;
 
-static SPEC_SCHEMA: LazyLock<Value> = LazyLock::new(Spec::schema);
+static SPEC_SCHEMA: LazyLock<Value> = LazyLock::new(OwnedSpec::schema);
 
 /// Returns the types and defaults of a field such as `spec.etcd.resources`.
 pub(crate) fn spec_schema(path: &str) -> &'static Value {
@@ -51,7 +51,6 @@ fn fill_in_field(fields: &mut Map<String, Value>, name: &str, schema: &Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::OwnedSpec;
     use serde::Deserialize;
     use serde_json::json;
 
@@ -111,6 +110,6 @@ mod tests {
                 .for_each(|(_, schema)| visit(schema));
         }
 
-        visit(&Spec::schema());
+        visit(&OwnedSpec::schema());
     }
 }

@@ -10,7 +10,7 @@ mod json_schema;
 mod node;
 
 use super::json::schema::{object, property};
-use super::{GROUP, KIND, RESOURCE, Spec, Status, Text, VERSION};
+use super::{GROUP, KIND, OwnedSpec, OwnedStatus, RESOURCE, VERSION};
 use node::NoSuchField;
 use serde_json::{Value, json};
 
@@ -142,15 +142,15 @@ impl Enforcement {
 /// Returns the schema of the object.
 pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> {
     let mut schema = object(vec![
-        property::<Text<'_>>(
+        property::<String>(
             "apiVersion",
             &["Group and version: druid.gardener.cloud/v1alpha1."],
             &[],
         ),
-        property::<Text<'_>>("kind", &["Kind: Etcd."], &[]),
+        property::<String>("kind", &["Kind: Etcd."], &[]),
         ("metadata", json!({"type": "object"})),
-        property::<Spec<'_>>("spec", &["The cluster that you want."], &[]),
-        property::<Status<'_>>(
+        property::<OwnedSpec>("spec", &["The cluster that you want."], &[]),
+        property::<OwnedStatus>(
             "status",
             &["The state of the cluster. Only the controller writes it."],
             &[],

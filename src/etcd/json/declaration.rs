@@ -113,7 +113,7 @@ pub(crate) enum ValueCheck {
 
 /// The declaration of a field.
 #[derive(Clone, Debug)]
-pub struct Declared {
+pub(crate) struct Declared {
     /// The field path for people, without indices.
     pub(crate) path: String,
     /// The JSON names that lead to the field.
@@ -134,7 +134,7 @@ impl Declared {
 
 /// A field in which two owned structs differ.
 #[derive(Debug)]
-pub struct Changed {
+pub(crate) struct Changed {
     pub(crate) path: String,
     pub(crate) effects: &'static [Effect],
 }

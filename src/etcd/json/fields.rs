@@ -163,7 +163,8 @@ pub(crate) use read;
 /// A field is declared as `"jsonName" => rust_name: Type`, where the type may be followed by
 ///
 /// - `?`, if the owned struct must tell an absent value from an empty value (`Option`);
-/// - `as Other`, if the CRD and the owned struct have another type than the borrowed struct;
+/// - `as Other`, its type in the CRD and in the owned struct. Without it, `Text` becomes `String`,
+///   `StringMap` a `BTreeMap`, and `Int32` and `Int64` become `i32` and `i64`;
 /// - `= value`, its default in the CRD and in the owned struct.
 ///
 /// Each field of the spec also has `#[effect(…)]`, with the possible effects of a change: see
@@ -184,7 +185,7 @@ macro_rules! resource {
                 $(#[audit($content:ident)])?
                 $(#[validate $check:tt])?
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
-                    $(as $other:ty)? $(= $default:expr)?,
+                    $(as $other:tt)? $(= $default:expr)?,
             )*
         }
         $(read { $($read:tt)* })?
@@ -230,26 +231,6 @@ macro_rules! resource {
                 Some(owned)
             }
         }
-
-        impl $(<$lt>)? $crate::etcd::json::schema::Schema for $name $(<$lt>)? {
-            type Owned = $owned;
-
-            fn schema() -> serde_json::Value {
-                <$owned as $crate::etcd::json::schema::Schema>::schema()
-            }
-
-            fn layout(strings: $crate::etcd::json::audit::Content) -> $crate::etcd::json::audit::Layout {
-                <$owned as $crate::etcd::json::schema::Schema>::layout(strings)
-            }
-
-            fn fields() -> Vec<$crate::etcd::json::declaration::Declared> {
-                <$owned as $crate::etcd::json::schema::Schema>::fields()
-            }
-
-            fn find_changes(values: [&$owned; 2], path: &$crate::etcd::json::path::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
-                <$owned as $crate::etcd::json::schema::Schema>::find_changes(values, path, found);
-            }
-        }
     };
 }
 pub(crate) use resource;
@@ -267,7 +248,7 @@ macro_rules! owned {
                 $(#[validate $check:tt])?
                 // `?` can't be captured by itself. The lifetime after `?` never exists.
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
-                    $(as $other:ty)? $(= $default:expr)?,
+                    $(as $other:tt)? $(= $default:expr)?,
             )*
         }
     ) => {
@@ -294,8 +275,6 @@ macro_rules! owned {
         }
 
         impl $crate::etcd::json::schema::Schema for $name {
-            type Owned = Self;
-
             fn schema() -> serde_json::Value {
                 $crate::etcd::json::schema::object(vec![
                     $(
@@ -334,7 +313,7 @@ macro_rules! owned {
 
             fn find_changes([old, new]: [&Self; 2], path: &$crate::etcd::json::path::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
                 $(
-                    $crate::etcd::json::schema::compare::<$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>(
+                    $crate::etcd::json::schema::compare::<$crate::etcd::json::fields::owned_type!($type $(<$of>)? $(as $other)?)>(
                         [(&old.$field).into(), (&new.$field).into()],
                         &$crate::etcd::json::path::Path::Field(path, $key),
                         &[$($($crate::etcd::json::declaration::Effect::$effect $(($why))?),+)?],
@@ -354,19 +333,33 @@ macro_rules! borrowed {
 }
 pub(crate) use borrowed;
 
-/// Expands to the type that describes a field in the CRD, and that knows its owned type.
+/// Expands to the type that describes a field in the CRD.
 macro_rules! described {
-    ($type:tt $(<$of:lifetime>)? as $other:ty) => { $other };
-    ([$item:ident]) => { Vec<$item> };
-    ([$item:ident<$of:lifetime>]) => { Vec<$item<'static>> };
-    ($type:ident) => { $type };
-    ($type:ident<$of:lifetime>) => { $type<'static> };
+    ($type:tt $(<$of:lifetime>)? as $other:tt) => { $crate::etcd::json::fields::described!($other) };
+    ([$($item:tt)+]) => { Vec<$crate::etcd::json::fields::described!($($item)+)> };
+    (Text<$of:lifetime>) => { String };
+    (IntOrText<$of:lifetime>) => { IntOrText<'static> };
+    (StringMap<$of:lifetime>) => { std::collections::BTreeMap<String, String> };
+    (Int32) => { i32 };
+    (Int64) => { i64 };
+    ($type:ident<$of:lifetime>) => {
+        compile_error!(concat!("name this field's owned type: add `as Owned", stringify!($type), "`"))
+    };
+    ($type:ty) => { $type };
 }
 pub(crate) use described;
 
 /// Expands to the type of a field's value in the owned struct.
+///
+/// It names each type directly. With an associated type such as `<Text<'static> as Trait>::Owned`
+/// in a struct, incremental builds crash rustc ("unstable fingerprints for evaluate_obligation").
+/// `tests/run incremental` checks that they work.
 macro_rules! owned_type {
-    ($($field:tt)*) => { <$crate::etcd::json::fields::described!($($field)*) as $crate::etcd::json::schema::Schema>::Owned };
+    ($type:tt $(<$of:lifetime>)? as $other:tt) => { $crate::etcd::json::fields::owned_type!($other) };
+    ([$($item:tt)+]) => { Vec<$crate::etcd::json::fields::owned_type!($($item)+)> };
+    (Time) => { String };
+    (Named<$type:ty>) => { serde_json::Value };
+    ($($type:tt)+) => { $crate::etcd::json::fields::described!($($type)+) };
 }
 pub(crate) use owned_type;
 

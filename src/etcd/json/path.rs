@@ -5,7 +5,7 @@ use std::fmt;
 /// The Kubernetes field path of a value. A path is built on the stack, and formatted only when
 /// needed.
 #[derive(Clone, Copy, Debug)]
-pub enum Path<'p> {
+pub(crate) enum Path<'p> {
     /// The object itself.
     Root,
     /// A field of an object.

@@ -1,11 +1,11 @@
-//! The structural schemas by which the CRD describes types, and the owned types of the controller.
+//! The structural schemas by which the CRD describes the types of the owned structs.
 //!
 //! This module defines names, types, defaults and descriptions only. [`crate::etcd::crd`] adds the
 //! constraints on values.
 
 use super::declaration::{Changed, Declared, Effect, ValueCheck};
 use super::path::Path;
-use super::scalar::{Int, IntOrText, StringMap, Text};
+use super::scalar::IntOrText;
 use crate::etcd::json::audit::{Content, Layout, content, kubernetes};
 use k8s_openapi::api::core::v1::{
     Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume,
@@ -20,10 +20,7 @@ use std::marker::PhantomData;
 use std::sync::LazyLock;
 
 /// A type that the CRD describes.
-pub trait Schema {
-    /// The type of such a value in an owned struct.
-    type Owned;
-
+pub(crate) trait Schema {
     /// Whether the type is a list.
     const IS_LIST: bool = false;
 
@@ -40,12 +37,10 @@ pub trait Schema {
     }
 
     /// Adds the fields in which two values of a struct differ, each before its nested fields.
-    fn find_changes(_values: [&Self::Owned; 2], _path: &Path<'_>, _found: &mut Vec<Changed>) {}
+    fn find_changes(_values: [&Self; 2], _path: &Path<'_>, _found: &mut Vec<Changed>) {}
 }
 
-impl Schema for Text<'_> {
-    type Owned = String;
-
+impl Schema for String {
     fn schema() -> Value {
         json!({"type": "string"})
     }
@@ -56,8 +51,6 @@ impl Schema for Text<'_> {
 }
 
 impl Schema for bool {
-    type Owned = Self;
-
     fn schema() -> Value {
         json!({"type": "boolean"})
     }
@@ -67,55 +60,26 @@ impl Schema for bool {
     }
 }
 
-impl Schema for Int<32> {
-    type Owned = i32;
+/// Describes integers by their format in OpenAPI, which has no unsigned ones.
+macro_rules! describe_integers {
+    ($($type:ty => $format:literal),*) => {
+        $(
+            impl Schema for $type {
+                fn schema() -> Value {
+                    json!({"type": "integer", "format": $format})
+                }
 
-    fn schema() -> Value {
-        json!({"type": "integer", "format": "int32"})
-    }
-
-    fn layout(_: Content) -> Layout {
-        Layout::Scalar(content::ANY)
-    }
+                fn layout(_: Content) -> Layout {
+                    Layout::Scalar(content::ANY)
+                }
+            }
+        )*
+    };
 }
 
-impl Schema for Int<64> {
-    type Owned = i64;
-
-    fn schema() -> Value {
-        json!({"type": "integer", "format": "int64"})
-    }
-
-    fn layout(_: Content) -> Layout {
-        Layout::Scalar(content::ANY)
-    }
-}
-
-/// A number of type `N`, which is never negative and described as an integer of `BITS` bits.
-pub struct Unsigned<N, const BITS: u32>(PhantomData<N>);
-
-/// A port.
-pub(crate) type PortNumber = Unsigned<u16, 32>;
-/// A small number of things.
-pub(crate) type SmallCount = Unsigned<u32, 32>;
-/// A large number of things.
-pub(crate) type LongCount = Unsigned<u64, 64>;
-
-impl<N, const BITS: u32> Schema for Unsigned<N, BITS> {
-    type Owned = N;
-
-    fn schema() -> Value {
-        json!({"type": "integer", "format": format!("int{BITS}")})
-    }
-
-    fn layout(_: Content) -> Layout {
-        Layout::Scalar(content::ANY)
-    }
-}
+describe_integers!(u16 => "int32", i32 => "int32", u32 => "int32", i64 => "int64", u64 => "int64");
 
 impl Schema for IntOrText<'_> {
-    type Owned = IntOrText<'static>;
-
     fn schema() -> Value {
         json!({
             "x-kubernetes-int-or-string": true,
@@ -128,9 +92,7 @@ impl Schema for IntOrText<'_> {
     }
 }
 
-impl Schema for StringMap<'_> {
-    type Owned = BTreeMap<String, String>;
-
+impl Schema for BTreeMap<String, String> {
     fn schema() -> Value {
         json!({"type": "object", "additionalProperties": {"type": "string"}})
     }
@@ -144,8 +106,6 @@ impl Schema for StringMap<'_> {
 }
 
 impl<T: Schema> Schema for Vec<T> {
-    type Owned = Vec<T::Owned>;
-
     const IS_LIST: bool = true;
 
     fn schema() -> Value {
@@ -161,12 +121,10 @@ impl<T: Schema> Schema for Vec<T> {
     }
 }
 
-/// A time in the format of RFC 3339.
-pub enum Time {}
+/// A time in the format of RFC 3339. An owned struct holds it as a `String`.
+pub(crate) enum Time {}
 
 impl Schema for Time {
-    type Owned = String;
-
     fn schema() -> Value {
         json!({"type": "string", "format": "date-time"})
     }
@@ -177,12 +135,11 @@ impl Schema for Time {
 }
 
 /// A volume, a mount or an environment variable. Only the name is described: the schema
-/// of a volume alone would make the CRD too large for `kubectl apply`.
-pub struct Named<T>(PhantomData<T>);
+/// of a volume alone would make the CRD too large for `kubectl apply`. An owned struct holds it as
+/// JSON.
+pub(crate) struct Named<T>(PhantomData<T>);
 
 impl<T: Schema> Schema for Named<T> {
-    type Owned = Value;
-
     fn schema() -> Value {
         let name = json!({"type": "string", "description": "Name of the volume or the variable."});
         json!({
@@ -193,6 +150,17 @@ impl<T: Schema> Schema for Named<T> {
 
     fn layout(strings: Content) -> Layout {
         T::layout(strings)
+    }
+}
+
+/// Any JSON.
+impl Schema for Value {
+    fn schema() -> Value {
+        json!({"x-kubernetes-preserve-unknown-fields": true})
+    }
+
+    fn layout(strings: Content) -> Layout {
+        Layout::Scalar(strings)
     }
 }
 
@@ -235,8 +203,8 @@ pub(crate) fn declare<T: Schema>(
 }
 
 /// Adds a field of type `T` if the two values differ, and then each nested field that differs.
-pub(crate) fn compare<T: Schema<Owned: PartialEq>>(
-    [old, new]: [Option<&T::Owned>; 2],
+pub(crate) fn compare<T: Schema + PartialEq>(
+    [old, new]: [Option<&T>; 2],
     path: &Path<'_>,
     effects: &'static [Effect],
     found: &mut Vec<Changed>,
@@ -294,8 +262,6 @@ macro_rules! describe_kubernetes_types {
     ($($type:ident),*) => {
         $(
             impl Schema for $type {
-                type Owned = Self;
-
                 fn schema() -> Value {
                     KUBERNETES_SCHEMAS.get(stringify!($type)).and_then(|text| serde_json::from_str(text.get()).ok()).unwrap_or_default()
                 }

@@ -10,10 +10,10 @@ resource! {
     pub struct AdditionalUrls<'a>, OwnedAdditionalUrls = "an object" {
         /// More URLs for clients. With https if clientUrlTls is set, otherwise with http.
         #[effect(OfParent)]
-        "clientURLs" => client_urls: UrlsOfMembers<'a>?,
+        "clientURLs" => client_urls: UrlsOfMembers<'a>? as OwnedUrlsOfMembers,
         /// More URLs for peers. With https if peerUrlTls is set, otherwise with http.
         #[effect(OfParent)]
-        "peerURLs" => peer_urls: UrlsOfMembers<'a>?,
+        "peerURLs" => peer_urls: UrlsOfMembers<'a>? as OwnedUrlsOfMembers,
     }
 }
 
@@ -27,7 +27,7 @@ resource! {
         "overrideDefaultURL" => override_default_url: bool?,
         /// The members with more URLs: 1 to 10.
         #[effect(OfParent)]
-        "members" => members: [MemberUrls<'a>],
+        "members" => members: [MemberUrls<'a>] as [OwnedMemberUrls],
     }
 }
 

@@ -1,6 +1,6 @@
 //! `spec.backup`: the store for backups, and the backup process.
 
-use super::config::{SecretRef, Tls};
+use super::config::{OwnedSecretRef, OwnedTls, SecretRef, Tls};
 use crate::etcd::checks;
 use crate::etcd::json::fields::resource;
 use crate::etcd::json::raw::Raw;
@@ -23,15 +23,15 @@ resource! {
         "port" => port: Int32?,
         /// TLS for the backup process. The default is plain HTTP.
         #[effect(Ignored("the backup process has no port"))]
-        "tls" => tls: Tls<'a>?,
+        "tls" => tls: Tls<'a>? as OwnedTls,
         /// Where to write backups. Default: no backups.
         #[effect(RestartWithOthers, BackupsInterrupted)]
         #[validate(nested)]
-        "store" => store: Store<'a>?,
+        "store" => store: Store<'a>? as OwnedStore,
         /// When to merge delta snapshots into a full one.
         #[effect(Ignored("full snapshots are taken by their schedule alone"))]
         #[validate(nested)]
-        "snapshotCompaction" => snapshot_compaction: SnapshotCompaction?,
+        "snapshotCompaction" => snapshot_compaction: SnapshotCompaction? as OwnedSnapshotCompaction,
         /// When to take full snapshots: a cron expression with five fields, such as "0 */24 * * *".
         #[effect(RestartWithBackups)]
         #[audit(ANY)]
@@ -84,11 +84,11 @@ resource! {
         /// Compression of snapshots.
         #[effect(OfFields)]
         #[validate(nested)]
-        "compression" => compression: Compression<'a>?,
+        "compression" => compression: Compression<'a>? as OwnedCompression,
         /// How the backup processes choose the one that takes snapshots.
         #[effect(Ignored("the members agree by what is in the store"))]
         #[validate(nested)]
-        "leaderElection" => leader_election: LeaderElection<'a>?,
+        "leaderElection" => leader_election: LeaderElection<'a>? as OwnedLeaderElection,
         /// Image of the backup process. The default is set at the controller.
         #[effect(Ignored("the backup process runs in the image of etcd-warden"))]
         #[audit(IMAGE)]
@@ -101,10 +101,10 @@ resource! {
         "enableProfiling" => enable_profiling: bool?,
         /// More environment variables of the backup process, as in a pod's spec.
         #[effect(RestartWithBackups)]
-        "env" => env: Raw as Vec<Named<EnvVar>>,
+        "env" => env: Raw as [Named<EnvVar>],
         /// Mounts of spec.volumes in the container of the backup process, as in a pod's spec.
         #[effect(RestartWithBackups)]
-        "volumeMounts" => volume_mounts: Raw as Vec<Named<VolumeMount>>,
+        "volumeMounts" => volume_mounts: Raw as [Named<VolumeMount>],
     }
 }
 
@@ -136,7 +136,7 @@ resource! {
         /// Secret with the credentials. By default, backups use the identity of the node or the
         /// ServiceAccount.
         #[effect(RestartWithOthers)]
-        "secretRef" => secret_ref: SecretRef<'a>?,
+        "secretRef" => secret_ref: SecretRef<'a>? as OwnedSecretRef,
     }
 }
 

@@ -1,7 +1,7 @@
 //! `spec.etcd`: how etcd runs, how clients and peers reach etcd, and the existing cluster to join.
 
-use super::advertised::AdditionalUrls;
-use super::source_member::SourceMember;
+use super::advertised::{AdditionalUrls, OwnedAdditionalUrls};
+use super::source_member::{OwnedSourceMember, SourceMember};
 use crate::etcd::checks;
 use crate::etcd::json::audit::{Content, Layout, content};
 use crate::etcd::json::declaration::{Declared, Effect};
@@ -9,7 +9,7 @@ use crate::etcd::json::fields::resource;
 use crate::etcd::json::own::Own;
 use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use crate::etcd::json::schema::{LongCount, Named, PortNumber, Schema, declare, with_property};
+use crate::etcd::json::schema::{Named, Schema, declare, with_property};
 use crate::etcd::settings::Settings;
 use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements, VolumeMount};
 use serde::{Deserialize, Serialize};
@@ -37,7 +37,7 @@ resource! {
         /// Number of transactions between two snapshots of etcd's log.
         #[effect(Restart)]
         #[validate(custom(function = checks::numbers))]
-        "snapshotCount" => snapshot_count: Int64 as LongCount = 10_000,
+        "snapshotCount" => snapshot_count: Int64 as u64 = 10_000,
         /// When to defragment the database: a cron expression in UTC, such as "0 */24 * * *".
         #[effect(Nothing)]
         #[audit(ANY)]
@@ -46,15 +46,15 @@ resource! {
         /// Port for the other members. The default is 2380.
         #[effect(Ineffective)]
         #[validate(custom(function = checks::ports))]
-        "serverPort" => server_port: Int32? as PortNumber,
+        "serverPort" => server_port: Int32? as u16,
         /// Port for clients. The default is 2379.
         #[effect(Restart, ClientAccess)]
         #[validate(custom(function = checks::ports))]
-        "clientPort" => client_port: Int32? as PortNumber,
+        "clientPort" => client_port: Int32? as u16,
         /// Port for readiness probes. The default is 9095.
         #[effect(Restart)]
         #[validate(custom(function = checks::ports))]
-        "wrapperPort" => wrapper_port: Int32? as PortNumber,
+        "wrapperPort" => wrapper_port: Int32? as u16,
         /// Image with etcd. The default is set at the controller. The minor version of etcd can
         /// rise by one at a time, and go back while a voter runs the earlier one, or with
         /// allowDowngrade.
@@ -70,7 +70,7 @@ resource! {
         /// Secret with the password of root. It enables authentication, and the controller never
         /// writes it.
         #[effect(RestartWithOthers, ClientAccess)]
-        "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
+        "authSecretRef" => auth_secret_ref: SecretRef<'a>? as OwnedSecretRef,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.
         #[effect(Restart)]
         #[audit(ENUM)]
@@ -78,14 +78,14 @@ resource! {
         "metrics" => metrics: Text<'a> = "basic",
         /// TLS for clients, with your own certificates. spec.security.tls issues them instead.
         #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
-        "clientUrlTls" => client_url_tls: Tls<'a>?,
+        "clientUrlTls" => client_url_tls: Tls<'a>? as OwnedTls,
         /// TLS between members, with your own certificates. spec.security.tls issues them instead.
         #[effect(RestartWithOthers, PeerTrust, ProtectionLowered)]
         "peerUrlTls" => peer_url_tls: Tls<'a>? as PeerTls,
         /// More peer URLs of this Etcd's members, for example of load balancers. At most 10
         /// entries, one for each member.
         #[effect(Ineffective)]
-        "additionalAdvertisePeerURLs" => additional_advertise_peer_urls: [AdvertisedUrls<'a>],
+        "additionalAdvertisePeerURLs" => additional_advertise_peer_urls: [AdvertisedUrls<'a>] as [OwnedAdvertisedUrls],
         /// Longest time for one defragmentation, such as "10m".
         #[effect(Nothing)]
         #[audit(ANY)]
@@ -99,7 +99,7 @@ resource! {
         /// The Service for clients.
         #[effect(OfFields)]
         #[validate(nested)]
-        "clientService" => client_service: ClientService<'a>,
+        "clientService" => client_service: ClientService<'a> as OwnedClientService,
         /// How the database stores its list of free pages: "array", or "map", which is faster for
         /// large databases.
         #[effect(Restart)]
@@ -110,7 +110,7 @@ resource! {
         /// set it when you create the Etcd, and can't change it until the join is complete
         /// (condition BootstrappedWithExistingCluster).
         #[effect(MembersLeave, ClientAccess)]
-        "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Bootstrap<'a>?,
+        "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Bootstrap<'a>? as OwnedBootstrap,
         /// Lets etcd also offer its API as JSON.
         #[effect(Restart, ClientAccess)]
         "enableGRPCGateway" => enable_grpc_gateway: bool = false,
@@ -119,13 +119,13 @@ resource! {
         "resources" => resources: Raw? as ResourceRequirements,
         /// More client and peer URLs of this Etcd's members, for etcd-druid 0.39 and later.
         #[effect(Ignored("write peer URLs in spec.etcd.additionalAdvertisePeerURLs"))]
-        "additionalAdvertisedURLs" => additional_advertised_urls: AdditionalUrls<'a>?,
+        "additionalAdvertisedURLs" => additional_advertised_urls: AdditionalUrls<'a>? as OwnedAdditionalUrls,
         /// More environment variables of the container with etcd, as in a pod's spec.
         #[effect(Restart)]
-        "env" => env: Raw as Vec<Named<EnvVar>>,
+        "env" => env: Raw as [Named<EnvVar>],
         /// Mounts of spec.volumes in the container with etcd, as in a pod's spec.
         #[effect(Restart)]
-        "volumeMounts" => volume_mounts: Raw as Vec<Named<VolumeMount>>,
+        "volumeMounts" => volume_mounts: Raw as [Named<VolumeMount>],
     }
 }
 
@@ -136,7 +136,7 @@ resource! {
         /// All members of the existing cluster, 1 to 10, each with all of its peer URLs. etcd
         /// doesn't start if one is missing.
         #[effect(OfParent)]
-        "members" => members: [SourceMember<'a>],
+        "members" => members: [SourceMember<'a>] as [OwnedSourceMember],
         /// URLs at which the existing cluster answers clients, such as
         /// "https://main-client.source.svc:2379": 1 to 10. With https if clients use TLS, otherwise
         /// with http.
@@ -171,11 +171,11 @@ resource! {
         "tlsCASecretRef" => tls_ca_secret_ref: SecretRef<'a> as CaSecretRef,
         /// Secret with the server's certificate and key (tls.crt, tls.key).
         #[effect(OfParent)]
-        "serverTLSSecretRef" => server_tls_secret_ref: SecretRef<'a>,
+        "serverTLSSecretRef" => server_tls_secret_ref: SecretRef<'a> as OwnedSecretRef,
         /// Secret with a client's certificate and key (tls.crt, tls.key). Required in clientUrlTls,
         /// because the members use it too.
         #[effect(OfParent)]
-        "clientTLSSecretRef" => client_tls_secret_ref: SecretRef<'a>?,
+        "clientTLSSecretRef" => client_tls_secret_ref: SecretRef<'a>? as OwnedSecretRef,
     }
     read {
         /// Only in peerUrlTls: whether a peer's certificate needn't have its address.
@@ -204,8 +204,6 @@ impl Own<PeerTls> for Tls<'_> {
 }
 
 impl Schema for PeerTls {
-    type Owned = Self;
-
     fn schema() -> serde_json::Value {
         with_property::<bool>(
             OwnedTls::schema(),
@@ -274,10 +272,8 @@ impl Own<CaSecretRef> for SecretRef<'_> {
 }
 
 impl Schema for CaSecretRef {
-    type Owned = Self;
-
     fn schema() -> serde_json::Value {
-        with_property::<Text<'_>>(
+        with_property::<String>(
             OwnedSecretRef::schema(),
             "dataKey",
             "Key of the certificate in the Secret. Default: ca.crt.",
@@ -285,13 +281,13 @@ impl Schema for CaSecretRef {
     }
 
     fn layout(strings: Content) -> Layout {
-        OwnedSecretRef::layout(strings).with_field("dataKey", Text::layout(content::KEY))
+        OwnedSecretRef::layout(strings).with_field("dataKey", String::layout(content::KEY))
     }
 
     fn fields() -> Vec<Declared> {
         [
             OwnedSecretRef::fields(),
-            declare::<Text<'_>>(["data_key", "dataKey"], &[Effect::OfParent], None),
+            declare::<String>(["data_key", "dataKey"], &[Effect::OfParent], None),
         ]
         .concat()
     }

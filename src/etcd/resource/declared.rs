@@ -2,14 +2,14 @@
 
 use std::sync::LazyLock;
 
-use super::object::Spec;
+use super::object::OwnedSpec;
 use crate::etcd::json::declaration::{Declared, Effect};
 use crate::etcd::json::schema::declare;
 
 /// Lists all fields of the spec, each before its nested fields.
 pub(crate) fn declared() -> &'static [Declared] {
     static ALL: LazyLock<Vec<Declared>> =
-        LazyLock::new(|| declare::<Spec<'_>>(["spec"; 2], &[Effect::OfFields], None));
+        LazyLock::new(|| declare::<OwnedSpec>(["spec"; 2], &[Effect::OfFields], None));
     &ALL
 }
 

@@ -1,18 +1,18 @@
 //! The Etcd object: metadata and spec.
 
-use super::backup::Backup;
-use super::config::{EtcdConfig, OwnedBootstrap};
-use super::security::Security;
+use super::backup::{Backup, OwnedBackup};
+use super::config::{EtcdConfig, OwnedBootstrap, OwnedEtcdConfig};
+use super::security::{OwnedSecurity, Security};
 use super::status::Status;
-use super::tuning::{Autoscaling, HealthCheck};
-use super::window::Window;
+use super::tuning::{Autoscaling, HealthCheck, OwnedAutoscaling, OwnedHealthCheck};
+use super::window::{OwnedWindow, Window};
 use crate::etcd::checks;
 use crate::etcd::json::field::Field;
 use crate::etcd::json::fields::{Visit, Walk, read, resource};
 use crate::etcd::json::path::Path;
 use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use crate::etcd::json::schema::{Named, SmallCount};
+use crate::etcd::json::schema::Named;
 use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint, Volume};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
@@ -87,24 +87,24 @@ resource! {
         /// Settings of etcd.
         #[effect(OfFields)]
         #[validate(nested)]
-        "etcd" => etcd: EtcdConfig<'a>,
+        "etcd" => etcd: EtcdConfig<'a> as OwnedEtcdConfig,
         /// Settings for backups. Default: no backups.
         #[effect(OfFields)]
         #[validate(nested)]
-        "backup" => backup: Backup<'a>,
+        "backup" => backup: Backup<'a> as OwnedBackup,
         /// TLS and authentication. Default: neither, so every client that reaches the port can read
         /// and write all data.
         #[effect(OfFields)]
         #[validate(nested)]
-        "security" => security: Security<'a>,
+        "security" => security: Security<'a> as OwnedSecurity,
         /// Settings that etcd and the backup process share.
         #[effect(OfFields)]
         #[validate(nested)]
-        "sharedConfig" => shared_config: SharedConfig<'a>,
+        "sharedConfig" => shared_config: SharedConfig<'a> as OwnedSharedConfig,
         /// Number of members: 0 to 99, usually 1, 3 or 5. 0 hibernates the cluster: it deletes the
         /// pods and keeps the data.
         #[effect(MembersLeave)]
-        "replicas" => replicas: Int32 as SmallCount,
+        "replicas" => replicas: Int32 as u32,
         /// Storage class of the members' volumes. The default is that of the Kubernetes cluster. It
         /// can only change with replaceVolumes.
         #[effect(VolumesDeleted, Ineffective)]
@@ -123,14 +123,14 @@ resource! {
         /// Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values
         /// in force. Default: off.
         #[effect(OfFields)]
-        "autoscaling" => autoscaling: Autoscaling<'a>,
+        "autoscaling" => autoscaling: Autoscaling<'a> as OwnedAutoscaling,
         /// How a member's readiness is checked.
         #[effect(OfFields)]
-        "healthCheck" => health_check: HealthCheck,
+        "healthCheck" => health_check: HealthCheck as OwnedHealthCheck,
         /// When disruptions may begin that nobody has requested and that can wait. Default: at any
         /// time.
         #[effect(Nothing)]
-        "maintenanceWindow" => maintenance_window: Window<'a>?,
+        "maintenanceWindow" => maintenance_window: Window<'a>? as OwnedWindow,
         /// Name of the volume claim template. The default is the name of the Etcd. A PVC is named
         /// <template>-<pod>. Immutable.
         #[effect(Immutable)]
@@ -141,7 +141,7 @@ resource! {
         "selector" => selector: Raw? as LabelSelector,
         /// Where the pods can run. Default: a new cluster prefers different nodes and zones.
         #[effect(OfFields)]
-        "schedulingConstraints" => scheduling_constraints: SchedulingConstraints<'a>,
+        "schedulingConstraints" => scheduling_constraints: SchedulingConstraints<'a> as OwnedSchedulingConstraints,
         /// Priority class of the pods, such as system-cluster-critical.
         #[effect(Restart)]
         #[audit(OBJECT_NAME)]
@@ -156,11 +156,11 @@ resource! {
         "serviceAccountName" => service_account_name: Text<'a>?,
         /// Secrets with which the nodes pull the images.
         #[effect(Restart)]
-        "imagePullSecrets" => image_pull_secrets: [PullSecret<'a>],
+        "imagePullSecrets" => image_pull_secrets: [PullSecret<'a>] as [OwnedPullSecret],
         /// More volumes of the pods, as in a pod's spec. The administrator allows their types
         /// (--volume-types).
         #[effect(Restart)]
-        "volumes" => volumes: Raw as Vec<Named<Volume>>,
+        "volumes" => volumes: Raw as [Named<Volume>],
         /// Host names or IP addresses of members that run outside of the Etcd's pods, one for each
         /// replica.
         #[effect(Ignored("members run in the controller's own pods"))]
@@ -179,10 +179,10 @@ resource! {
         /// How the pods spread over zones and nodes. With a constraint on kubernetes.io/hostname,
         /// you don't lose two members with one node.
         #[effect(Restart)]
-        "topologySpreadConstraints" => topology_spread_constraints: Raw as Vec<TopologySpreadConstraint>,
+        "topologySpreadConstraints" => topology_spread_constraints: Raw as [TopologySpreadConstraint],
         /// Taints of nodes that the pods tolerate.
         #[effect(Restart)]
-        "tolerations" => tolerations: Raw as Vec<Toleration>,
+        "tolerations" => tolerations: Raw as [Toleration],
         /// Labels that a node must have.
         #[effect(Restart)]
         #[audit(LABEL_VALUE)]

@@ -2,8 +2,7 @@
 
 use crate::base::text::{escaped, shortened};
 use crate::etcd::json::fields::owned;
-use crate::etcd::json::scalar::Text;
-use crate::etcd::json::schema::{LongCount, SmallCount, Time};
+use crate::etcd::json::schema::Time;
 
 /// Longest message of an operation, in characters.
 pub(crate) const MESSAGE_MAX: usize = 600;
@@ -12,46 +11,46 @@ owned! {
     /// One of `status.operations`.
     pub struct Operation {
         /// Identifies the operation: the UID of its EtcdOpsTask, or its occasion.
-        "id" => id: Text<'a>,
+        "id" => id: String,
         /// What is done, as in spec.config of an EtcdOpsTask.
         #[audit(KEY)]
-        "type" => kind: Text<'a>,
+        "type" => kind: String,
         /// Its parameters, as JSON.
-        "parameters" => parameters: Text<'a>,
+        "parameters" => parameters: String,
         /// What has requested it: Task, Annotation, Schedule, Alarm or Spec.
         #[audit(ENUM)]
-        "source" => source: Text<'a>,
+        "source" => source: String,
         /// Name of its EtcdOpsTask.
         #[audit(OBJECT_NAME)]
-        "task" => task: Text<'a>?,
+        "task" => task: String?,
         /// Pending, InProgress, Succeeded, Failed, Rejected or Cancelled.
         #[audit(ENUM)]
-        "state" => state: Text<'a>,
+        "state" => state: String,
         /// The stage that it has reached.
         #[audit(ENUM)]
-        "stage" => stage: Text<'a>?,
+        "stage" => stage: String?,
         /// The member that this stage is about.
         #[audit(OBJECT_NAME)]
-        "member" => member: Text<'a>?,
+        "member" => member: String?,
         /// Id of the member that it removes from the cluster.
         #[audit(OBJECT_NAME)]
-        "memberID" => member_id: Text<'a>?,
+        "memberID" => member_id: String?,
         /// UID of the PVC that the operation deletes once its member is out of the cluster.
         #[audit(OBJECT_NAME)]
-        "claimUID" => claim_uid: Text<'a>?,
+        "claimUID" => claim_uid: String?,
         /// Id of the cluster that it prepares, which succeeds the present one.
         #[audit(OBJECT_NAME)]
-        "clusterID" => cluster_id: Text<'a>?,
+        "clusterID" => cluster_id: String?,
         /// How many members run for that.
-        "replicas" => replicas: SmallCount?,
+        "replicas" => replicas: u32?,
         /// What it does or waits for, or its result.
-        "message" => message: Text<'a>,
+        "message" => message: String,
         /// Why it hasn't succeeded, for programs.
-        "code" => code: Text<'a>?,
+        "code" => code: String?,
         /// What the members have done.
         "results" => results: [OperationResult],
         /// How long it may wait without progress.
-        "timeoutSeconds" => timeout_seconds: SmallCount,
+        "timeoutSeconds" => timeout_seconds: u32,
         /// When it was requested.
         "requestedAt" => requested_at: Time,
         /// When it began.
@@ -68,18 +67,18 @@ owned! {
     pub struct OperationResult {
         /// The stage.
         #[audit(ENUM)]
-        "stage" => stage: Text<'a>,
+        "stage" => stage: String,
         /// The member.
         #[audit(OBJECT_NAME)]
-        "member" => member: Text<'a>,
+        "member" => member: String,
         /// What it has done, or why it failed.
-        "message" => message: Text<'a>,
+        "message" => message: String,
         /// Whether it failed.
         "failed" => failed: bool,
         /// In the stage Inspect: the raft term of the last entry in the member's WAL.
-        "lastTerm" => last_term: LongCount?,
+        "lastTerm" => last_term: u64?,
         /// In the stage Inspect: the index of the last entry in the member's WAL.
-        "lastIndex" => last_index: LongCount?,
+        "lastIndex" => last_index: u64?,
     }
 }
 
@@ -88,9 +87,9 @@ owned! {
     pub struct FormerCluster {
         /// Id of the cluster.
         #[audit(OBJECT_NAME)]
-        "id" => id: Text<'a>,
+        "id" => id: String,
         /// How many members it had.
-        "members" => members: SmallCount,
+        "members" => members: u32,
         /// When another cluster succeeded it.
         "endedAt" => ended_at: Time,
         /// Whether its data was discarded. Otherwise it is still in the members' volumes.

@@ -17,7 +17,7 @@ resource! {
         /// means the defaults. peerUrlTls and clientUrlTls take precedence.
         #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         #[validate(nested)]
-        "tls" => tls: IssuedTls<'a>?,
+        "tls" => tls: IssuedTls<'a>? as OwnedIssuedTls,
         /// Lets clients also connect without TLS, while they move from one scheme to the other.
         #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         "plainClients" => plain_clients: bool,
@@ -31,7 +31,7 @@ resource! {
         /// Enables etcd's authentication. {} generates the password of root, unless
         /// spec.etcd.authSecretRef names one.
         #[effect(RestartWithOthers, ClientAccess)]
-        "authentication" => authentication: Authentication<'a>?,
+        "authentication" => authentication: Authentication<'a>? as OwnedAuthentication,
     }
 }
 
@@ -47,11 +47,11 @@ resource! {
         /// Issuer of cert-manager for the certificates of the client port. Default: the
         /// controller's own CA.
         #[effect(RestartWithOthers, ClientAccess)]
-        "issuerRef" => issuer_ref: IssuerRef<'a>?,
+        "issuerRef" => issuer_ref: IssuerRef<'a>? as OwnedIssuerRef,
         /// Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act
         /// as a member. Default: the controller's own CA.
         #[effect(RestartWithOthers, PeerTrust)]
-        "peerIssuerRef" => peer_issuer_ref: IssuerRef<'a>?,
+        "peerIssuerRef" => peer_issuer_ref: IssuerRef<'a>? as OwnedIssuerRef,
         /// More host names and IP addresses by which clients reach the members, such as that of a
         /// load balancer.
         #[effect(ClientAccess)]
@@ -105,7 +105,7 @@ resource! {
         /// Users for applications, up to 32. Each gets the Secret <name>-binding-<user>. Removing
         /// an entry deletes its user.
         #[effect(ClientAccess)]
-        "users" => users: [User<'a>],
+        "users" => users: [User<'a>] as [OwnedUser],
     }
 }
 
@@ -133,6 +133,6 @@ owned! {
     pub struct Binding {
         /// Name of the Secret.
         #[audit(OBJECT_NAME)]
-        "name" => name: Text<'a>,
+        "name" => name: String,
     }
 }

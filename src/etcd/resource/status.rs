@@ -2,11 +2,11 @@
 
 use super::operation::{FormerCluster, Operation};
 use super::security::Binding;
-use super::source_member::SourceMember;
+use super::source_member::{OwnedSourceMember, SourceMember};
 use super::tuning::{Autoscaled, Recommendation, Upgrade};
 use crate::etcd::json::fields::{owned, resource};
-use crate::etcd::json::scalar::{Int32, Int64, Text};
-use crate::etcd::json::schema::{SmallCount, Time};
+use crate::etcd::json::scalar::Text;
+use crate::etcd::json::schema::Time;
 use crate::etcd::{
     BOOTSTRAPPED, ConditionStatus, ConditionType, Reason, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
 };
@@ -18,11 +18,11 @@ resource! {
     pub struct Status<'a>, OwnedStatus = "an object" {
         /// What is true for the cluster, with one entry for each type: Ready, Writable,
         /// AllMembersReady, AllMembersUpdated, BootstrappedWithExistingCluster and others.
-        "conditions" => conditions: [Condition<'a>],
+        "conditions" => conditions: [Condition<'a>] as [OwnedCondition],
         /// Known members of this Etcd.
-        "members" => members: [MemberStatus<'a>],
+        "members" => members: [MemberStatus<'a>] as [OwnedMemberStatus],
         /// Record of the completed join. Written once, and never changed.
-        "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Snapshot<'a>?,
+        "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Snapshot<'a>? as OwnedSnapshot,
         /// Names of the voters in the cluster that don't belong to this Etcd: members of the
         /// source, and of other Etcds that have joined.
         #[audit(KEY)]
@@ -34,17 +34,17 @@ resource! {
     }
     unread {
         /// Generation of the spec that the controller has applied.
-        "observedGeneration" => observed_generation: Int64?,
+        "observedGeneration" => observed_generation: i64?,
         /// Whether the cluster has a quorum, and all members are as the spec wants them.
         "ready" => ready: bool?,
         /// Number of members that the StatefulSet should have.
-        "replicas" => replicas: Int32?,
+        "replicas" => replicas: i32?,
         /// Number of members with the present settings.
-        "currentReplicas" => current_replicas: Int32?,
+        "currentReplicas" => current_replicas: i32?,
         /// Number of members that are ready.
-        "readyReplicas" => ready_replicas: Int32?,
+        "readyReplicas" => ready_replicas: i32?,
         /// Labels of the pods, for /scale.
-        "selector" => selector: Text<'a>?,
+        "selector" => selector: String?,
         /// Deprecated: use selector.
         "labelSelector" => label_selector: LabelSelector?,
         /// Whether the members use TLS for each other.
@@ -59,19 +59,19 @@ resource! {
         /// Updating, Maintaining, Restoring, Hibernating, Hibernated or Deleting. For a cluster of
         /// etcd-druid: Unmanaged, TakingOver or HandingBack.
         #[audit(ENUM)]
-        "phase" => phase: Text<'a>?,
+        "phase" => phase: String?,
         /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it
         /// has no quorum, or rejects writes), Provisioning, Halted (hibernated) or Unknown.
         #[audit(ENUM)]
-        "health" => health: Text<'a>?,
+        "health" => health: String?,
         /// Progress of the join, such as 2/3 joined.
-        "join" => join: Text<'a>?,
+        "join" => join: String?,
         /// Number of attempts to create the cluster.
-        "bootstrapAttempt" => bootstrap_attempt: Int32? as SmallCount,
+        "bootstrapAttempt" => bootstrap_attempt: u32?,
         /// UIDs of the PVCs for the last attempt to create the cluster. A permit is only valid for
         /// these volumes.
         #[audit(OBJECT_NAME)]
-        "bootstrapVolumes" => bootstrap_volumes: [Text<'a>],
+        "bootstrapVolumes" => bootstrap_volumes: [String],
         /// The operations that are queued or running, and the last ones that have ended.
         "operations" => operations: [Operation],
         /// The clusters that the present one has succeeded, by a restore or a recovery. The last
@@ -82,7 +82,7 @@ resource! {
         "binding" => binding: Binding?,
         /// Identifies the cluster and the passwords for which authentication was last enabled. It
         /// reveals no password.
-        "authenticationRevision" => authentication_revision: Text<'a>?,
+        "authenticationRevision" => authentication_revision: String?,
         /// When the passwords last changed.
         "passwordsChangedAt" => passwords_changed_at: Time?,
         /// The values that autoscaling has put in force, and why.
@@ -109,9 +109,9 @@ resource! {
     unread {
         /// Reason as one word, for programs.
         #[audit(IDENTIFIER)]
-        "reason" => reason: Text<'a>,
+        "reason" => reason: String,
         /// Reason as a sentence, for people.
-        "message" => message: Text<'a>,
+        "message" => message: String,
         /// When the status last changed.
         "lastTransitionTime" => last_transition_time: Time,
         /// When the controller last wrote the condition.
@@ -130,16 +130,16 @@ resource! {
     unread {
         /// Id of the member in the cluster, in hexadecimal.
         #[audit(OBJECT_NAME)]
-        "id" => id: Text<'a>?,
+        "id" => id: String?,
         /// Leader, Member (a voter) or Learner.
         #[audit(ENUM)]
-        "role" => role: Text<'a>?,
+        "role" => role: String?,
         /// Ready, NotReady or Unknown.
         #[audit(ENUM)]
-        "status" => status: Text<'a>,
+        "status" => status: String,
         /// Reason for the status as one word.
         #[audit(IDENTIFIER)]
-        "reason" => reason: Text<'a>,
+        "reason" => reason: String,
         /// When the status last changed.
         "lastTransitionTime" => last_transition_time: Time,
     }
@@ -152,7 +152,7 @@ resource! {
         /// When the join was complete.
         "joinedAt" => joined_at: Text<'a> as Time,
         /// Members of the source at that time.
-        "members" => members: [SourceMember<'a>],
+        "members" => members: [SourceMember<'a>] as [OwnedSourceMember],
     }
 }
 
@@ -161,13 +161,13 @@ owned! {
     pub struct CrossVersionRef {
         /// API version.
         #[audit(LABEL_KEY)]
-        "apiVersion" => api_version: Text<'a>?,
+        "apiVersion" => api_version: String?,
         /// Kind of the object.
         #[audit(IDENTIFIER)]
-        "kind" => kind: Text<'a>,
+        "kind" => kind: String,
         /// Name of the object.
         #[audit(OBJECT_NAME)]
-        "name" => name: Text<'a>,
+        "name" => name: String,
     }
 }
 
@@ -176,15 +176,15 @@ owned! {
     pub struct LastOperation {
         /// Create, Reconcile or Delete.
         #[audit(ENUM)]
-        "type" => kind: Text<'a>,
+        "type" => kind: String,
         /// Processing, Succeeded, Error or Requeue.
         #[audit(ENUM)]
-        "state" => state: Text<'a>,
+        "state" => state: String,
         /// What the controller does, for people.
-        "description" => description: Text<'a>,
+        "description" => description: String,
         /// Id of this run. The controller's log contains it too.
         #[audit(OBJECT_NAME)]
-        "runID" => run_id: Text<'a>,
+        "runID" => run_id: String,
         /// When the controller wrote this.
         "lastUpdateTime" => last_update_time: Time,
     }
@@ -194,9 +194,9 @@ owned! {
     /// One of `status.lastErrors`.
     pub struct LastError {
         /// Error code, for programs.
-        "code" => code: Text<'a>,
+        "code" => code: String,
         /// The error, for people.
-        "description" => description: Text<'a>,
+        "description" => description: String,
         /// When it happened.
         "observedAt" => observed_at: Time,
     }

@@ -2,8 +2,8 @@
 //! related parts of the status.
 
 use crate::etcd::json::fields::{owned, resource};
-use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};
-use crate::etcd::json::schema::{SmallCount, Time};
+use crate::etcd::json::scalar::{Int32, IntOrText};
+use crate::etcd::json::schema::Time;
 
 resource! {
     impl 'a;
@@ -11,13 +11,13 @@ resource! {
     pub struct HealthCheck, OwnedHealthCheck = "an object" {
         /// Time between two checks: 1 to 60.
         #[effect(Restart)]
-        "periodSeconds" => period_seconds: Int32 as SmallCount = 5,
+        "periodSeconds" => period_seconds: Int32 as u32 = 5,
         /// Time limit of a check: 1 to 60.
         #[effect(Restart)]
-        "timeoutSeconds" => timeout_seconds: Int32 as SmallCount = 5,
+        "timeoutSeconds" => timeout_seconds: Int32 as u32 = 5,
         /// Number of failed checks in a row after which a member isn't ready: 1 to 10.
         #[effect(Restart)]
-        "failureThreshold" => failure_threshold: Int32 as SmallCount = 2,
+        "failureThreshold" => failure_threshold: Int32 as u32 = 2,
         /// Also checks that a write is committed. That changes no key.
         #[effect(Restart)]
         "writeCheck" => write_check: bool,
@@ -30,10 +30,10 @@ resource! {
     pub struct Autoscaling<'a>, OwnedAutoscaling = "an object" {
         /// Raises the quota before the database is full, and grows the volumes for it.
         #[effect(VolumesDeleted)]
-        "storage" => storage: StorageBounds<'a>?,
+        "storage" => storage: StorageBounds<'a>? as OwnedStorageBounds,
         /// Lets the requests of etcd's container follow what it uses.
         #[effect(Autoscaling)]
-        "compute" => compute: ComputeBounds<'a>?,
+        "compute" => compute: ComputeBounds<'a>? as OwnedComputeBounds,
     }
 }
 
@@ -53,10 +53,10 @@ resource! {
     pub struct ComputeBounds<'a>, OwnedComputeBounds = "an object" {
         /// Lowest requests. Default: those in spec.etcd.resources.
         #[effect(OfParent)]
-        "minAllowed" => min_allowed: Compute<'a>,
+        "minAllowed" => min_allowed: Compute<'a> as OwnedCompute,
         /// Highest requests. Only what is named here is scaled.
         #[effect(OfParent)]
-        "maxAllowed" => max_allowed: Compute<'a>,
+        "maxAllowed" => max_allowed: Compute<'a> as OwnedCompute,
     }
 }
 
@@ -78,20 +78,20 @@ owned! {
     pub struct Autoscaled {
         /// The quota in force, if it is higher than the spec's.
         #[audit(ANY)]
-        "quota" => quota: Text<'a>?,
+        "quota" => quota: String?,
         /// The size of the volumes in force, if it is larger than the spec's.
         #[audit(ANY)]
-        "storageCapacity" => storage_capacity: Text<'a>?,
+        "storageCapacity" => storage_capacity: String?,
         /// Why the quota or the size of the volumes was last raised.
-        "storageReason" => storage_reason: Text<'a>?,
+        "storageReason" => storage_reason: String?,
         /// The request for CPU in force.
         #[audit(ANY)]
-        "cpu" => cpu: Text<'a>?,
+        "cpu" => cpu: String?,
         /// The request for memory in force.
         #[audit(ANY)]
-        "memory" => memory: Text<'a>?,
+        "memory" => memory: String?,
         /// Why these were last changed.
-        "computeReason" => compute_reason: Text<'a>?,
+        "computeReason" => compute_reason: String?,
         /// When CPU or memory was changed, the last four times.
         "computeChanges" => compute_changes: [Time],
         /// When one of them was last lowered.
@@ -109,13 +109,13 @@ owned! {
     pub struct Upgrade {
         /// Waiting, Running, or Stalled if a member hasn't returned.
         #[audit(ENUM)]
-        "state" => state: Text<'a>,
+        "state" => state: String,
         /// What it waits for.
-        "message" => message: Text<'a>,
+        "message" => message: String,
         /// Generation of the spec when it began to wait. A change of the spec doesn't wait.
-        "generation" => generation: Int64,
+        "generation" => generation: i64,
         /// Identifies the pod template that it waits with.
-        "revision" => revision: Text<'a>?,
+        "revision" => revision: String?,
     }
 }
 
@@ -124,12 +124,12 @@ owned! {
     pub struct Recommendation {
         /// What it is about, in one word.
         #[audit(IDENTIFIER)]
-        "type" => kind: Text<'a>,
+        "type" => kind: String,
         /// What to do.
-        "action" => action: Text<'a>,
+        "action" => action: String,
         /// What shows the need.
-        "evidence" => evidence: Text<'a>,
+        "evidence" => evidence: String,
         /// The command that does it.
-        "command" => command: Text<'a>,
+        "command" => command: String,
     }
 }

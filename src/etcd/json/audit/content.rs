@@ -17,7 +17,7 @@ const IDENTIFIER_MAX: usize = 63;
 
 /// What a field holds, and so which of its values the audit log records.
 #[derive(Clone, Copy, Debug)]
-pub enum Content {
+pub(crate) enum Content {
     /// The field declares nothing. No value is recorded.
     Unknown,
     /// Each scalar is recorded, also an invalid one. A URL in it loses its credentials.

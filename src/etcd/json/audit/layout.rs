@@ -6,7 +6,7 @@ use super::content::Content;
 
 /// The type of a value, with the content of its scalars.
 #[derive(Debug)]
-pub enum Layout {
+pub(crate) enum Layout {
     Scalar(Content),
     List(Box<Self>),
     /// A map whose keys the user chooses.
