@@ -10,6 +10,7 @@ pub mod long;
 pub mod pem;
 pub mod pipe;
 pub mod process;
+pub mod releases;
 pub mod reviews;
 pub mod serving;
 pub mod spec_values;

@@ -10,6 +10,7 @@ use tempfile::TempDir;
 use super::bed::script;
 use super::installed::HOME;
 use super::{Bed, Output};
+use crate::support::releases::Release;
 
 /// The image of a packaged chart, which `with_image` loads into a bed.
 pub const IMAGE: &str = concat!("etcd-warden:", env!("CARGO_PKG_VERSION"));
@@ -39,9 +40,10 @@ impl Chart {
         Self::unpack(&format!("tar -c {}", SOURCES.join(" ")))
     }
 
-    /// Copies the sources of a commit's chart from Git, and packages nothing yet.
+    /// Copies the sources of a release's chart from Git, and packages nothing yet.
     #[track_caller]
-    pub fn sources_of(commit: &str) -> Self {
+    pub fn sources_of(version: &str) -> Self {
+        let commit = Release::named(version).commit;
         Self::unpack(&format!("git archive {commit} {}", SOURCES.join(" ")))
     }
 

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::harness::registered::{AFTER_OURS, BEFORE_OURS, PROGRAM, Webhooks};
 use crate::harness::{Bed, Namespace, Output, druid, eventually};
 use crate::support::process::program;
+use crate::support::releases::Release;
 
 const SOON: Duration = Duration::from_mins(1);
 const WARN_ONLY: &[&str] = &["--enforcement=warn"];
@@ -201,10 +202,10 @@ fn mistake_gets_our_answer_before_druids_crd() {
 #[test]
 #[ignore = "needs a test bed and the earlier releases: tests/run rollouts"]
 fn mistake_is_rejected_and_counted_once_during_an_upgrade() {
-    let earlier = concat!(env!("CARGO_MANIFEST_DIR"), "/target/debug/etcd-warden-178b864b");
+    let earlier = Release::named("0.7.0").program();
     let bed = control_plane_with("1.36", &own_definition("full"));
 
-    for programs in [[PROGRAM, earlier], [earlier, PROGRAM]] {
+    for programs in [[PROGRAM, earlier.as_str()], [earlier.as_str(), PROGRAM]] {
         let shop = Shop::open(&bed, programs, &[], AFTER_OURS);
         let mistakes = mistakes();
         for mistake in &mistakes {

@@ -9,6 +9,7 @@ use super::releases::{has_agents_of, install_release, load_release};
 use crate::harness::chart::{Chart, IMAGE};
 use crate::harness::installed::HOME;
 use crate::harness::{Bed, Bystander, Etcd, IMAGE_3_6, Installed, Namespace, eventually, secure};
+use crate::support::releases::Release;
 
 const SOON: Duration = Duration::from_mins(3);
 const RESTARTS: u32 = 6;
@@ -133,7 +134,7 @@ fn restarts_delete_nothing_after(installed: &Installed, upgrade: impl FnOnce()) 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn restarts_delete_nothing_after_an_upgrade_with_kustomize() {
-    let installed = install_release("580a9374");
+    let installed = install_release("0.5.0");
     restarts_delete_nothing_after(&installed, || {
         installed.apply("crd");
         installed.apply("standalone");
@@ -143,12 +144,13 @@ fn restarts_delete_nothing_after_an_upgrade_with_kustomize() {
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn restarts_delete_nothing_after_an_upgrade_with_helm() {
-    let installed = Installed::on(load_release("580a9374"), "");
+    let installed = Installed::on(load_release("0.5.0"), "");
+    let image = Release::named("0.5.0").image();
     let install = format!(
-        "manifests/chart/package etcd-warden:580a9374 target
+        "manifests/chart/package {image} target
          helm install etcd-warden target/*.tgz -n {HOME} --create-namespace --wait"
     );
-    Chart::sources_of("580a9374").run(&install, Some(&installed.bed)).ok();
+    Chart::sources_of("0.5.0").run(&install, Some(&installed.bed)).ok();
     installed.rejects();
     restarts_delete_nothing_after(&installed, || {
         Chart::package()

@@ -117,7 +117,7 @@ fn chart_upgrade_and_uninstall_harm_no_bystander() {
         "manifests/chart/package {IMAGE} target; helm install etcd-warden target/*.tgz -n {HOME} \
          --create-namespace"
     );
-    Chart::sources_of("54c50447").run(&install, Some(&bed)).ok();
+    Chart::sources_of("0.4.0").run(&install, Some(&bed)).ok();
 
     let chart = Chart::package();
     chart.apply(&bed, "upgrade", &["--reset-then-reuse-values"]).ok();
@@ -128,13 +128,13 @@ fn chart_upgrade_and_uninstall_harm_no_bystander() {
 
 #[test]
 #[ignore = "needs a test bed and Git's history: tests/run rollouts"]
-fn no_policy_of_580a9374_outlasts_an_apply() {
+fn no_policy_of_0_5_0_outlasts_an_apply() {
     let bed = Bed::with_options(&Options { control_plane: true, ..Options::default() });
     let shop = bed.namespace();
     shop.kubectl(&["create", "secret", "generic", "foreign"]).ok();
     let is_deletable =
         || shop.kubectl(&["delete", "secret/foreign", "--dry-run=server"]).status.success();
-    Chart::sources_of("580a9374").run("kubectl apply -k manifests/standalone", Some(&bed)).ok();
+    Chart::sources_of("0.5.0").run("kubectl apply -k manifests/standalone", Some(&bed)).ok();
     eventually(SOON, "that release blocks the deletion", || !is_deletable());
 
     bed.kubectl(&["apply", "--kustomize", &manifests("standalone")]).ok();

@@ -12,15 +12,13 @@ use crate::harness::{
     Bed, Bystander, Etcd, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually,
     fixture, spec,
 };
+use crate::support::releases::Release;
 
 const ETCD: &str = include_str!("../manifests/etcd.yaml");
 
 /// The image in the manual's commands, and the one from which the scenarios upgrade to it.
 const NEW_IMAGE: &str = concat!("registry.example/etcd-warden:", env!("CARGO_PKG_VERSION"));
 const OLD_IMAGE: &str = "registry.example/etcd-warden:earlier";
-
-/// The commit of the last release.
-const RELEASED: &str = "178b864b";
 
 /// A removal waits until the servers have drained.
 const REMOVED: Duration = Duration::from_mins(2);
@@ -345,7 +343,8 @@ fn upgrade_manifests(installed: &Installed, released: &Chart) {
 #[test]
 #[ignore = "needs a test bed and Git's history: tests/run rollouts"]
 fn released_manifests_and_chart_can_be_upgraded() {
-    let (installed, released) = (prepare_bed(), Chart::sources_of(RELEASED));
+    let installed = prepare_bed();
+    let released = Chart::sources_of(Release::latest().version);
     upgrade_manifests(&installed, &released);
     remove(&installed.bed, "standalone");
 
@@ -359,8 +358,8 @@ fn released_manifests_and_chart_can_be_upgraded() {
 
 #[test]
 #[ignore = "needs a test bed and Git's history: tests/run rollouts"]
-fn installation_of_89e0e561_upgrades_and_leaves_nothing() {
-    let installed = super::releases::install_release("89e0e561");
+fn installation_of_0_3_0_upgrades_and_leaves_nothing() {
+    let installed = super::releases::install_release("0.3.0");
     let bed = &installed.bed;
     let has_both_bundles = || {
         installed.validates();
@@ -379,16 +378,11 @@ fn installation_of_89e0e561_upgrades_and_leaves_nothing() {
     remove(bed, "standalone");
     nothing_calls_us(bed);
 
-    bed.containerd(&["images", "tag", "docker.io/library/etcd-warden:89e0e561", OLD_IMAGE]).ok();
+    let earlier = format!("docker.io/library/{}", Release::named("0.3.0").image());
+    bed.containerd(&["images", "tag", &earlier, OLD_IMAGE]).ok();
     bed.containerd(&["images", "tag", &format!("docker.io/library/{IMAGE}"), NEW_IMAGE]).ok();
-    follow(
-        &installed,
-        &Chart::sources_of("89e0e561"),
-        "With Helm",
-        OLD_IMAGE,
-        "--set warnOnly=false",
-    )
-    .ok();
+    follow(&installed, &Chart::sources_of("0.3.0"), "With Helm", OLD_IMAGE, "--set warnOnly=false")
+        .ok();
     let chart = Chart::package();
     upgrade_with_helm(&installed, &chart, "");
     has_both_bundles();
@@ -415,8 +409,8 @@ fn go_back_from_a_limited_controller(installed: &Installed, chart: &Chart) {
 /// Those manifests have flags as arguments, so their chart ignores these flags in its values.
 #[test]
 #[ignore = "needs a test bed and Git's history: tests/run rollouts"]
-fn manifests_and_chart_of_e4811943_can_be_upgraded() {
-    let (installed, released) = (prepare_bed(), Chart::sources_of("e4811943"));
+fn manifests_and_chart_of_0_2_0_can_be_upgraded() {
+    let (installed, released) = (prepare_bed(), Chart::sources_of("0.2.0"));
     let bed = &installed.bed;
     upgrade_manifests(&installed, &released);
     let arguments = "--output=jsonpath={.items[*].spec.template.spec.containers[0].args}";

@@ -75,8 +75,8 @@ fn upgrade_during_a_move_waits_for_its_end() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_that_178b864b_let_through_is_taken_back() {
-    let installed = install_release("178b864b");
+fn upgrade_that_0_7_0_let_through_is_taken_back() {
+    let installed = install_release("0.7.0");
     let shop = installed.namespace();
     let (source, main, writer) = join_older_source(&shop);
     try_image(&main, IMAGE_3_7).unwrap();

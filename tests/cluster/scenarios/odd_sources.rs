@@ -116,24 +116,24 @@ fn diverged_source_stalls_and_moves_after_its_restore() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn join_that_54c50447_began_completes_after_an_upgrade() {
-    complete_join_of("54c50447");
+fn join_that_0_4_0_began_completes_after_an_upgrade() {
+    complete_join_of("0.4.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn join_that_580a9374_began_completes_after_an_upgrade() {
-    complete_join_of("580a9374");
+fn join_that_0_5_0_began_completes_after_an_upgrade() {
+    complete_join_of("0.5.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn join_that_eac4e661_began_completes_after_an_upgrade() {
-    complete_join_of("eac4e661");
+fn join_that_0_6_0_began_completes_after_an_upgrade() {
+    complete_join_of("0.6.0");
 }
 
-fn complete_join_of(commit: &str) {
-    let installed = install_release(commit);
+fn complete_join_of(version: &str) {
+    let installed = install_release(version);
     let shop = installed.namespace();
     let source = Source::serving(&shop, "old", 3, IMAGE_3_6);
     let writer =

@@ -16,6 +16,7 @@ use crate::harness::{
     eventually, joining, secure, spec,
 };
 use crate::support::pem::Authority;
+use crate::support::releases::Release;
 
 const SOON: Duration = Duration::from_mins(3);
 
@@ -63,29 +64,30 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
     writer.nothing_is_lost_by(&etcds[1], 0);
 }
 
-/// Starts a bed that also has the image of a commit.
-pub(super) fn load_release(commit: &str) -> Bed {
-    let image = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("target/image/{commit}.tar"));
+/// Starts a bed that also has the image of a release.
+pub(super) fn load_release(version: &str) -> Bed {
+    let archive = format!("target/image/release-{version}.tar");
+    let image = Path::new(env!("CARGO_MANIFEST_DIR")).join(archive);
     assert!(image.exists(), "there is no {}: run tests/cluster/earlier-images", image.display());
     let bed = with_image(&Options::default());
     bed.load(&image);
     bed
 }
 
-/// Starts a bed with the image and the manifests of a commit.
-pub(super) fn install_release(commit: &str) -> Installed {
-    let manifests = format!("{}/target/earlier/{commit}/manifests", env!("CARGO_MANIFEST_DIR"));
-    let installed = Installed::on(load_release(commit), &format!("{manifests}/standalone"));
+/// Starts a bed with the image and the manifests of a release.
+pub(super) fn install_release(version: &str) -> Installed {
+    let manifests = format!("{}/target/earlier/{version}/manifests", env!("CARGO_MANIFEST_DIR"));
+    let installed = Installed::on(load_release(version), &format!("{manifests}/standalone"));
     installed.bed.kubectl(&["apply", "--kustomize", &format!("{manifests}/crd")]).ok();
     installed.apply_again();
     installed.validates();
     installed
 }
 
-/// Runs clusters with the release of a commit, and upgrades as the manual says while a client
-/// writes. Then limits the controller.
-fn upgrade_from(commit: &str) {
-    let installed = install_release(commit);
+/// Runs clusters with a release, and upgrades as the manual says while a client writes. Then
+/// limits the controller.
+fn upgrade_from(version: &str) {
+    let installed = install_release(version);
     let shop = installed.namespace();
     let etcds = [("alone", 1), ("main", 3)]
         .map(|(name, size)| (Etcd::create(&shop, name, &spec(size, IMAGE_3_6)), size));
@@ -98,7 +100,7 @@ fn upgrade_from(commit: &str) {
             "--timeout=180s",
         ])
         .ok();
-        has_agents_of(etcd, *size, &format!("etcd-warden:{commit}")).unwrap();
+        has_agents_of(etcd, *size, &Release::named(version).image()).unwrap();
         etcd.etcdctl(0, &["put", "kept", "yes"]).ok();
         etcd.members(0)
     });
@@ -134,68 +136,74 @@ fn upgrade_from(commit: &str) {
     assert_eq!(containers(), upgraded, "limiting the controller has restarted a member");
     bystander.is_unharmed("during the upgrade");
     let (written, _) = writer.nothing_is_lost_by(main, 0);
-    println!("{commit}: {written} acknowledged writes, none lost");
+    println!("{version}: {written} acknowledged writes, none lost");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_d6dac4c_keeps_every_write() {
-    upgrade_from("d6dac4c");
+fn upgrade_from_0_1_0_alpha_1_keeps_every_write() {
+    upgrade_from("0.1.0-alpha.1");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_85aef08_keeps_every_write() {
-    upgrade_from("85aef08");
+fn upgrade_from_0_1_0_alpha_2_keeps_every_write() {
+    upgrade_from("0.1.0-alpha.2");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_b04934c_keeps_every_write() {
-    upgrade_from("b04934c");
+fn upgrade_from_0_1_0_keeps_every_write() {
+    upgrade_from("0.1.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_e4811943_keeps_every_write() {
-    upgrade_from("e4811943");
+fn upgrade_from_0_2_0_keeps_every_write() {
+    upgrade_from("0.2.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_89e0e561_keeps_every_write() {
-    upgrade_from("89e0e561");
+fn upgrade_from_0_3_0_keeps_every_write() {
+    upgrade_from("0.3.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_54c50447_keeps_every_write() {
-    upgrade_from("54c50447");
+fn upgrade_from_0_4_0_keeps_every_write() {
+    upgrade_from("0.4.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_580a9374_keeps_every_write() {
-    upgrade_from("580a9374");
+fn upgrade_from_0_5_0_keeps_every_write() {
+    upgrade_from("0.5.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_eac4e661_keeps_every_write() {
-    upgrade_from("eac4e661");
+fn upgrade_from_0_6_0_keeps_every_write() {
+    upgrade_from("0.6.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_178b864b_keeps_every_write() {
-    upgrade_from("178b864b");
+fn upgrade_from_0_7_0_keeps_every_write() {
+    upgrade_from("0.7.0");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_0_8_0_keeps_every_write() {
+    upgrade_from("0.8.0");
 }
 
 /// That release took open Etcds without an annotation.
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn etcds_of_178b864b_stay_usable_under_the_new_defaults() {
-    let installed = install_release("178b864b");
+fn etcds_of_0_7_0_stay_usable_under_the_new_defaults() {
+    let installed = install_release("0.7.0");
     // Each writer needs a namespace of its own.
     let [shop, second, third] = [(); 3].map(|()| installed.namespace());
     let source = Source::serving(&third, "old", 1, IMAGE_3_6);
@@ -217,7 +225,7 @@ fn etcds_of_178b864b_stay_usable_under_the_new_defaults() {
     let running = [(&open, 1), (&joined, 2)];
     let writers = running.map(|(etcd, _)| Writer::for_etcd(etcd, 1));
 
-    upgrade_keeps_secrets(&installed, &closed, "178b864b");
+    upgrade_keeps_secrets(&installed, &closed, "0.7.0");
     for ((etcd, size), writer) in running.into_iter().zip(writers) {
         until_upgraded(etcd, size, &writer);
     }
@@ -233,8 +241,8 @@ fn etcds_of_178b864b_stay_usable_under_the_new_defaults() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn move_that_eac4e661_ended_keeps_its_writes_after_an_upgrade() {
-    let installed = install_release("eac4e661");
+fn move_that_0_6_0_ended_keeps_its_writes_after_an_upgrade() {
+    let installed = install_release("0.6.0");
     let shop = installed.namespace();
     let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
     let main = Etcd::create(&shop, "main", &joining(3, IMAGE_3_6, &source.bootstrap()));
@@ -258,18 +266,18 @@ fn move_that_eac4e661_ended_keeps_its_writes_after_an_upgrade() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_b04934c_keeps_cas_and_passwords() {
-    let installed = install_release("b04934c");
+fn upgrade_from_0_1_0_keeps_cas_and_passwords() {
+    let installed = install_release("0.1.0");
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    upgrade_keeps_secrets(&installed, &main, "b04934c");
+    upgrade_keeps_secrets(&installed, &main, "0.1.0");
 }
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_e4811943_keeps_declared_users() {
-    let installed = install_release("e4811943");
+fn upgrade_from_0_2_0_keeps_declared_users() {
+    let installed = install_release("0.2.0");
     let shop = installed.namespace();
     let mut wanted = with_orders(secure(3, IMAGE_3_6));
     wanted["etcd"]["enableGRPCGateway"] = true.into();
@@ -280,7 +288,7 @@ fn upgrade_from_e4811943_keeps_declared_users() {
 
     // It has a copy of the Secret from before the upgrade.
     let orders = Application::with(&shop, "main-binding-orders");
-    upgrade_keeps_secrets(&installed, &main, "e4811943");
+    upgrade_keeps_secrets(&installed, &main, "0.2.0");
     for login in [CERTIFICATE.to_owned(), format!("{CERTIFICATE} {PASSWORD}")] {
         assert_eq!(orders.etcdctl(&login, "get /orders/1 --print-value-only").ok(), "a\n");
         orders.is_denied(&login, "put /billing/1 b");
@@ -288,9 +296,9 @@ fn upgrade_from_e4811943_keeps_declared_users() {
 }
 
 /// Upgrades a ready Etcd of three members with TLS and authentication, while a client writes.
-fn upgrade_keeps_secrets(installed: &Installed, main: &Etcd<'_>, commit: &str) {
+fn upgrade_keeps_secrets(installed: &Installed, main: &Etcd<'_>, version: &str) {
     let shop = main.shop;
-    has_agents_of(main, 3, &format!("etcd-warden:{commit}")).unwrap();
+    has_agents_of(main, 3, &Release::named(version).image()).unwrap();
     let password = value(shop, "main-root", "password");
     until_password_is(main, &password);
     let read_secrets = || {
@@ -320,8 +328,8 @@ fn upgrade_keeps_secrets(installed: &Installed, main: &Etcd<'_>, commit: &str) {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn upgrade_from_b04934c_completes_a_rollout_and_an_operation() {
-    let installed = install_release("b04934c");
+fn upgrade_from_0_1_0_completes_a_rollout_and_an_operation() {
+    let installed = install_release("0.1.0");
     let shops = [installed.namespace(), installed.namespace()];
     let etcds = shops.each_ref().map(|shop| Etcd::create(shop, "main", &spec(3, IMAGE_3_5)));
     etcds.iter().for_each(Etcd::until_ready);
@@ -361,8 +369,8 @@ fn until_upgraded(etcd: &Etcd<'_>, size: u32, writer: &Writer<'_>) {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
-fn clusters_that_b04934c_has_broken_come_back() {
-    let installed = install_release("b04934c");
+fn clusters_that_0_1_0_has_broken_come_back() {
+    let installed = install_release("0.1.0");
     let shops = [(); 4].map(|()| installed.namespace());
     let split = [(0, IMAGE_3_5), (1, IMAGE_3_6)]
         .map(|(at, image)| Etcd::create(&shops[at], "main", &spec(3, image)));
