@@ -16,13 +16,11 @@ use super::etcds::etcd;
 use super::exact::{put, recovered_revision, start_backup};
 use super::program::{command, count_fulls, succeed};
 
-/// Stores of a cluster that was rewound. The README in its folder describes them.
-const TIMELINES: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/b04934c/timelines.tar.gz");
+/// Stores of a cluster that was rewound. `tests/compat/README.md` describes them.
+const TIMELINES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/0.1.0/timelines.tar.gz");
 
 /// Stores with a snapshot file that `backup import` has put there.
-const IMPORTED: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/e4811943/imported.tar.gz");
+const IMPORTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/0.2.0/imported.tar.gz");
 
 fn unpack(archive: &Path, directory: &Path) {
     assert!(
@@ -100,7 +98,7 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
-fn timelines_of_b04934c_are_recovered_and_continued() {
+fn timelines_of_0_1_0_are_recovered_and_continued() {
     for name in ["plain", "encrypted"] {
         let mut cluster = Cluster::start("3.5", 1);
         let directory = cluster.directory().to_owned();
@@ -148,7 +146,7 @@ fn timelines_of_b04934c_are_recovered_and_continued() {
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
-fn snapshot_that_e4811943_imported_is_recovered() {
+fn snapshot_that_0_2_0_imported_is_recovered() {
     for name in ["plain", "encrypted"] {
         let mut cluster = Cluster::start("3.6", 1);
         let directory = cluster.directory().to_owned();

@@ -25,6 +25,8 @@ mod tests {
 
     use etcd_warden::internal::pb::{Content, Entry, Header, Mark, Record};
 
+    use crate::support::releases::is_released;
+
     const MEMBER: MemberId = MemberId(0x8e9e_05c5_2164_694d);
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);
 
@@ -32,8 +34,8 @@ mod tests {
     /// `tests/backup/released.rs` and `tests/webhook/audit/` read it, and `agent::volume` the
     /// folder `volume`.
     const READ_ELSEWHERE: [&str; 7] = [
-        "README.md",
         "controller",
+        "controller-recorded",
         "volume",
         "timelines.tar.gz",
         "imported.tar.gz",
@@ -362,7 +364,8 @@ mod tests {
     #[test]
     fn formats_of_every_release_can_be_read() {
         let mut count = 0;
-        for release in fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path()) {
+        let entries = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path());
+        for release in entries.filter(|entry| entry.is_dir()) {
             for file in fs::read_dir(&release).unwrap().map(|entry| entry.unwrap().path()) {
                 let name = file.file_name().unwrap().to_str().unwrap().to_owned();
                 if READ_ELSEWHERE.contains(&name.as_str()) {
@@ -401,9 +404,9 @@ mod tests {
 
             if std::env::var_os("BLESS").is_some() && !is_kept() {
                 assert!(
-                    !file.exists(),
+                    !is_released(env!("CARGO_PKG_VERSION")) && !file.exists(),
                     "{} was released: give this release another version",
-                    file.display()
+                    own.display()
                 );
                 fs::create_dir_all(&own).unwrap();
                 fs::write(&file, format!("{text}\n")).unwrap();

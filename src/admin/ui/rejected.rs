@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     fn record(stage: &str, decision: &str) -> Value {
-        let sample = include_str!("../../../tests/compat/580a9374/audit.log");
+        let sample = include_str!("../../../tests/compat/0.5.0/audit.log");
         let mut record: Value = serde_json::from_str(sample.lines().next().unwrap()).unwrap();
         let changes =
             json!({"stage": stage, "decision": decision, "code": null, "provisional": null});

@@ -1,5 +1,5 @@
 //! What controllers and agents of releases have stored is read whole. The files are in
-//! `tests/compat/*/controller`.
+//! `tests/compat`, whose README describes them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,11 +26,16 @@ use crate::etcd::operation::OpState;
 /// Key of the [`Protection`] in the members' ConfigMap.
 const SECURITY: &str = "security.json";
 
+/// The folders of a release that have such files.
+const FOLDERS: [&str; 2] = ["controller", "controller-recorded"];
+
 /// Returns the lines of the files with this name, of all releases.
 fn read_stored(name: &str) -> Vec<Value> {
     let releases =
         fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat")).unwrap();
-    let files = releases.map(|release| release.unwrap().path().join("controller").join(name));
+    let files = releases
+        .map(|release| release.unwrap().path())
+        .flat_map(|release| FOLDERS.map(|folder| release.join(folder).join(name)));
     let texts = files.filter(|file| file.exists()).map(|file| fs::read_to_string(file).unwrap());
     let all: Vec<Value> =
         texts.flat_map(|text| text.lines().map(parse).collect::<Vec<_>>()).collect();

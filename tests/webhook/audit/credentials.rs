@@ -303,8 +303,8 @@ fn no_command_prints_the_secrets_in_a_log_of_0_2_0() {
 
 /// That release recorded credentials in the wrong place.
 #[test]
-fn no_page_shows_the_secrets_in_a_log_of_eac4e661() {
-    let text = include_str!("../../compat/eac4e661/audit.log");
+fn no_page_shows_the_secrets_in_a_log_of_0_6_0() {
+    let text = include_str!("../../compat/0.6.0/audit.log");
     let log = Logged::of(text);
     assert!(text.lines().all(|line| line.contains(MARK) || line.contains(&NUMBER.to_string())));
     // The page omits the allowed request, and the provisional record.

@@ -45,7 +45,7 @@ fn assert_printed_as_by(release: &str) {
         let mut expected = fs::read_to_string(format!("{printed}/{file}")).unwrap();
         // No record of `/mutate` in these logs has a partner, and `show` has gained a line that
         // says so.
-        if ["89e0e561", "54c50447", "580a9374"].contains(&release) {
+        if ["0.3.0", "0.4.0", "0.5.0"].contains(&release) {
             expected = expected
                 .replace("Decision:    found\n", "Decision:    found\nRejected by: the CRD\n");
         }
@@ -65,33 +65,33 @@ fn assert_printed_as_by(release: &str) {
 }
 
 #[test]
-fn log_of_89e0e561_is_printed_as_that_release_printed_it() {
-    assert_printed_as_by("89e0e561");
+fn log_of_0_3_0_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("0.3.0");
 }
 
 #[test]
-fn log_of_54c50447_is_printed_as_that_release_printed_it() {
-    assert_printed_as_by("54c50447");
+fn log_of_0_4_0_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("0.4.0");
 }
 
 #[test]
-fn log_of_580a9374_is_printed_as_that_release_printed_it() {
-    assert_printed_as_by("580a9374");
+fn log_of_0_5_0_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("0.5.0");
 }
 
 #[test]
-fn log_of_eac4e661_is_printed_as_that_release_printed_it() {
-    assert_printed_as_by("eac4e661");
+fn log_of_0_6_0_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("0.6.0");
 }
 
 #[test]
-fn log_of_178b864b_is_printed_as_that_release_printed_it() {
-    assert_printed_as_by("178b864b");
+fn log_of_0_7_0_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("0.7.0");
 }
 
 #[test]
 fn harmless_record_of_a_release_is_listed_unchanged() {
-    let text = include_str!("../../compat/eac4e661/audit.log");
+    let text = include_str!("../../compat/0.6.0/audit.log");
     let mut record: Value = serde_json::from_str(text.lines().next().unwrap()).unwrap();
     record["manifest"]["metadata"]["annotations"] = json!({"env": "prod", "options": "fast"});
     record["manifest"]["spec"]["etcd"]["env"] =
