@@ -9,6 +9,7 @@ mod history;
 mod layers;
 mod links;
 mod manifests;
+mod releases;
 #[path = "../support/mod.rs"]
 mod support;
 mod tiers;
