@@ -1,5 +1,8 @@
 //! The controller in the model. It runs the product's own reconciliation, with watches that lag and
 //! writes that fail.
+//!
+//! A late controller's stale writes to pods or to the Etcd's status fail. The leader soon corrects
+//! its other stale writes.
 
 use std::cell::Cell;
 use std::rc::Rc;

@@ -1,5 +1,14 @@
 //! Runs in which people edit the Etcds of a cluster at random: at any moment, and several times
 //! before the controller reacts.
+//!
+//! People edit the size, the source, annotations and the image, set each value of
+//! `tests/support/spec-values.yaml`, and delete Etcds. There are two searches:
+//!
+//! - Admission validates each edit, with a late view of the stored Etcds. No admitted sequence may
+//!   cost the quorum or the data, unless a warning has said so or an annotation allows it. No pod
+//!   may run a forbidden image.
+//! - Admission accepts everything, apart from two rules that the CRD enforces. The controller must
+//!   then keep the quorum by itself, and say why it waits.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;

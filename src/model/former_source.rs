@@ -1,4 +1,6 @@
 //! The source changes after the join: members leave or stop, and another cluster gets its address.
+//!
+//! That cluster has the same id or another one. No agent may believe its member list, or join it.
 
 use super::pairs::{conclude, settle, until, until_quiet};
 use super::run::{Fault, Run};

@@ -1,4 +1,12 @@
 //! The model finds a fault without each guard. Otherwise finding none with it would prove nothing.
+//!
+//! A guard is a safety check of the program. Each test disables one guard at a time, and must then
+//! find a violation that the same seed doesn't cause with the guard. This file lists each guard
+//! with what it prevents.
+//!
+//! `tests/run model -- model::guards` tries all guards. This command prints the run that fails
+//! without one of `GUARDS`:
+//! `GUARD=fresh_read cargo test --lib without_a_guard_a_promise -- --nocapture`.
 
 use std::time::Duration;
 

@@ -1,6 +1,11 @@
 //! A model for tests: a seed → a run of the program's own decisions against a small etcd and a
 //! small API server, in which anything may fail between two steps → a broken promise, or none.
 //!
+//! The model runs admission, the controller's reconciliation and the agents' decisions as they are
+//! in the program, for clusters of one, two, three or five members. It doesn't cover the content of
+//! backups, the agent's I/O and its handshakes, mutating webhooks, or the count of upgrades across
+//! Etcds. Other tests do.
+//!
 //! | files | what is in them |
 //! |---|---|
 //! | `searches`, `guards` | the tests: no run breaks a promise, and one does without each guard |
@@ -12,6 +17,17 @@
 //! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
 //! | `truth`, `harm` | what each statement in a status claims, and what no edit may cost |
 //! | the others | etcd, Kubernetes and other programs, with the promises about them |
+//!
+//! `cargo test` tries a few cases of each search. These commands try more:
+//!
+//! | command | runs |
+//! |---|---|
+//! | `tests/run model` | all searches and guards |
+//! | `tests/run --long model` | 20,000 runs with random faults and as many with random edits, every fault at every step, every two faults for one member, and every pair ten times |
+//! | `SEED=17 RUNS=1 cargo test --lib by_chance_no_promise` | one run with random faults again |
+//! | the same with `no_admitted_edits` or `no_edits_without_admission` | one run with random edits again |
+//!
+//! The long form takes hours, or a quarter of that with `CARGO_PROFILE_DEV_OPT_LEVEL=2`.
 
 #![allow(clippy::print_stdout, reason = "a search says how much it has tried")]
 

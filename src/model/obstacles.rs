@@ -1,5 +1,9 @@
 //! What lasts until a person corrects it. Meanwhile the cluster must keep working, and the status
 //! must name the cause.
+//!
+//! Examples are a rejected write, a wrong image or certificate, a `LimitRange`, a quota, a full
+//! database and a lost node. `repairs` checks that a repair also works with a read-only disk, a
+//! volume without room, too little memory, or a broken link between members.
 
 use serde_json::json;
 

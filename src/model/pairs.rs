@@ -1,5 +1,8 @@
 //! Every ordered pair of what can happen to a running cluster, with crashes in between. Each
 //! operation must end, and the cluster must be whole afterwards.
+//!
+//! Half of the runs have crashes. A test in `searches` fails unless each mechanism, write,
+//! operation, phase and condition occurs in a run. Another one wipes the status during each change.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! A user who waits until nothing changes any more, and then carries out a way out of the condition
 //! `Stalled`. The user reads no message.
+//!
+//! The user takes each way out from its data, and sends it through admission. A rejected way out is
+//! a violation, and so is a stall that outlasts its way out.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,16 @@
 //! A run: which actor takes the next step, and what goes wrong in between.
+//!
+//! A cluster is bootstrapped, joined, scaled or deleted, or its source's members are stopped and
+//! removed. Several Etcds may take part, also from two Kubernetes clusters. Between any two steps,
+//! something may fail:
+//!
+//! - A request gets no answer.
+//! - A container is killed, or a pod is deleted.
+//! - A volume is lost, restored or swapped.
+//! - A member stops or lags.
+//! - The controller is late or is replaced, or two controllers run at once.
+//!
+//! At the end the faults stop, and `person` carries out the ways out in `Stalled`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

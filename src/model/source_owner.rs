@@ -1,4 +1,6 @@
 //! The source's owner removes, replaces or renames a member after the join.
+//!
+//! The source must still leave, by itself or by the command in `Stalled`.
 
 use super::choices::Choices;
 use super::etcd::{Entry, Log, Member};

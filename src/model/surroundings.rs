@@ -1,5 +1,13 @@
 //! Runs in which an incident precedes a planned change. The data must stay, and a wait must name
 //! the step that ends it.
+//!
+//! Each kind of object is deleted, held by a finalizer, orphaned, created again or copied. The
+//! namespace is deleted, restored or copied, the CAs are overwritten, agents can't report, or
+//! another tenant applies the same manifest.
+//!
+//! The data of a quorum must stay, and no member may restart without a need. A person who only does
+//! what `Stalled` says must get a complete cluster. Before a hibernation or a deletion, the
+//! controller may rely only on voters that a current report shows as present.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! What each statement in a status claims about the world. It may be untrue only for as long as the
 //! news takes to arrive.
+//!
+//! Each condition, `health` and `phase` is compared with the model's own state. Once faults have
+//! stopped, a statement may be untrue for about half a minute.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,9 @@
 //! Holds what admission announces about a change against what the controller then does, for every
 //! field of the CRD.
+//!
+//! The tests change each field of a running Etcd alone, and several fields at random. They compare
+//! admission's warnings and the declared effects with the controller's writes.
+//! `ETCD_WARDEN_DEEP=1 cargo test --lib controller::tests::effects` tries all cases.
 
 mod client_ca;
 mod cluster;
