@@ -1,5 +1,9 @@
 //! Damages databases that real etcd wrote, and compares what is read from them with what the client
 //! has recorded.
+//!
+//! The random test zeroes and swaps pages of databases of etcd 3.5 to 3.7, and truncates the files.
+//! No value may be invented, and each missing or outdated key must be announced.
+//! `tests/run --long backup -- damage_invents` tries 300 cases for each minor instead of ten.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,23 @@
-//! The properties of a source. `CONTRIBUTING.md` lists them.
+//! The properties of a source. A seed chooses a combination of these values:
+//!
+//! | property | values |
+//! |---|---|
+//! | etcd | 3.4, 3.5, 3.6 and 3.7, also with one member upgraded to the next of these |
+//! | members | 1 to 5 |
+//! | names | labels, `default`, and names with dots, capitals, underscores, spaces or other characters |
+//! | URLs | 1, 2 or 6 peer URLs each; IPv4, IPv6, and host names with or without underscores; an advertised client port that is closed |
+//! | peer TLS | none, automatic, or with a CA |
+//! | client TLS | none, automatic, or with a CA, with or without client certificates |
+//! | data | keys, a lease and users, with or without root's password; copied from the WAL or from a snapshot |
+//! | limits | a quota of 64 MiB, 2 GiB or 6 GiB; a raised `--max-request-bytes`, with a value of 1.8 MB |
+//! | strain | a cold database on a slow disk; little room in the quota, also in a fragmented file with large values; a slow link, or a round trip of 80 ms; 200 writes a second; a client port that drops packets; defragmentations |
+//! | flaws | a member with other data; v2 keys; deleted v2 keys, if etcd 3.6 rejects them |
+//!
+//! A flaw must stop the move before a new member votes. The exception is a member with other data
+//! that can't be compared: see `docs/migrate.md#nothing-was-compared`.
+//!
+//! A member of 3.4 crashes at some requests that a member of 3.5 accepts. So etcd-warden sends
+//! those only once the cluster version is 3.5.
 
 use std::time::Duration;
 

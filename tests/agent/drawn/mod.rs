@@ -2,6 +2,10 @@
 //! Either the data is equal at the end, or a message has named the true cause before a vote was
 //! added. Meanwhile, no client loses a lease or an event.
 //!
+//! `tests/run sources` moves 40 random sources and eight named ones, with real etcd. `draw` lists
+//! their properties. During a move, a client of each member writes, reads, watches, and renews a
+//! lease of 5 s.
+//!
 //! `ETCD_WARDEN_DRAWS=7,12,cold` replays seeds and named sources, and `ETCD_WARDEN_PROGRAM` tests
 //! another build.
 

@@ -1,6 +1,10 @@
 //! Hits each step of a join with each fault, on each minor of etcd. No write may be lost, the
 //! source must keep its quorum and its members, and the join must complete once the fault is over.
 //!
+//! A join has seven steps. The twelve faults hit the network, the processes, the volumes and the
+//! certificates. The clients' history must be linearizable, and all members must have the same hash
+//! at the end.
+//!
 //! `ETCD_WARDEN_LONG=1` tries this whole matrix. The short form tries a ninth of it, chosen by the
 //! commit. `ETCD_WARDEN_FAULTS='3.6 Starts CutLink'` tries the cells that have these words in their
 //! name.

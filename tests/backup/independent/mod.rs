@@ -1,13 +1,24 @@
 //! A recovery has what the clients were told, or it fails and says why, whatever has gone wrong
 //! before.
 //!
-//! Nothing here reads the backup's own marks or formats. Clients write to real etcd, and record
-//! each answer with their clock (`record`). Meanwhile stores, backups and members fail (`faults`).
-//! Then random moments are recovered, started, read, and compared with the record (`judge`).
+//! Nothing here reads the backup's own marks or formats. Clients write to real etcd 3.5, 3.6 or
+//! 3.7, and record each answer with their clock (`record`). Such a recording is a *history*. It
+//! lasts about half a minute, and has nine random phases (`faults`). A phase is a burst of writes,
+//! a pause, or one of these:
 //!
-//! `ETCD_WARDEN_HISTORIES` is the number of histories, and `ETCD_WARDEN_SEED` the seed of the
-//! first. A failure names the seed of its history. A seed fixes the requests and the faults, not
-//! their timing.
+//! - The store fails, slows down or rejects some requests. Its objects are deleted or changed.
+//! - A backup process or the leader is killed, or a member is cut off.
+//! - The cluster is rewound, recovered or copied, or a deletion is undone.
+//! - The encryption key rotates, or authentication is turned on.
+//!
+//! Then ten random moments of each history are recovered by time, index or revision (`judge`). The
+//! test names a cluster or a timeline only if the command asks for one. It starts etcd on each
+//! result, and compares all keys, leases and users with the record. Every moment that `backup list`
+//! shows must be recoverable, unless `backup verify` finds the store damaged.
+//!
+//! `ETCD_WARDEN_HISTORIES` is the number of histories (default: 3), and `ETCD_WARDEN_SEED` the seed
+//! of the first. A failure names the seed of its history. A seed fixes the requests and the faults,
+//! not their timing. `docs/safety.md` has the results of 60 histories.
 
 mod faults;
 mod judge;

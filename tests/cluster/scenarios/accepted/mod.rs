@@ -1,5 +1,8 @@
 //! What admission accepts runs, for every field of the CRD. What runs is accepted, unless the
 //! rule's page says why not.
+//!
+//! The test sends values of each field through admission. A real API server must accept the objects
+//! of an accepted Etcd, and real etcd must serve a client.
 #![allow(
     clippy::unwrap_in_result,
     reason = "an error is a finding about the product, and a panic a fault of the test"

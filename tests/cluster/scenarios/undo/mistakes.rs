@@ -1,6 +1,25 @@
 //! Random mistakes are undone with random filters and moments. Each round has a new control plane,
 //! and several worlds with a mistake each. In a round with an even seed, a second API server keeps
 //! worlds of the same names in that etcd.
+//!
+//! A world is a namespace with random Services, `StatefulSets`, Jobs, CRDs and PVs, on a real
+//! kube-apiserver and controller manager. The test simulates the kubelet. Some objects have
+//! finalizers or several owners. The PVs have real directories, and cover every reclaim policy.
+//! Each round has a random `--etcd-prefix`, and confusable names such as `registry` and
+//! `namespaces`.
+//!
+//! A mistake deletes or changes objects. The test also deletes some of the second API server's
+//! objects. It undoes each mistake from a random source of backups, and lets the controllers
+//! settle. These outcomes count as harm:
+//!
+//! - An object or a disk that existed before the undo is gone.
+//! - A restored object is gone, or has lost an owner.
+//! - A `generation` decreases, a Service doesn't reach the running pods, or a finished Job runs
+//!   again.
+//! - A key of the second API server is written.
+//!
+//! `tests/run --long smoke scenarios -- random_undo` makes 200 mistakes. `docs/safety.md` has the
+//! results.
 
 use std::collections::BTreeMap;
 use std::fs;
