@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Returns the pages at the root, and all below `docs/`.
+/// Returns the pages at the root, the READMEs for contributors, and all pages below `docs/`.
 fn pages() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut pages =
         ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"]
             .map(|page| root.join(page))
             .to_vec();
-    pages.push(root.join("benches/README.md"));
+    for folder in ["benches", "manifests", "tests", "tests/cluster"] {
+        pages.push(root.join(folder).join("README.md"));
+    }
 
     let mut folders = vec![root.join("docs")];
     while let Some(folder) = folders.pop() {
