@@ -11,13 +11,20 @@ minimal_parts=(etcd-3.6 busybox coredns image-pause image-etcd-3.6)
 parts=("${node_parts[@]}" debian-etcd-3.4 gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm helm3 registry cert-manager prometheus)
 control_plane_packages=(iproute2 openssl)
 node_packages=(ca-certificates conntrack containerd containernetworking-plugins iptables runc)
-# Kubernetes 1.36 built with Go 1.27 serves an OpenAPI document that kubectl can't read.
-go_toolchain=go1.26.8
+
+# Prints the Go that builds a module.
+toolchain_of() { # toolchain_of MODULE
+  case $1 in
+  # Built with Go 1.27, Kubernetes 1.36 serves an OpenAPI document that kubectl can't read.
+  kubernetes-*) echo go1.26.8 ;;
+  *) echo go1.27.5 ;;
+  esac
+}
 
 go_build() { # go_build MODULE OUTPUT LINKER_FLAGS PACKAGE…
-  require_go
+  require_go "$(toolchain_of "$1")"
   # Less garbage collection and no debug information make the compiler faster.
-  cd "$here/modules/$1" && GOGC=400 GOTOOLCHAIN=$go_toolchain GOWORK=off GOFLAGS='-mod=readonly -buildvcs=false' CGO_ENABLED=0 \
+  cd "$here/modules/$1" && GOGC=400 GOTOOLCHAIN=$(toolchain_of "$1") GOWORK=off GOFLAGS='-mod=readonly -buildvcs=false' CGO_ENABLED=0 \
     nice go build -trimpath -gcflags all=-dwarf=false -ldflags "-s -w $3" -o "$2" "${@:4}"
 }
 
@@ -47,7 +54,7 @@ recipe_coredns() {
 
 recipe_cert() {
   go_build cert-manager "$1/cert-manager" '' . &&
-    cp "$(GOTOOLCHAIN=$go_toolchain go list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/cert-manager.io_*.yaml "$1/"
+    cp "$(GOTOOLCHAIN=$(toolchain_of cert-manager) go list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/cert-manager.io_*.yaml "$1/"
 }
 
 recipe_prometheus() {
@@ -125,7 +132,7 @@ etcd_image() { # etcd_image OUTPUT MINOR
 # What a part is made from, as text.
 ingredients() {
   declare -f go_build "recipe_${1%%-*}"
-  echo "$1 $go_toolchain"
+  echo "$1 $(toolchain_of "$1")"
   case $1 in
   image-pause) cat "$here/lib/image" "$here"/modules/pause/* ;;
   image-s3)
@@ -169,10 +176,10 @@ require_root() {
 }
 
 # Go since 1.21 fetches the toolchain that it is told to use.
-require_go() {
-  local remedy="install $go_toolchain, or Go 1.21 or newer with a way to a module proxy, and run bed build again"
+require_go() { # require_go TOOLCHAIN
+  local remedy="install $1, or Go 1.21 or newer with a way to a module proxy, and run bed build again"
   command -v go >/dev/null || die "no go in PATH: $remedy"
-  GOTOOLCHAIN=$go_toolchain go version | grep -qF "$go_toolchain" || die "$(go version) can't stand in for $go_toolchain: $remedy"
+  GOTOOLCHAIN=$1 go version | grep -qF "$1" || die "$(go version) can't stand in for $1: $remedy"
 }
 
 # One build at a time on a machine; the second finds everything made.
