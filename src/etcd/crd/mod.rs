@@ -9,7 +9,7 @@ mod defaults;
 mod json_schema;
 mod node;
 
-use super::json::schema::{object, property};
+use super::json::schema::{Schema as _, object, property};
 use super::{GROUP, KIND, OwnedSpec, OwnedStatus, RESOURCE, VERSION};
 use node::NoSuchField;
 use serde_json::{Value, json};
@@ -142,16 +142,18 @@ impl Enforcement {
 /// Returns the schema of the object.
 pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> {
     let mut schema = object(vec![
-        property::<String>(
+        property(
             "apiVersion",
+            String::schema(),
             &["Group and version: druid.gardener.cloud/v1alpha1."],
             &[],
         ),
-        property::<String>("kind", &["Kind: Etcd."], &[]),
+        property("kind", String::schema(), &["Kind: Etcd."], &[]),
         ("metadata", json!({"type": "object"})),
-        property::<OwnedSpec>("spec", &["The cluster that you want."], &[]),
-        property::<OwnedStatus>(
+        property("spec", OwnedSpec::schema(), &["The cluster that you want."], &[]),
+        property(
             "status",
+            OwnedStatus::schema(),
             &["The state of the cluster. Only the controller writes it."],
             &[],
         ),

@@ -2,6 +2,9 @@
 //!
 //! A declaration generates the struct, its parsing from JSON, the search for values of the wrong
 //! type, its JSON, and the table that maps Rust field names to JSON names.
+//!
+//! What a macro expands to is compiled once for each struct or field. So the logic stands in
+//! functions without type parameters, and the macros only call them.
 
 use super::field::{Field, Wrong};
 use super::path::Path;
@@ -88,6 +91,12 @@ impl Walk for StringMap<'_> {
     }
 }
 
+/// Returns the fields that are set as a JSON object.
+pub(crate) fn to_object(fields: &[(&str, &dyn Walk)]) -> Value {
+    let fields = fields.iter().map(|(name, field)| (*name, field.json()));
+    fields.filter(|(_, value)| !value.is_null()).collect()
+}
+
 /// Declares a struct that is read from JSON. `impl 'a;` names the lifetime of the JSON text. The
 /// literal after the struct's name is the expected type in messages about a value of the wrong
 /// type.
@@ -138,8 +147,7 @@ macro_rules! read {
             }
 
             fn json(&self) -> serde_json::Value {
-                let fields = [ $( ($key, self.$field.json()), )* ];
-                fields.into_iter().filter(|(_, value)| !value.is_null()).collect()
+                $crate::etcd::json::fields::to_object(&[ $( ($key, &self.$field), )* ])
             }
 
             fn field(&self, name: &str) -> Option<&dyn $crate::etcd::json::fields::Walk> {
@@ -270,7 +278,7 @@ macro_rules! owned {
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $( $field: $crate::etcd::json::schema::default_value([$(serde_json::json!($default))?]), )* }
+                Self { $( $field: $crate::etcd::json::fields::default!($($default)?), )* }
             }
         }
 
@@ -278,8 +286,9 @@ macro_rules! owned {
             fn schema() -> serde_json::Value {
                 $crate::etcd::json::schema::object(vec![
                     $(
-                        $crate::etcd::json::schema::property::<$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>(
+                        $crate::etcd::json::schema::property(
                             $key,
+                            <$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>::schema(),
                             &[$($doc,)+ $(&$crate::etcd::json::declaration::describe(&[$($crate::etcd::json::declaration::Effect::$effect $(($why))?),+]))?],
                             &[$(serde_json::json!($default))?],
                         ),
@@ -369,6 +378,17 @@ macro_rules! optional {
     ([optional] $type:ty) => { Option<$type> };
 }
 pub(crate) use optional;
+
+/// Expands to the value of an absent field in the owned struct.
+macro_rules! default {
+    () => {
+        Default::default()
+    };
+    ($value:expr) => {
+        $crate::etcd::json::schema::default_value(serde_json::json!($value))
+    };
+}
+pub(crate) use default;
 
 /// Expands to the check that `#[validate(…)]` names, if any.
 macro_rules! check {

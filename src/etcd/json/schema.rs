@@ -167,10 +167,11 @@ impl Schema for Value {
 /// The name and the schema of a property.
 pub(crate) type Property = (&'static str, Value);
 
-/// Returns a property of type `T`. `documentation` has the lines of the field's doc comment, and
+/// Returns a property with a type's schema. `documentation` has the lines of the field's doc comment, and
 /// `default` the field's default, if any.
-pub(crate) fn property<T: Schema>(
+pub(crate) fn property(
     name: &'static str,
+    schema: Value,
     documentation: &[&str],
     default: &[Value],
 ) -> Property {
@@ -178,10 +179,10 @@ pub(crate) fn property<T: Schema>(
         documentation.iter().map(|line| line.trim()).filter(|line| !line.is_empty()).collect();
     let description = lines.join(" ");
     let Some(default) = default.first() else {
-        return (name, with_description(T::schema(), &description));
+        return (name, with_description(schema, &description));
     };
 
-    let mut schema = with_description(T::schema(), &format!("{description} Default: {default}."));
+    let mut schema = with_description(schema, &format!("{description} Default: {default}."));
     if let Some(schema) = schema.as_object_mut() {
         schema.insert("default".to_owned(), default.clone());
     }
@@ -198,7 +199,11 @@ pub(crate) fn declare<T: Schema>(
     let is_block = !fields.is_empty() && !T::IS_LIST;
     let own =
         Declared { path: name.to_owned(), names: vec![name], rust_name, effects, check, is_block };
-    let within = fields.into_iter().map(|field| field.below(name));
+    with_nested(own, name, fields)
+}
+
+fn with_nested(own: Declared, name: &'static str, nested: Vec<Declared>) -> Vec<Declared> {
+    let within = nested.into_iter().map(|field| field.below(name));
     std::iter::once(own).chain(within).collect()
 }
 
@@ -221,11 +226,9 @@ pub(crate) fn compare<T: Schema + PartialEq>(
     }
 }
 
-/// Returns the value of an absent field in an owned struct.
-pub(crate) fn default_value<T: DeserializeOwned + Default>(
-    default: impl IntoIterator<Item = Value>,
-) -> T {
-    default.into_iter().next().and_then(|default| T::deserialize(default).ok()).unwrap_or_default()
+/// Converts a declared default to its field's type in an owned struct.
+pub(crate) fn default_value<T: DeserializeOwned + Default>(default: Value) -> T {
+    T::deserialize(default).unwrap_or_default()
 }
 
 /// Returns the schema of an object with these properties.
