@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use hyper::http::uri::PathAndQuery;
 use jiff::Timestamp;
 use prost::Message;
 use tokio::time::timeout;
 use tonic::client::Grpc;
 use tonic::{Code, Request, Response, Status};
-use tonic_prost::ProstCodec;
 
+use super::codec::BytesCodec;
 use super::endpoint::{CHANGE_TIMEOUT, Client, request_with_timeout};
 use super::method::{Method, RequiredVersion};
 use super::{Endpoint, Fault, Kind};
@@ -20,14 +21,28 @@ use crate::base::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 impl Endpoint {
     /// Sends one message, and returns the answer. The type `()` ignores the answer's content.
-    pub(super) async fn unary<M: Message + Clone + 'static, A: Message + Default + 'static>(
+    pub(super) async fn unary<M: Message, A: Message + Default>(
         &self,
         method: Method,
         time: Duration,
         message: M,
     ) -> Result<A, Fault> {
+        let answer = self.unary_encoded(method, time, message.encode_to_vec().into()).await?;
+        self.decode(answer)
+    }
+
+    async fn unary_encoded(
+        &self,
+        method: Method,
+        time: Duration,
+        message: Bytes,
+    ) -> Result<Bytes, Fault> {
         let time = self.patience.max(time);
         self.call(method, time, || request_with_timeout(message.clone(), time), send_unary).await
+    }
+
+    fn decode<A: Message + Default>(&self, answer: Bytes) -> Result<A, Fault> {
+        A::decode(answer).map_err(|error| Fault::of_answer(self.url(), &error.to_string()))
     }
 
     /// Sends a request with the current token, if there is one. If etcd wants another token, logs
@@ -77,14 +92,12 @@ impl Endpoint {
 
     /// Returns a token for a user.
     pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, Fault> {
-        let request = Request::new(AuthenticateRequest {
-            name: name.to_owned(),
-            password: password.to_owned(),
-        });
-        let answer: AuthenticateResponse =
+        let message = AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
+        let request = Request::new(message.encode_to_vec().into());
+        let answer =
             Box::pin(self.send_once(Method::Authenticate, CHANGE_TIMEOUT, request, send_unary))
                 .await?;
-        Ok(answer.token)
+        Ok(self.decode::<AuthenticateResponse>(answer)?.token)
     }
 
     /// Fails unless the cluster is known to have the version that a method needs.
@@ -143,12 +156,12 @@ fn needs_login(fault: &Fault, has_token: bool) -> bool {
     fault.is(Kind::Authentication) && !(has_token && fault.is(Kind::UnknownUser))
 }
 
-async fn send_unary<M: Message + 'static, A: Message + Default + 'static>(
+async fn send_unary(
     mut client: Client,
     path: PathAndQuery,
-    request: Request<M>,
-) -> Result<Response<A>, Status> {
-    client.unary(request, path, ProstCodec::default()).await
+    request: Request<Bytes>,
+) -> Result<Response<Bytes>, Status> {
+    client.unary(request, path, BytesCodec).await
 }
 
 fn with_token<M>(mut request: Request<M>, token: Option<String>) -> Request<M> {

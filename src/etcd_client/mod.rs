@@ -3,6 +3,7 @@
 
 mod call;
 mod clients;
+mod codec;
 pub(crate) mod endpoint;
 pub(crate) mod fault;
 mod http;

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 
+use futures_util::FutureExt as _;
 use tokio::task::{Id, JoinError, JoinSet};
 
 /// The background tasks of a server. Dropping this value aborts the tasks.
@@ -35,7 +36,8 @@ impl Tasks {
         name: &'static str,
         task: impl Future<Output = io::Result<()>> + Send + 'static,
     ) {
-        let handle = self.running.spawn(task);
+        // With one type of future, tokio's code for a task is compiled once.
+        let handle = self.running.spawn(task.boxed());
         self.names.insert(handle.id(), name);
     }
 
