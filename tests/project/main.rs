@@ -4,6 +4,7 @@
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 mod compat;
+mod dependencies;
 mod documentation;
 mod history;
 mod layers;
