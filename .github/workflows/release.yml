@@ -10,7 +10,7 @@ jobs:
   test:
     uses: ./.github/workflows/tiers.yml
     with:
-      tiers: '["basic lints cases scripts model", "etcd", "release smoke"]'
+      commands: '[".ci/run full", "tests/run release"]'
   files:
     needs: test
     runs-on: ubuntu-24.04

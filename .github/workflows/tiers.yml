@@ -1,12 +1,16 @@
-# Runs tiers of tests/run side by side.
+# Runs calls of .ci/run and tests/run side by side, as root.
 name: Tiers
 on:
   workflow_call:
     inputs:
-      tiers:
-        description: JSON list with the arguments of tests/run for each job
+      commands:
+        description: JSON list with the command of each job
         type: string
         required: true
+      druid:
+        description: Whether to download etcd-druid's CRDs and examples
+        type: boolean
+        default: false
       seed:
         description: Seed of random cases, instead of the commit's own
         type: string
@@ -15,15 +19,16 @@ permissions:
   contents: read
 jobs:
   tier:
-    name: ${{ matrix.tiers }}
+    name: ${{ matrix.command }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        tiers: ${{ fromJSON(inputs.tiers) }}
+        command: ${{ fromJSON(inputs.commands) }}
     env:
-      TIERS: ${{ matrix.tiers }}
+      COMMAND: ${{ matrix.command }}
+      # A job compiles each crate once. The tier incremental sets this itself.
       CARGO_INCREMENTAL: "0"
       ETCD_WARDEN_SEED: ${{ inputs.seed }}
       PROPTEST_RNG_SEED: ${{ inputs.seed || '1' }}
@@ -38,10 +43,10 @@ jobs:
         sudo rm -rf /usr/local/lib/android /usr/share/dotnet
         sudo iptables -P FORWARD ACCEPT
     - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt && rustup default 1.100
-    - if: contains(matrix.tiers, 'fuzz')
+    - if: contains(matrix.command, 'fuzz')
       run: rustup toolchain install nightly --profile minimal
     - name: Download etcd-druid's CRDs and examples
-      if: contains(matrix.tiers, 'druid')
+      if: inputs.druid
       working-directory: ${{ runner.temp }}
       run: |
         git clone --filter=blob:none https://github.com/gardener/etcd-druid
@@ -62,15 +67,16 @@ jobs:
     - uses: mamba-org/setup-micromamba@v3
     - uses: Swatinem/rust-cache@v2
       with:
-        key: ${{ matrix.tiers }}
+        key: ${{ matrix.command }}
     - uses: actions/cache@v5
       with:
         path: ~/.cache/etcd-warden
-        key: parts-${{ matrix.tiers }}-${{ hashFiles('tests/cluster/modules/**', 'tests/cluster/lib/**', 'tests/scripts/**') }}
-        restore-keys: parts-${{ matrix.tiers }}-
+        key: parts-${{ matrix.command }}-${{ hashFiles('tests/cluster/modules/**', 'tests/cluster/lib/**', 'tests/scripts/**') }}
+        restore-keys: parts-${{ matrix.command }}-
     - name: Run the tests
       run: |
-        read -ra tiers <<<"$TIERS"
-        sudo -E env "PATH=$PATH" "HOME=$HOME" tests/run "${tiers[@]}"
+        mkdir -p target # or .ci/run would build where the cache of Rust doesn't look
+        read -ra command <<<"$COMMAND"
+        sudo -E env "PATH=$PATH" "HOME=$HOME" "${command[@]}"
     - name: Let the cache read what root has built
       run: mkdir -p target ~/.cache && sudo chown -R "$USER" target ~/.cache ~/.cargo

@@ -12,6 +12,7 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// A row of the table of tiers.
 struct Tier {
     name: &'static str,
+    gate: &'static str,
     group: &'static str,
     programs: Vec<&'static str>,
 }
@@ -20,47 +21,58 @@ fn read_tiers() -> Vec<Tier> {
     let table = include_str!("../scripts/tiers.sh").split('"').nth(1).unwrap();
     let read_row = |row: &'static str| {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
-        Tier { name: cells[0], group: cells[1], programs: cells[3].split(' ').collect() }
+        Tier {
+            name: cells[0],
+            gate: cells[1],
+            group: cells[2],
+            programs: cells[4].split(' ').collect(),
+        }
     };
     table.lines().skip(1).map(read_row).collect()
 }
 
-/// Returns the arguments of each call of `tests/run` in a workflow.
-fn list_calls(workflow: &Value) -> Vec<String> {
-    let mut calls = Vec::new();
+/// Returns each call of `.ci/run` and `tests/run` in a workflow.
+fn list_calls(name: &str) -> Vec<String> {
+    let file = Path::new(ROOT).join(".github/workflows").join(name);
+    let workflow: Value = serde_saphyr::from_str(&fs::read_to_string(file).unwrap()).unwrap();
+    let mut commands = Vec::new();
     for job in workflow["jobs"].as_object().unwrap().values() {
-        if let Some(matrix) = job["with"]["tiers"].as_str() {
-            calls.extend(serde_json::from_str::<Vec<String>>(matrix).unwrap());
+        if let Some(matrix) = job["with"]["commands"].as_str() {
+            commands.extend(serde_json::from_str::<Vec<String>>(matrix).unwrap());
         }
         for step in job["steps"].as_array().into_iter().flatten() {
-            let command = step["run"].as_str().unwrap_or_default().trim_start_matches("./");
-            calls.extend(command.strip_prefix("tests/run ").map(str::to_owned));
+            commands.extend(step["run"].as_str().map(|run| run.trim_start_matches("./").into()));
         }
     }
 
-    calls
+    commands.retain(|command| command.starts_with("tests/run") || command.starts_with(".ci/run"));
+    commands
 }
 
 #[test]
-fn every_tier_runs_in_a_workflow() {
+fn changes_and_releases_pass_the_gates_of_ci_run() {
+    assert_eq!(list_calls("test.yml"), [".ci/run"]);
+    assert!(list_calls("release.yml").contains(&".ci/run full".to_owned()));
+}
+
+#[test]
+fn every_tier_runs_for_each_change_or_each_night() {
     let tiers = read_tiers();
-    let mut run = BTreeSet::new();
-    for file in fs::read_dir(Path::new(ROOT).join(".github/workflows")).unwrap() {
-        let workflow =
-            serde_saphyr::from_str(&fs::read_to_string(file.unwrap().path()).unwrap()).unwrap();
-        for call in list_calls(&workflow) {
-            for word in
-                call.split(' ').take_while(|word| *word != "--").filter(|word| *word != "--long")
-            {
-                let named: Vec<_> =
-                    tiers.iter().filter(|tier| tier.name == word || tier.group == word).collect();
-                assert!(!named.is_empty(), "there is no tier {word}");
-                run.extend(named.iter().map(|tier| tier.name));
-            }
+    let mut nightly = BTreeSet::new();
+    for call in list_calls("nightly.yml") {
+        let words = call.split(' ').skip(1).take_while(|word| *word != "--");
+        for word in words.filter(|word| *word != "--long") {
+            let is_named = |tier: &&Tier| [tier.name, tier.gate, tier.group].contains(&word);
+            let named: Vec<&str> = tiers.iter().filter(is_named).map(|tier| tier.name).collect();
+            assert!(!named.is_empty(), "there is no tier {word}");
+            nightly.extend(named);
         }
     }
 
-    assert_eq!(run, tiers.iter().map(|tier| tier.name).collect());
+    for Tier { name, gate, .. } in tiers {
+        assert!(["change", "full", "nightly"].contains(&gate), "{name}: there is no gate {gate}");
+        assert!(gate == "change" || nightly.contains(name), "add {name} to nightly.yml");
+    }
 }
 
 /// Checks the tests in the source files of a program. Returns their number.

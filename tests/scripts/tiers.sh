@@ -2,40 +2,43 @@
 # The tiers of tests/run, in the order in which they run: one row, and one function tier_NAME.
 # shellcheck disable=SC2034,SC2154 # tests/run sets arguments, results and words, and rust-tests.sh reads chosen_tests
 
-# tier     | group    | needs, next to Rust   | test programs       | checks
+# tier      | gate    | group    | needs, next to Rust   | test programs       | checks
 tier_table="\
-basic      |          | git curl openssl      | every               | all that cargo test runs, with a few cases of each search
-lints      |          |                       |                     | rustfmt, clippy, features of dependencies
-cases      |          | git curl openssl      | every               | the tests of basic with all their cases, except the model
-model      |          |                       | unit tests          | the searches of the model, and more random changes
-scripts    |          | go npm apt-get        |                     | the README's commands, shellcheck, actionlint, eslint, the JSON Schema in kubeconform
-backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
-agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
-sources    | extras   | Linux root go ip iptables curl | agent      | moves of random sources, and joins under compaction
-artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
-essentials |          | Linux root go         | cluster             | a rejection, a join, a restore and a foreign workload, on Kubernetes 1.30
-smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
-scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
-druid      |          | Linux root go data    | cluster backup      | etcd-druid's own CRD and examples
-rollouts   | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
-apps       | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
-trials     | extras   | Linux root go         |                     | the safety promises under random actions, on real Kubernetes
-kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
-schemas    | extras   |                       |                     | that the CRD's copies of Kubernetes' schemas are current
-rustdoc    | extras   |                       |                     | documentation of the source
-alerts     | extras   |                       |                     | Prometheus alerts
-browser    | extras   | Linux root go npm     | cluster             | ui, audit report and manual in Chromium
-install    | release  | git curl              |                     | cargo install from the package and from Git
-macos      | extras   | rustup                |                     | that program and tests compile for macOS
-fuzz       | extras   | nightly               |                     | a minute of fuzzing each for reviews and databases"
+basic       | change  |          | git curl openssl      | every               | all that cargo test runs, with a few cases of each search
+lints       | change  |          |                       |                     | rustfmt, clippy, and the licences, sources, versions and features of dependencies
+cases       | change  |          | git curl openssl      | every               | the tests of basic with all their cases, except the model
+model       | full    |          |                       | unit tests          | the searches of the model, and more random changes
+scripts     | change  |          | go npm apt-get        |                     | the README's commands, shellcheck, actionlint, eslint, the JSON Schema in kubeconform
+incremental | full    |          | git                   |                     | that five typical edits compile incrementally, and that tests see them
+backup      | full    | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
+agent       | full    | etcd     | Linux root go         | agent               | agents with real etcd, and faults
+sources     | nightly | extras   | Linux root go ip iptables curl | agent               | moves of random sources, and joins under compaction
+artifacts   | nightly | release  | Linux root go         |                     | image and release files for amd64 and arm64
+essentials  | change  |          | Linux root go         | cluster             | a sample of model, smoke, scenarios and druid
+smoke       | full    | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
+scenarios   | nightly | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
+druid       | full    |          | Linux root go data    | cluster backup      | etcd-druid's own CRD and examples
+rollouts    | nightly | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
+apps        | nightly | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
+trials      | nightly | extras   | Linux root go         |                     | the safety promises under random actions, on real Kubernetes
+kubernetes  | nightly | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
+schemas     | nightly | extras   |                       |                     | that the CRD's copies of Kubernetes' schemas are current
+rustdoc     | nightly | extras   |                       |                     | documentation of the source
+alerts      | nightly | extras   |                       |                     | Prometheus alerts
+advisories  | nightly | extras   | git                   |                     | dependencies against RustSec's advisories, which it downloads
+browser     | nightly | extras   | Linux root go npm     | cluster             | ui, audit report and manual in Chromium
+install     | nightly | release  | git curl              |                     | cargo install from the package and from Git
+macos       | nightly | extras   | rustup                |                     | that program and tests compile for macOS
+fuzz        | nightly | extras   | nightly               |                     | a minute of fuzzing each for reviews and databases"
 
-tiers_named() { # tiers_named TIER|GROUP|all
-  awk -F ' *[|] *' -v name="$1" 'name == "all" || name == $1 || name == $2 { print $1 }' <<<"$tier_table"
+tiers_named() { # tiers_named TIER|GATE|GROUP|all
+  awk -F ' *[|] *' -v name="$1" \
+    'name == "all" || name == $1 || name == $2 || name == $3 { print $1 }' <<<"$tier_table"
 }
 
 column_of() { # column_of TIER needs|programs|checks
   awk -F ' *[|] *' -v tier="$1" -v name="$2" \
-    '$1 == tier { print (name == "needs" ? $3 : name == "programs" ? $4 : $5) }' <<<"$tier_table"
+    '$1 == tier { print (name == "needs" ? $4 : name == "programs" ? $5 : $6) }' <<<"$tier_table"
 }
 
 check_needs() { # check_needs TIER
@@ -51,7 +54,7 @@ check_needs() { # check_needs TIER
       fi
       ;;
     nightly) cargo +nightly --version >/dev/null 2>&1 || missing+=', nightly Rust (rustup toolchain install nightly)' ;;
-    data) [ -d "${ETCD_WARDEN_DRUID_DATA:-}" ] || missing+=", etcd-druid's files in ETCD_WARDEN_DRUID_DATA (see CONTRIBUTING.md)" ;;
+    data) [ -d "${ETCD_WARDEN_DRUID_DATA:-}" ] || missing+=", etcd-druid's files in ETCD_WARDEN_DRUID_DATA (see tests/README.md)" ;;
     *) command -v "$need" >/dev/null || missing+=", $need in PATH" ;;
     esac
   done
@@ -81,9 +84,15 @@ tier_model() {
 
 list_features() { cargo tree --locked --edges "$1" --prefix none --format '{p} {f}' | sed 's/ (\*)//' | sort -u; }
 
+cargo_deny() { # cargo_deny CHECK…
+  provide cargo-deny cargo-deny 0.19.0 cargo install --locked cargo-deny@0.19.0
+  cargo-deny --locked check --deny warnings "$@"
+}
+
 tier_lints() {
   local of_program of_tests
   cargo fmt --check
+  cargo_deny bans licenses sources
   cargo clippy --locked --all-targets -- -D warnings
   # Those with `test = false`.
   cargo clippy --locked --test '*' -- -D warnings
@@ -157,6 +166,7 @@ tier_artifacts() {
 
 # Tests of other tiers. conda-forge has this Kubernetes, so a new machine needn't compile it.
 tier_essentials() {
+  local model
   export ETCD_WARDEN_BED_KUBERNETES=1.30
   chosen_tests=(
     scenarios::backups::cluster_is_recovered_from_its_backup_and_goes_back_in_time
@@ -168,7 +178,19 @@ tier_essentials() {
   )
   [ -z "${ETCD_WARDEN_DRUID_DATA:-}" ] ||
     chosen_tests+=(druid::druids_examples_are_accepted_unchanged druid::differences_from_druids_definition_are_documented)
+  if ((${#words[@]})); then
+    run_tests 2 prepare_beds helm
+    return
+  fi
+
+  # The model uses the time in which the scenarios wait.
+  ETCD_WARDEN_DEEP=1 nice -n 19 cargo test --locked --color never --lib -- \
+    without_faults by_chance_no_promise no_admitted_edits >"$results/.model" 2>&1 &
+  model=$!
+  trap 'wait; tee -a "$results/$tier" <"$results/.model"' EXIT
   run_tests 2 prepare_beds helm
+  wait "$model"
+  (($(count_passed "$results/.model") > 0))
 }
 
 tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }
@@ -191,6 +213,8 @@ tier_trials() {
 }
 tier_kubernetes() { run_tests 2 tests/cluster/bed build control-plane kubernetes-1.{34,36,37}; }
 tier_rustdoc() { RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --document-private-items; }
+tier_advisories() { cargo_deny advisories; }
+tier_incremental() { tests/scripts/incremental; }
 tier_alerts() { tests/alerts/run; }
 tier_browser() {
   ((${#words[@]})) || tests/browser/run
