@@ -8,7 +8,7 @@ updates:
     crates:
       update-types: [minor, patch]
       # Cargo.toml says why these are pinned. Their own pull requests show when a pin can go.
-      exclude-patterns: [axum-server, clap_complete, serde_json]
+      exclude-patterns: [axum-server, clap_complete]
 # The modules of etcd and Kubernetes are missing on purpose: they are the releases under test, and
 # `tests/cluster/pin` moves them.
 - package-ecosystem: gomod

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
-use serde_json::value::RawValue;
+
+use crate::base::util::raw_json::RawJson;
 
 /// A field's number in protobuf, and its name in JSON.
 pub(super) type Field = (u32, &'static str);
@@ -51,7 +52,7 @@ impl<'a> ValueNode<'a> {
         Self { bytes, is_json: true }
     }
 
-    fn members(self) -> BTreeMap<String, &'a RawValue> {
+    fn members(self) -> BTreeMap<String, RawJson<&'a str>> {
         serde_json::from_slice(self.bytes).unwrap_or_default()
     }
 
@@ -64,7 +65,7 @@ impl<'a> ValueNode<'a> {
         let found = if self.is_json {
             self.members()
                 .remove(name)
-                .map(RawValue::get)
+                .map(RawJson::<&str>::text)
                 .filter(|text| *text != "null")
                 .map(str::as_bytes)
         } else {
@@ -78,9 +79,9 @@ impl<'a> ValueNode<'a> {
         if !self.is_json {
             return self.numbered(field.0).collect();
         }
-        let items: Vec<&RawValue> =
+        let items: Vec<RawJson<&str>> =
             serde_json::from_slice(self.get(field).bytes).unwrap_or_default();
-        items.into_iter().map(|item| Self::json(item.get().as_bytes())).collect()
+        items.into_iter().map(|item| Self::json(item.text().as_bytes())).collect()
     }
 
     /// Returns a value of a map of strings.
@@ -130,7 +131,7 @@ impl<'a> ValueNode<'a> {
 
     fn with_members(self, replacements: &[(Field, Replacement<'_>)]) -> Vec<u8> {
         let mut members: BTreeMap<String, Vec<u8>> =
-            self.members().into_iter().map(|(name, value)| (name, value.get().into())).collect();
+            self.members().into_iter().map(|(name, value)| (name, value.text().into())).collect();
         for ((_, name), replacement) in replacements {
             match replacement {
                 Replacement::Nothing | Replacement::Encoded([]) => members.remove(*name),

@@ -3,6 +3,7 @@
 pub(crate) mod credentials;
 pub(crate) mod crypto;
 pub(crate) mod moment;
+pub(crate) mod raw_json;
 pub(crate) mod signals;
 pub(crate) mod table;
 pub(crate) mod time;

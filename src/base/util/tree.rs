@@ -9,6 +9,8 @@ use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visito
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
+use super::raw_json::RESERVED_KEY;
+
 /// A JSON value.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
@@ -47,14 +49,11 @@ impl<'a> Tree<'a> {
     }
 }
 
-/// Prefix of a key that `serde_json` reserves: a [`Value`] replaces an object with such a key by
-/// the JSON in the key's string, or fails. Anybody can write such a key into a map of a manifest.
-const RESERVED: &str = "$serde_json::private";
-
-/// Parses a [`Value`] in which a reserved key is like any other. Returns `null` if the text isn't
-/// JSON.
+/// Parses a [`Value`] in which [`RESERVED_KEY`] is like any other key. `serde_json` itself replaces
+/// an object with that key by the JSON in the key's string, or fails. Returns `null` if the text
+/// isn't JSON.
 pub(crate) fn parse_value(json: &str) -> Value {
-    if json.contains(RESERVED) {
+    if json.contains(RESERVED_KEY) {
         return serde_json::from_str(json).as_ref().map_or_default(Tree::to_value);
     }
     serde_json::from_str(json).unwrap_or_default()

@@ -10,7 +10,8 @@ use kube::runtime::watcher::Event;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use serde_json::value::RawValue;
+
+use crate::base::util::raw_json::RawJson;
 
 /// An object in which a part that can't be parsed is replaced by the error's text. The API server
 /// stores more than `serde_json` reads: deeper nesting, and a key that the crate reserves. An Etcd
@@ -38,13 +39,13 @@ impl From<Tolerant> for DynamicObject {
 
 impl<'de, const ONLY_METADATA: bool> Deserialize<'de> for Tolerant<ONLY_METADATA> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let raw = Box::<RawValue>::deserialize(deserializer)?;
-        read_object(&raw).map(Self).map_err(D::Error::custom)
+        let raw = RawJson::<&str>::deserialize(deserializer)?;
+        read_object(raw).map(Self).map_err(D::Error::custom)
     }
 }
 
 /// Builds the object from its parts, since `DynamicObject`'s own parser copies all of them twice.
-fn read_object(raw: &RawValue) -> Result<DynamicObject, serde_json::Error> {
+fn read_object(raw: RawJson<&str>) -> Result<DynamicObject, serde_json::Error> {
     let mut data = read_parts(raw);
     let mut take = |name| data.as_object_mut().and_then(|parts| parts.remove(name));
     let metadata = serde_json::from_value(take("metadata").unwrap_or_default())?;
@@ -58,18 +59,19 @@ fn read_object(raw: &RawValue) -> Result<DynamicObject, serde_json::Error> {
 }
 
 /// Parses each field of an object by itself.
-fn read_parts(object: &RawValue) -> Value {
-    let parts: BTreeMap<String, &RawValue> = serde_json::from_str(object.get()).unwrap_or_default();
+fn read_parts(object: RawJson<&str>) -> Value {
+    let parts: BTreeMap<String, RawJson<&str>> =
+        serde_json::from_str(object.text()).unwrap_or_default();
     // No cache keeps `managedFields`, which is nested as deeply as the spec.
     let parts = parts.into_iter().filter(|(name, _)| name != "managedFields");
     parts.map(|(name, raw)| (name.clone(), read_part(&name, raw))).collect()
 }
 
-fn read_part(name: &str, raw: &RawValue) -> Value {
+fn read_part(name: &str, raw: RawJson<&str>) -> Value {
     if name == "metadata" {
         return read_parts(raw);
     }
-    serde_json::from_str(raw.get()).unwrap_or_else(|error| Value::String(error.to_string()))
+    serde_json::from_str(raw.text()).unwrap_or_else(|error| Value::String(error.to_string()))
 }
 
 impl<const ONLY_METADATA: bool> Resource for Tolerant<ONLY_METADATA> {
@@ -112,10 +114,20 @@ mod tests {
     use super::*;
     use crate::controller::etcd::Etcd;
 
+    /// Returns an object whose string has such an object again, a hundred lists deeper.
+    fn nest_in_reserved_keys(times: usize) -> String {
+        (0..times).fold("1".to_owned(), |inner, _| {
+            let deep = "[".repeat(100) + &inner + &"]".repeat(100);
+            let escaped = deep.replace('\\', r"\u005c").replace('"', r"\u0022");
+            format!(r#"{{"$serde_json::private::RawValue": "{escaped}"}}"#)
+        })
+    }
+
     #[test]
     fn unparsable_etcd_is_unreadable_and_others_are_listed() {
         let deep = format!("{}1{}", r#"{"a":"#.repeat(200), "}".repeat(200));
-        for odd in [r#"{"$serde_json::private::RawValue": "x"}"#, &deep] {
+        let nested = nest_in_reserved_keys(300);
+        for odd in [r#"{"$serde_json::private::RawValue": "x"}"#, &deep, &nested] {
             let list = format!(
                 r#"{{"metadata": {{}}, "items": [
                     {{"metadata": {{"name": "odd", "managedFields": [{{"fieldsV1": {deep}}}]}},

@@ -361,7 +361,7 @@ pub(crate) use described;
 /// Expands to the type of a field's value in the owned struct.
 ///
 /// It names each type directly. With an associated type such as `<Text<'static> as Trait>::Owned`
-/// in a struct, incremental builds crash rustc ("unstable fingerprints for evaluate_obligation").
+/// in a struct, incremental builds crash rustc with "unstable fingerprints".
 /// `tests/run incremental` checks that they work.
 macro_rules! owned_type {
     ($type:tt $(<$of:lifetime>)? as $other:tt) => { $crate::etcd::json::fields::owned_type!($other) };

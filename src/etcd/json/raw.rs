@@ -4,21 +4,21 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use super::field::{Decode, Field};
+use crate::base::util::raw_json::RawJson;
 use crate::base::util::tree::parse_value;
 
 /// A value that is kept as JSON text, and parsed only on first use.
 #[derive(Clone, Debug)]
 pub struct Raw {
-    text: Box<RawValue>,
+    json: RawJson<String>,
     parsed: OnceLock<Box<Value>>,
 }
 
 impl PartialEq for Raw {
     fn eq(&self, other: &Self) -> bool {
-        self.text.get() == other.text.get()
+        self.json == other.json
     }
 }
 
@@ -26,8 +26,8 @@ impl<'de> Decode<'de> for Raw {
     const EXPECTED: &'static str = "JSON";
 
     fn decode<D: Deserializer<'de>>(deserializer: D) -> Result<Field<Self>, D::Error> {
-        let raw = Option::<Box<RawValue>>::deserialize(deserializer)?;
-        Ok(raw.map_or(Field::Absent, |text| Field::Set(Self { text, parsed: OnceLock::new() })))
+        let raw = Option::<RawJson<String>>::deserialize(deserializer)?;
+        Ok(raw.map_or(Field::Absent, |json| Field::Set(Self { json, parsed: OnceLock::new() })))
     }
 }
 
@@ -40,7 +40,7 @@ impl Raw {
 
     /// Returns the parsed value. The text is parsed only once.
     pub(crate) fn parsed(&self) -> &Value {
-        self.parsed.get_or_init(|| Box::new(parse_value(self.text.get())))
+        self.parsed.get_or_init(|| Box::new(parse_value(self.json.text())))
     }
 }
 

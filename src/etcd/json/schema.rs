@@ -6,6 +6,7 @@
 use super::declaration::{Changed, Declared, Effect, ValueCheck};
 use super::path::Path;
 use super::scalar::IntOrText;
+use crate::base::util::raw_json::RawJson;
 use crate::etcd::json::audit::{Content, Layout, content, kubernetes};
 use k8s_openapi::api::core::v1::{
     Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume,
@@ -13,7 +14,6 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -60,7 +60,7 @@ impl Schema for bool {
     }
 }
 
-/// Describes integers by their format in OpenAPI, which has no unsigned ones.
+/// Describes integers by their format in a CRD, which has no unsigned ones.
 macro_rules! describe_integers {
     ($($type:ty => $format:literal),*) => {
         $(
@@ -255,7 +255,7 @@ fn with_description(mut schema: Value, description: &str) -> Value {
 }
 
 /// Schemas of Kubernetes' own types, by name. A test generates the file from the types.
-static KUBERNETES_SCHEMAS: LazyLock<BTreeMap<&str, &RawValue>> = LazyLock::new(|| {
+static KUBERNETES_SCHEMAS: LazyLock<BTreeMap<&str, RawJson<&str>>> = LazyLock::new(|| {
     // A test compares the file with the types.
     serde_json::from_str(include_str!("kubernetes.json")).unwrap_or_default()
 });
@@ -266,7 +266,7 @@ macro_rules! describe_kubernetes_types {
         $(
             impl Schema for $type {
                 fn schema() -> Value {
-                    KUBERNETES_SCHEMAS.get(stringify!($type)).and_then(|text| serde_json::from_str(text.get()).ok()).unwrap_or_default()
+                    KUBERNETES_SCHEMAS.get(stringify!($type)).and_then(|json| serde_json::from_str(json.text()).ok()).unwrap_or_default()
                 }
 
                 fn layout(_: Content) -> Layout {

@@ -6,9 +6,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use serde_json::value::{RawValue, to_raw_value};
 
 use super::before::Before;
+use crate::base::util::raw_json::RawJson;
 use crate::etcd::annotations::PREFIX;
 
 /// Everything that the audit log stores about one review. The field names are part of the log's
@@ -92,18 +92,18 @@ pub(crate) type RecordedLevels = BTreeMap<String, String>;
 /// A manifest as JSON without white space. Records contain this text unchanged.
 #[derive(Clone, Debug, Serialize)]
 #[serde(transparent)]
-pub struct Manifest(Box<RawValue>);
+pub struct Manifest(RawJson<String>);
 
 impl Manifest {
     /// Converts a manifest. Returns `None` if it can't be written as JSON, which parsed JSON always
     /// can.
     pub(crate) fn from_serializable(manifest: &impl Serialize) -> Option<Self> {
-        to_raw_value(manifest).ok().map(Self)
+        RawJson::from_serializable(manifest).ok().map(Self)
     }
 
     /// Returns the JSON.
     pub(crate) fn json(&self) -> &str {
-        self.0.get()
+        self.0.text()
     }
 
     /// Returns the manifest as a value.

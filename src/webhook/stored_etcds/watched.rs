@@ -10,8 +10,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use kube::core::NamespaceResourceScope;
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::value::RawValue;
 
+use crate::base::util::raw_json::RawJson;
 use crate::etcd::{self, BackupPlace, Etcd, Metadata, Spec, Status};
 
 /// An object from a watch.
@@ -26,9 +26,9 @@ pub(crate) struct WatchedEtcd {
 impl WatchedEtcd {
     pub(crate) fn from_json(json: &str) -> Self {
         let object = raw_fields(json);
-        let metadata = object.get("metadata").map_or_default(|raw| raw_fields(raw.get()));
+        let metadata = object.get("metadata").map_or_default(|raw| raw_fields(raw.text()));
         let text =
-            |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
+            |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.text()).ok());
         Self {
             metadata: ObjectMeta {
                 name: text("name"),
@@ -64,7 +64,7 @@ impl WatchedEtcd {
     }
 }
 
-type WatchedFields<'a> = BTreeMap<String, &'a RawValue>;
+type WatchedFields<'a> = BTreeMap<String, RawJson<&'a str>>;
 
 /// Returns the fields of an object as unparsed JSON. Returns no fields if the JSON isn't an object.
 fn raw_fields(json: &str) -> WatchedFields<'_> {
@@ -85,24 +85,24 @@ struct ReducedEtcd<'a> {
 #[serde(untagged)]
 enum ReducedPart<'a> {
     Known(WatchedFields<'a>),
-    Other(&'a RawValue),
+    Other(RawJson<&'a str>),
 }
 
 fn reduce(object: &WatchedFields<'_>, metadata: WatchedFields<'_>) -> String {
     // Of other programs' labels and annotations, rules only check the form, which the API server
     // has done for a stored object.
     let maps = ["labels", "annotations"]
-        .map(|name| (name, metadata.get(name).and_then(|map| own_entries(map))));
+        .map(|name| (name, metadata.get(name).and_then(|map| own_entries(*map))));
     let mut metadata = keep_known(metadata, Metadata::FIELDS);
     for (name, map) in &maps {
         metadata.remove(*name);
-        metadata.extend(map.as_deref().map(|map| ((*name).to_owned(), map)));
+        metadata.extend(map.as_ref().map(|map| ((*name).to_owned(), map.as_borrowed())));
     }
 
     let reduced = ReducedEtcd {
         metadata,
-        spec: object.get("spec").map(|raw| reduce_part(raw, Spec::FIELDS)),
-        status: object.get("status").map(|raw| reduce_part(raw, Status::FIELDS)),
+        spec: object.get("spec").map(|raw| reduce_part(*raw, Spec::FIELDS)),
+        status: object.get("status").map(|raw| reduce_part(*raw, Status::FIELDS)),
     };
 
     // Raw values can always be serialized.
@@ -110,17 +110,17 @@ fn reduce(object: &WatchedFields<'_>, metadata: WatchedFields<'_>) -> String {
 }
 
 /// Returns the labels or annotations that are meant for this program, or `None` if there are none.
-fn own_entries(map: &RawValue) -> Option<Box<RawValue>> {
-    let mut entries = raw_fields(map.get());
+fn own_entries(map: RawJson<&str>) -> Option<RawJson<String>> {
+    let mut entries = raw_fields(map.text());
     entries.retain(|key, _| etcd::annotations::has_similar_domain(key));
     if entries.is_empty() {
         return None;
     }
-    serde_json::value::to_raw_value(&entries).ok()
+    RawJson::from_serializable(&entries).ok()
 }
 
-fn reduce_part<'a>(raw: &'a RawValue, names: &[(&str, &str)]) -> ReducedPart<'a> {
-    match serde_json::from_str::<WatchedFields<'a>>(raw.get()) {
+fn reduce_part<'a>(raw: RawJson<&'a str>, names: &[(&str, &str)]) -> ReducedPart<'a> {
+    match serde_json::from_str::<WatchedFields<'a>>(raw.text()) {
         Ok(fields) => ReducedPart::Known(keep_known(fields, names)),
         Err(_) => ReducedPart::Other(raw),
     }
@@ -133,7 +133,7 @@ fn keep_known<'a>(mut fields: WatchedFields<'a>, names: &[(&str, &str)]) -> Watc
 
 impl<'de> Deserialize<'de> for WatchedEtcd {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Box::<RawValue>::deserialize(deserializer).map(|raw| Self::from_json(raw.get()))
+        RawJson::<&str>::deserialize(deserializer).map(|raw| Self::from_json(raw.text()))
     }
 }
 

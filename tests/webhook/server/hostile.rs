@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use crate::support::client::{Options, connect, post};
 use crate::support::clock::StoppedClock;
 use crate::support::serving::serve;
-use crate::support::{accepted, start, until};
+use crate::support::{accepted, process, start, until};
 
 async fn still_answers(https: SocketAddr, ca: &Path) {
     assert!(post(https, ca, "/validate", &accepted()).await.allowed());
@@ -111,4 +111,23 @@ async fn slow_body_ends_at_the_deadline() {
 
     writing.abort();
     still_answers(server.addresses.https, &server.ca).await;
+}
+
+/// `serde_json` parses the string under this key as JSON, each time with a new limit of depth.
+#[tokio::test(flavor = "multi_thread")]
+async fn json_nested_in_strings_overflows_no_stack() {
+    let mut nested = "1".to_owned();
+    for _ in 0..150 {
+        let text = format!("{}{nested}{}", "[".repeat(120), "]".repeat(120));
+        let text = text.replace('\\', r"\u005c").replace('"', r"\u0022");
+        nested = format!(r#"{{"\u0024serde_json::private::RawValue":"{text}"}}"#);
+    }
+    let mut review: serde_json::Value = serde_json::from_str(&accepted()).unwrap();
+    review["request"]["object"]["spec"]["schedulingConstraints"]["affinity"] = "NESTED".into();
+    let review = review.to_string().replace(r#""NESTED""#, &nested);
+
+    let directory = tempfile::tempdir().unwrap();
+    let server = process::spawn(directory.path(), &[]);
+    assert_eq!(post(server.https, &server.ca, "/validate", &review).await.status, 200);
+    still_answers(server.https, &server.ca).await;
 }
