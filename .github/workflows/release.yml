@@ -10,7 +10,8 @@ jobs:
   test:
     uses: ./.github/workflows/tiers.yml
     with:
-      commands: '[".ci/run full", "tests/run release"]'
+      # In one run with release, smoke uses the optimised program.
+      commands: '[".ci/run full", "tests/run release smoke"]'
   files:
     needs: test
     runs-on: ubuntu-24.04
