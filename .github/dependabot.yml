@@ -24,6 +24,13 @@ updates:
   - /tests/cluster/modules/s3
   - /tests/cluster/trials
   schedule: {interval: weekly}
+  allow:
+  - dependency-type: direct
+  # Go marks the module of a `tool` as indirect, and Dependabot skips those by default.
+  - {dependency-name: github.com/distribution/distribution/v3, dependency-type: indirect}
+  - {dependency-name: github.com/fsouza/fake-gcs-server, dependency-type: indirect}
+  - {dependency-name: github.com/versity/versitygw, dependency-type: indirect}
+  - {dependency-name: helm.sh/helm/v4, dependency-type: indirect}
   groups:
     modules:
       update-types: [minor, patch]
