@@ -184,7 +184,8 @@ tier_essentials() {
   fi
 
   # The model uses the time in which the scenarios wait. A background job would ignore Ctrl-C.
-  ETCD_WARDEN_DEEP=1 env --default-signal=INT nice -n 19 cargo test --locked --color never --lib \
+  env --default-signal=INT -u ETCD_WARDEN_LONG ETCD_WARDEN_DEEP=1 nice -n 19 \
+    cargo test --locked --color never --lib \
     -- without_faults by_chance_no_promise no_admitted_edits >"$results/.model" 2>&1 &
   model=$!
   trap 'wait; tee -a "$results/$tier" <"$results/.model"' EXIT
