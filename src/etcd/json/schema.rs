@@ -153,14 +153,14 @@ impl<T: Schema> Schema for Named<T> {
     }
 }
 
-/// Any JSON.
+/// Any JSON. The audit log records none of its strings.
 impl Schema for Value {
     fn schema() -> Value {
         json!({"x-kubernetes-preserve-unknown-fields": true})
     }
 
-    fn layout(strings: Content) -> Layout {
-        Layout::Scalar(strings)
+    fn layout(_: Content) -> Layout {
+        Layout::Scalar(Content::Unknown)
     }
 }
 
