@@ -263,8 +263,14 @@ mod tests {
     fn secrets_of_all_releases_are_read() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat");
         let own = folder.join(env!("CARGO_PKG_VERSION")).join("ca-secret.json");
-        if std::env::var_os("BLESS").is_some() && !own.exists() {
+        let is_released = include_str!("../../../../tests/releases.txt").contains(concat!(
+            "\n",
+            env!("CARGO_PKG_VERSION"),
+            " "
+        ));
+        if std::env::var_os("BLESS").is_some() && !is_released && !own.exists() {
             let secret = full().secret("etcd-warden", "etcd-warden-ca", None);
+            fs::create_dir_all(own.parent().unwrap()).unwrap();
             fs::write(&own, serde_json::to_string_pretty(&secret).unwrap() + "\n").unwrap();
         }
 
