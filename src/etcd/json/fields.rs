@@ -3,8 +3,8 @@
 //! A declaration generates the struct, its parsing from JSON, the search for values of the wrong
 //! type, its JSON, and the table that maps Rust field names to JSON names.
 //!
-//! What a macro expands to is compiled once for each struct or field. So the logic is in
-//! functions without type parameters, and the macros only call them.
+//! What a macro expands to is compiled once for each struct or field. So put logic into a
+//! function, if possible without type parameters, and let the macro call it.
 
 use super::field::{Field, Wrong};
 use super::path::Path;

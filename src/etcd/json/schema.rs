@@ -167,8 +167,8 @@ impl Schema for Value {
 /// The name and the schema of a property.
 pub(crate) type Property = (&'static str, Value);
 
-/// Returns a property with a type's schema. `documentation` has the lines of the field's doc comment, and
-/// `default` the field's default, if any.
+/// Returns a property with a type's schema. `documentation` has the lines of the field's doc
+/// comment, and `default` the field's default, if any.
 pub(crate) fn property(
     name: &'static str,
     schema: Value,

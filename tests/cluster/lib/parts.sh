@@ -179,7 +179,7 @@ require_root() {
 require_go() { # require_go TOOLCHAIN
   local remedy="install $1, or Go 1.21 or newer with a way to a module proxy, and run bed build again"
   command -v go >/dev/null || die "no go in PATH: $remedy"
-  GOTOOLCHAIN=$1 go version | grep -qF "$1" || die "$(go version) can't stand in for $1: $remedy"
+  GOTOOLCHAIN=$1 go version | grep -qF "$1" || die "$(go version) can't switch to $1: $remedy"
 }
 
 # One build at a time on a machine; the second finds everything made.
