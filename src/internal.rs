@@ -4,6 +4,7 @@
 pub use crate::cli::run;
 
 pub mod admission {
+    pub use crate::rules::input::Join;
     pub use crate::webhook::admission::outcome::{review_with_stored, timed_out};
     pub use crate::webhook::admission::stored::{Asked, Lookup, Stored};
 }

@@ -16,8 +16,8 @@ pub(crate) const PREFIX: &str = "etcd-warden.dev/";
 /// The value of [`RESTORE`] for the newest state if there is a backup, and otherwise for an empty
 /// cluster.
 pub(crate) const LATEST_OR_EMPTY: &str = "latest-or-empty";
-/// Annotation with the number of members of a cluster that etcd-druid has hibernated. The status
-/// loses that number.
+/// Annotation with the number of members of a cluster that etcd-druid hibernates or scales in.
+/// The status loses that number.
 pub(crate) const HIBERNATED_REPLICAS: &str = "etcd-warden.dev/hibernated-replicas";
 /// Annotation that, with the value `"true"`, says that the members of the source cluster were
 /// removed by hand.
@@ -176,8 +176,8 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: HIBERNATED_REPLICAS,
         values: "the number of members, such as \"3\"",
-        effect: "`/mutate` writes it when you hibernate a cluster of etcd-druid. The cluster \
-                 [can't wake](rules/replicas-no-shrink.md) with fewer members.",
+        effect: "`/mutate` writes it when you hibernate or scale in a cluster of etcd-druid. The \
+                 cluster [can't wake](rules/replicas-no-shrink.md) with fewer members.",
         needs_controller: false,
         accepts: |value| value.parse::<u32>().is_ok(),
         lifts_safeguard: |_| false,

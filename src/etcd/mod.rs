@@ -27,6 +27,7 @@ pub(crate) mod ciphers;
 pub(crate) mod conditions;
 pub(crate) mod crd;
 pub(crate) mod desired;
+pub(crate) mod druid;
 pub(crate) mod effects;
 pub(crate) mod extras;
 mod fault;
@@ -60,6 +61,7 @@ pub(crate) use annotations::{ANNOTATIONS, Annotation};
 pub(crate) use backup_place::BackupPlace;
 pub(crate) use backup_places::BackupPlaces;
 pub(crate) use conditions::{ConditionStatus, ConditionType, MemberReadiness, Reason};
+pub(crate) use druid::FINALIZER as DRUID_FINALIZER;
 pub(crate) use fault::Fault;
 pub(crate) use json::declaration::Effect;
 pub(crate) use json::field::Decode;
@@ -146,5 +148,3 @@ pub(crate) const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";
 /// Finalizer that delays the deletion of a joined Etcd until its members have left the shared
 /// cluster.
 pub(crate) const LEAVE_FINALIZER: &str = "etcd-warden.dev/leave";
-/// Finalizer of each Etcd that etcd-druid runs.
-pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";

@@ -35,7 +35,7 @@ pub(crate) mod catalogue;
 mod common;
 mod engine;
 mod finding;
-mod input;
+pub(crate) mod input;
 mod verdict;
 
 pub use catalogue::{Entry, Group, Kind};
@@ -53,5 +53,7 @@ pub(crate) use catalogue::{
 pub(crate) use common::types::wrong_type;
 pub(crate) use engine::{Setting, find, find_overrides, list_enforcers, still_enforced};
 pub(crate) use finding::{Finding, Findings, Override, RuleLevel, warning};
-pub(crate) use input::replicas::{REPLICAS, hibernated_size};
+pub(crate) use input::Joiner;
+pub(crate) use input::joins::PeerUrls;
+pub(crate) use input::replicas::{REPLICAS, hibernated_size, is_asleep, known_size};
 pub(crate) use input::{BOOTSTRAP, NAMESPACE};

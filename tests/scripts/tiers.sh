@@ -17,7 +17,7 @@ artifacts   | nightly | release  | Linux root go         |                     |
 essentials  | change  |          | Linux root go         | cluster             | a sample of model, smoke, scenarios and druid
 smoke       | full    | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
 scenarios   | nightly | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
-druid       | full    |          | Linux root go data    | cluster backup      | etcd-druid's own CRD and examples
+druid       | full    |          | Linux root go data    | webhook cluster backup | etcd-druid's own CRDs and examples, and a recording of its requests
 rollouts    | nightly | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
 apps        | nightly | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
 trials      | nightly | extras   | Linux root go         |                     | the safety promises under random actions, on real Kubernetes

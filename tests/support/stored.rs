@@ -1,7 +1,7 @@
 //! Etcds that a server knows, for fixtures and examples about more than one.
 
 use etcd_warden::etcd::{Etcd, Field};
-use etcd_warden::internal::admission::{Asked, Lookup, Stored};
+use etcd_warden::internal::admission::{Asked, Join, Lookup, Stored};
 use etcd_warden::internal::etcd::BackupPlace;
 use serde_json::Value;
 
@@ -12,7 +12,9 @@ pub struct Known(pub Vec<Value>);
 impl Stored for Known {
     fn etcd(&self, asked: &Asked<'_>) -> Lookup {
         let json = |etcd: &Value| {
-            (etcd["metadata"]["name"] == asked.name).then(|| etcd.to_string().into())
+            let is_asked = etcd["metadata"]["name"] == asked.name
+                && etcd["metadata"]["namespace"] == asked.namespace;
+            is_asked.then(|| etcd.to_string().into())
         };
         let found = self.0.iter().find_map(json);
         found.map_or_else(|| Lookup::NotYet("there is no such Etcd".to_owned()), Lookup::Found)
@@ -24,6 +26,16 @@ impl Stored for Known {
 
     fn with_backups_near(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
         self.find(|other| other.overlaps(place), except)
+    }
+
+    fn visit_joins(&self, visit: &mut dyn FnMut(&Join)) {
+        for etcd in &self.0 {
+            let json = etcd.to_string();
+            let namespace = etcd["metadata"]["namespace"].as_str().unwrap_or_default();
+            if let Some(join) = Join::from_etcd(&Etcd::parse(&json).expect("an Etcd"), namespace) {
+                visit(&join);
+            }
+        }
     }
 }
 

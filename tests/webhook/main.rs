@@ -11,12 +11,14 @@ mod joins;
 mod lint;
 mod overlaps;
 mod properties;
+mod recording;
 mod registration;
 mod reinvocation;
 mod render;
 mod review;
 mod scale;
 mod server;
+mod sources;
 mod specification;
 #[path = "../support/mod.rs"]
 mod support;

@@ -7,8 +7,7 @@ resource! {
     impl 'a;
     /// A member of the existing cluster.
     pub struct SourceMember<'a>, OwnedSourceMember = "an object with name and peerUrls" {
-        /// Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and not
-        /// "default".
+        /// Name of the member, as "etcdctl member list" shows it. An RFC 1123 label.
         #[effect(OfParent)]
         #[audit(ANY)]
         "name" => name: Text<'a>,

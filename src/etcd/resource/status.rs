@@ -5,7 +5,7 @@ use super::security::Binding;
 use super::source_member::{OwnedSourceMember, SourceMember};
 use super::tuning::{Autoscaled, Recommendation, Upgrade};
 use crate::etcd::json::fields::{owned, resource};
-use crate::etcd::json::scalar::Text;
+use crate::etcd::json::scalar::{Int32, Int64, Text};
 use crate::etcd::json::schema::Time;
 use crate::etcd::{
     BOOTSTRAPPED, ConditionStatus, ConditionType, Reason, SCALE_OPERATION_COMPLETE, SOURCES_LEFT,
@@ -31,18 +31,18 @@ resource! {
         /// this minor or the next.
         #[audit(KEY)]
         "clusterVersion" => cluster_version: Text<'a>?,
+        /// Generation of the spec that the controller has applied.
+        "observedGeneration" => observed_generation: Int64?,
+        /// Number of members with the present settings.
+        "currentReplicas" => current_replicas: Int32?,
+        /// Number of members that are ready.
+        "readyReplicas" => ready_replicas: Int32?,
     }
     unread {
-        /// Generation of the spec that the controller has applied.
-        "observedGeneration" => observed_generation: i64?,
         /// Whether the cluster has a quorum, and all members are as the spec wants them.
         "ready" => ready: bool?,
         /// Number of members that the StatefulSet should have.
         "replicas" => replicas: i32?,
-        /// Number of members with the present settings.
-        "currentReplicas" => current_replicas: i32?,
-        /// Number of members that are ready.
-        "readyReplicas" => ready_replicas: i32?,
         /// Labels of the pods, for /scale.
         "selector" => selector: String?,
         /// Deprecated: use selector.

@@ -13,6 +13,7 @@ mod status;
 
 pub(crate) use entry::entries;
 pub use entry::{Entry, Kind};
+pub(crate) use life::named_as_source;
 pub(crate) use object::{bare_keys, no_controller, not_allowed, overlapping_prefix};
 pub(crate) use page::Block;
 pub use page::{Page, Section};
@@ -46,9 +47,20 @@ pub(crate) const REVIEW_TYPO: &str = "review-typo";
 /// Id of the warning about a Scale that was validated without its Etcd.
 pub(crate) const SCALE_UNCHECKED: &str = "scale-unchecked";
 
-/// Ids of the warnings that only say what the server has done.
-pub(crate) const WITHOUT_LEVEL: [&str; 6] =
-    [CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO, SCALE_UNCHECKED];
+/// Id of the warning about an Etcd that another one names as its source. It has no level: if it
+/// could reject, anyone could keep an Etcd from being deleted by naming it.
+pub(crate) const NAMED_AS_SOURCE: &str = "named-as-source";
+
+/// Ids of the warnings that only inform, and so can't be raised or switched off.
+pub(crate) const WITHOUT_LEVEL: [&str; 7] = [
+    CANONICAL_URL,
+    MORE_WARNINGS,
+    NAMED_AS_SOURCE,
+    NOT_VALIDATED,
+    REVIEW_INCOMPLETE,
+    REVIEW_TYPO,
+    SCALE_UNCHECKED,
+];
 
 /// Ids of the warnings that only announce what an ordinary change is meant to do.
 pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];

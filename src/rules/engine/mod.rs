@@ -14,7 +14,7 @@ pub use levels::{Levels, SettingError};
 pub(crate) use levels::{Setting, list_enforcers, still_enforced};
 pub(crate) use overrides::find_overrides;
 
-use super::catalogue::PROTECTION_LOWERED;
+use super::catalogue::{PROTECTION_LOWERED, named_as_source};
 use super::finding::{EffectiveLevels, Finding, Findings, Override, Report};
 use super::input::{Change, Settings, View};
 use crate::etcd::{LEAVE_FINALIZER, Operator};
@@ -78,11 +78,8 @@ pub(crate) fn find(
 
     let new_etcd = without_ignored_fields(new);
     let old_etcd = old.map(without_ignored_fields);
-    let new = &View {
-        backup_place_of: new.backup_place_of.clone(),
-        ..View::new(&new_etcd, new.namespace)
-    };
-    let old = old_etcd.as_ref().map(|old| View::new(old, new.namespace));
+    let new = &new.with_etcd(&new_etcd);
+    let old = old.zip(old_etcd.as_ref()).map(|(view, etcd)| view.with_etcd(etcd));
 
     let druid_request = match (request, &old) {
         (Request::UpdateScale { .. }, Some(old)) => Request::UpdateScale { old, new },
@@ -120,6 +117,9 @@ fn run_catalogue(
             let change = change(old, new);
             let mut found = rules::check_update(&change);
             found.all.extend(warnings::check_update(&change));
+            if !found.rejects() {
+                found.all.extend(named_as_source(old, Some(&change)));
+            }
             found
         }
         Request::UpdateStatus { old, new } => rules::check_status(&change(old, new), report),
@@ -129,6 +129,7 @@ fn run_catalogue(
             // A rejected deletion has no effects to warn about.
             if !found.rejects() {
                 found.all.extend(warnings::check_deletion(old, settings));
+                found.all.extend(named_as_source(old, None));
             }
             found
         }

@@ -40,8 +40,8 @@ pub(crate) fn find_overrides(
         let removed = |key: &str| Some(key) != kept && present.iter().any(|it| it.name == key);
         let old_etcd = old.map(|old| without_annotations(old.etcd, removed));
         let new_etcd = without_annotations(new.etcd, removed);
-        let old = old_etcd.as_ref().map(|old| View::new(old, new.namespace));
-        let new = &View::new(&new_etcd, new.namespace);
+        let old = old.zip(old_etcd.as_ref()).map(|(view, etcd)| view.with_etcd(etcd));
+        let new = &new.with_etcd(&new_etcd);
 
         let request = match (request, &old) {
             (Request::Delete(_), _) => Request::Delete(new),

@@ -1,5 +1,6 @@
 //! An update of an object.
 
+use super::hash::HashSet;
 use super::settings::Settings;
 use super::view::{View, items};
 use crate::etcd::effects::{ClusterFacts, Edit, Effects, effects};
@@ -89,6 +90,15 @@ impl<'a> Change<'a> {
     /// Whether etcd-druid runs the cluster. The release of etcd-druid isn't known.
     pub(crate) fn is_run_by_druid(&self) -> bool {
         self.settings.operator() == Operator::Druid && self.old.is_run_by_druid()
+    }
+
+    /// Lists the addresses of externally managed members that the update drops.
+    pub(crate) fn dropped_addresses(&self) -> Vec<&'a str> {
+        if !self.old.has_external_members() {
+            return Vec::new();
+        }
+        let kept: HashSet<&str> = self.new.external_addresses().collect();
+        self.old.external_addresses().filter(|address| !kept.contains(address)).collect()
     }
 
     /// Whether the cluster has members. A manifest from Git has no status, so `spec.replicas`

@@ -10,6 +10,7 @@ pub(super) mod compaction;
 pub(super) mod embedded;
 pub(super) mod etcd_settings;
 pub(super) mod hash;
+pub(super) mod joins;
 pub(super) mod node;
 pub(super) mod own_names;
 pub(super) mod ports;
@@ -24,9 +25,10 @@ pub(super) mod source_edits;
 mod view;
 
 pub(crate) use change::Change;
+pub use joins::Join;
 pub use settings::Settings;
 pub use view::View;
-pub(crate) use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt};
+pub(crate) use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, Joiner, PEER_TLS, UrlAt};
 pub(super) use view::{by_address, items};
 
 /// Paths of the fields that several rules name.

@@ -8,7 +8,7 @@ use crate::etcd::annotations::HIBERNATED_REPLICAS;
 /// The field that a Scale changes.
 pub(crate) const REPLICAS: &str = "spec.replicas";
 
-/// Returns the number of members that a hibernated cluster's annotation has noted, or 0.
+/// Returns the number of members that the annotation has noted, or 0.
 pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
     view.annotation(HIBERNATED_REPLICAS).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
@@ -21,12 +21,44 @@ pub(crate) struct KnownSize {
     pub(crate) source: &'static str,
 }
 
+/// Returns the size of the cluster. Until etcd-druid has applied the spec, that is the largest size
+/// on record, since its member list may be too short.
 pub(crate) fn known_size(view: &View<'_>) -> KnownSize {
     let listed = view.status().map_or(0, Status::member_count);
-    if listed == 0 {
-        return KnownSize { members: hibernated_size(view), source: HIBERNATED_REPLICAS };
+    let listed = i64::try_from(listed).unwrap_or(i64::MAX);
+    let mut size = KnownSize { members: listed, source: "status.members" };
+    let mut raise = |members: i64, source: &'static str| {
+        if members > size.members {
+            size = KnownSize { members, source };
+        }
+    };
+
+    let awaits_druid = view.awaits_druid();
+    let is_hibernated_by_druid = view.replicas() == Some(0) && view.is_run_by_druid();
+    if listed == 0 || awaits_druid || is_hibernated_by_druid {
+        raise(hibernated_size(view), HIBERNATED_REPLICAS);
     }
-    KnownSize { members: i64::try_from(listed).unwrap_or(i64::MAX), source: "status.members" }
+    if awaits_druid {
+        raise(count_pods(view), "the pods in its status");
+    }
+    size
+}
+
+/// Counts the pods that the status reports. During a rollout, either number lacks some.
+fn count_pods(view: &View<'_>) -> i64 {
+    let Some(status) = view.status() else { return 0 };
+    status.current_replicas.number().max(status.ready_replicas.number()).unwrap_or(0)
+}
+
+/// Whether the members are stopped: the Etcd is hibernated, or etcd-druid hasn't woken it yet.
+pub(crate) fn is_asleep(view: &View<'_>) -> bool {
+    let has_started = count_pods(view) > 0 || view.status().is_some_and(|it| it.member_count() > 0);
+    view.replicas() == Some(0) || (view.awaits_druid() && hibernated_size(view) > 0 && !has_started)
+}
+
+/// Whether an update lowers `replicas`, but not to 0.
+pub(crate) fn scales_in(old: &View<'_>, new: &View<'_>) -> bool {
+    new.replicas() > Some(0) && new.replicas() < old.replicas()
 }
 
 /// Whether a hibernated cluster wakes with the members that it had.

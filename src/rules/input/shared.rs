@@ -1,8 +1,9 @@
 //! The shared cluster that an Etcd is part of, and how a deletion affects that cluster.
 
+use super::joins::{are_sources_removed, count_sources_in_namespace};
+use super::replicas::known_size;
 use super::settings::Settings;
-use super::view::{View, items};
-use crate::etcd::annotations::SOURCES_REMOVED;
+use super::view::{Joiner, View, items};
 use crate::etcd::{
     ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Operator, Snapshot, Status,
     Text,
@@ -11,12 +12,16 @@ use crate::etcd::{
 /// The numbers of voters in a shared cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SharedCluster {
-    /// Number of members that don't belong to this Etcd.
+    /// Number of members that don't belong to this Etcd, and aren't known to stop.
     pub(crate) sources: usize,
+    /// Number of members of other Etcds that don't run, and still count in the quorum.
+    pub(crate) stopped: usize,
     /// Number of this Etcd's own members.
     pub(crate) targets: usize,
     /// Whom the other members belong to.
     pub(crate) others: OtherVoters,
+    /// Whether the status allows several sizes, of which these are the worst for the quorum.
+    pub(crate) is_worst_case: bool,
 }
 
 /// Whose members vote next to this Etcd's own.
@@ -35,7 +40,34 @@ impl SharedCluster {
     /// Returns the shared cluster that an Etcd is part of, or may be part of while its join isn't
     /// complete.
     pub(crate) fn from_view(view: &View<'_>) -> Option<Self> {
-        Self::from_status(view).or_else(|| Self::while_joining(view))
+        let own_join = Self::from_status(view).or_else(|| Self::while_joining(view));
+        if view.proved_joiners().next().is_none() {
+            return own_join;
+        }
+
+        let mut shared = own_join.unwrap_or_else(|| Self::new(view, 0, OtherVoters::Joiners));
+        shared.others = OtherVoters::Joiners;
+        for joiner in view.proved_joiners() {
+            if joiner.is_hibernated {
+                shared.stopped += joiner.voters;
+            } else {
+                shared.sources += joiner.voters;
+            }
+
+            // A member that the joiner doesn't name has left, or was added later.
+            shared.is_worst_case |= joiner.named_members < shared.targets;
+        }
+        Some(shared)
+    }
+
+    fn new(view: &View<'_>, sources: usize, others: OtherVoters) -> Self {
+        // After a scale-in or a hibernation, members keep their votes until they have left the
+        // cluster.
+        let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
+        let listed = replicas.max(view.status().map_or(0, Status::member_count));
+        let unlisted = if view.awaits_druid() { known_size(view).members } else { 0 };
+        let targets = listed.max(usize::try_from(unlisted).unwrap_or(0));
+        Self { sources, stopped: 0, targets, others, is_worst_case: targets > listed }
     }
 
     /// Returns the shared cluster of an Etcd that has joined a source, or that other Etcds have
@@ -65,12 +97,20 @@ impl SharedCluster {
             }
             _ => OtherVoters::Joined,
         };
-        let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
+        if sources == 0 {
+            return None;
+        }
 
-        // After a scale-in or a hibernation, members keep their votes until they have left the
-        // cluster.
-        let targets = replicas.max(status.member_count());
-        (sources > 0).then_some(Self { sources, targets, others })
+        let shared = Self::new(view, sources, others);
+        if shared.loses_quorum() || !view.awaits_druid() {
+            return Some(shared);
+        }
+
+        // etcd-druid prunes the record only after it has removed the last of the members that the
+        // spec no longer lists.
+        let staying = view.members.len().clamp(1, sources);
+        let during_removal = Self { sources: staying, is_worst_case: true, ..shared };
+        Some(if during_removal.loses_quorum() { during_removal } else { shared })
     }
 
     fn while_joining(view: &View<'_>) -> Option<Self> {
@@ -79,11 +119,38 @@ impl SharedCluster {
             return None;
         }
         let sources = view.bootstrap()?.members.get().map_or(0, Vec::len);
-        Some(Self { sources, targets, others: OtherVoters::Joined })
+        let others = OtherVoters::Joined;
+        Some(Self { sources, stopped: 0, targets, others, is_worst_case: false })
+    }
+
+    /// Returns the cluster as the deletion of the Etcd's namespace leaves it: the other members in
+    /// that namespace stop too. Returns `None` if the whole cluster is in the namespace.
+    pub(crate) fn without_namespace(self, view: &View<'_>) -> Option<Self> {
+        if view.status().is_some_and(|status| status.other_voters.is_set()) {
+            return Some(self);
+        }
+
+        let count = |is_wanted: fn(&Joiner) -> bool| -> usize {
+            let inside = view.proved_joiners().filter(|it| it.namespace == view.namespace);
+            inside.filter(|joiner| is_wanted(joiner)).map(|joiner| joiner.voters).sum()
+        };
+        let has_sources = Self::from_status(view).or_else(|| Self::while_joining(view)).is_some();
+        let own_sources = if has_sources { count_sources_in_namespace(view) } else { 0 };
+        let stopping = self.sources.min(own_sources + count(|joiner| !joiner.is_hibernated));
+
+        let sources = self.sources - stopping;
+        let stopped_outside = self.stopped - count(|joiner| joiner.is_hibernated);
+        let stopped = self.stopped + stopping;
+        (sources + stopped_outside > 0).then_some(Self { sources, stopped, ..self })
     }
 
     pub(crate) fn quorum(self) -> usize {
-        usize::midpoint(self.sources, self.targets) + 1
+        usize::midpoint(self.sources + self.stopped, self.targets) + 1
+    }
+
+    /// Whether the cluster keeps its quorum while one more member restarts.
+    pub(crate) fn can_spare_a_voter(self) -> bool {
+        self.sources + self.targets > self.quorum()
     }
 
     /// Whether the other members alone would be fewer than the quorum of the shared cluster.
@@ -97,11 +164,6 @@ fn is_recorded_source(record: Option<&Snapshot<'_>>, voter: &Field<Text<'_>>) ->
     items(&record.members).any(|(_, member)| member.name.text() == voter.text())
 }
 
-/// Whether the user says that the members of the source were removed by hand.
-pub(crate) fn are_sources_removed(view: &View<'_>) -> bool {
-    view.annotation(SOURCES_REMOVED) == Some("true")
-}
-
 /// Whether the members of the source have left after the join, whatever the spec still lists.
 /// etcd-warden's controller sees that by itself, and ignores the annotation.
 pub(crate) fn are_sources_gone(view: &View<'_>, operator: Operator) -> bool {
@@ -113,16 +175,13 @@ pub(crate) fn allows_quorum_loss(view: &View<'_>) -> bool {
     view.annotation(ALLOW_QUORUM_LOSS) == Some("true")
 }
 
-/// Returns the shared cluster that would lose its quorum if the Etcd were deleted. Returns `None`
-/// if an annotation allows the loss, or if the Etcd is terminating already.
-pub(crate) fn quorum_lost_by_deletion(
-    view: &View<'_>,
-    settings: &Settings,
-) -> Option<SharedCluster> {
+/// Returns the shared cluster whose quorum the Etcd's deletion must keep. Returns `None` if an
+/// annotation allows the loss, or if the Etcd is terminating already.
+pub(crate) fn guarded_on_deletion(view: &View<'_>, settings: &Settings) -> Option<SharedCluster> {
     if view.is_terminating() || allows_quorum_loss(view) {
         return None;
     }
-    left_behind(view, settings).filter(|shared| shared.loses_quorum())
+    left_behind(view, settings)
 }
 
 /// Returns the shared cluster whose member list would keep the Etcd's members after its deletion.

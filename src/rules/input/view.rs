@@ -39,6 +39,30 @@ pub struct View<'a> {
     pub(crate) backup_place_of: Option<String>,
     /// Whether a deletion asks to keep the objects of the Etcd.
     pub(crate) is_orphaning: bool,
+    /// The stored Etcds that name members of this Etcd as their source, if the caller has looked for
+    /// such Etcds.
+    pub(crate) joiners: Vec<Joiner>,
+}
+
+/// A stored Etcd that names members of another Etcd as its source.
+#[derive(Clone, Debug)]
+pub(crate) struct Joiner {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    /// Number of its own members.
+    pub(crate) voters: usize,
+    pub(crate) is_hibernated: bool,
+    /// Whether its status shows the join. Anyone can write a spec that names another's Etcd.
+    pub(crate) is_proved: bool,
+    /// Number of the other Etcd's members that it names.
+    pub(crate) named_members: usize,
+}
+
+/// Formats the namespace and the name.
+impl fmt::Display for Joiner {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}/{}", self.namespace, self.name)
+    }
 }
 
 /// A URL and its place in the manifest.
@@ -116,6 +140,7 @@ impl<'a> View<'a> {
             advertised_urls: Vec::new(),
             backup_place_of: None,
             is_orphaning: false,
+            joiners: Vec::new(),
         };
 
         if let Some(bootstrap) = view.bootstrap() {
@@ -124,6 +149,16 @@ impl<'a> View<'a> {
 
         view.read_advertised();
         view
+    }
+
+    /// Prepares a variant of the same object, and keeps what the caller has looked up.
+    pub(crate) fn with_etcd<'v>(&'v self, etcd: &'v Etcd<'v>) -> View<'v> {
+        View {
+            backup_place_of: self.backup_place_of.clone(),
+            is_orphaning: self.is_orphaning,
+            joiners: self.joiners.clone(),
+            ..View::new(etcd, self.namespace)
+        }
     }
 
     fn read_bootstrap(&mut self, bootstrap: &'a Bootstrap<'a>) {
@@ -269,6 +304,19 @@ impl<'a> View<'a> {
         self.has_finalizer(DRUID_FINALIZER)
             || (self.status().is_some_and(is_written_by_druid)
                 && !self.has_finalizer(LEAVE_FINALIZER))
+    }
+
+    /// Whether etcd-druid has yet to apply the spec. Its `status.members` follows the spec all the
+    /// same, and so proves nothing.
+    pub(crate) fn awaits_druid(&self) -> bool {
+        let generation = self.etcd.metadata.get().and_then(|it| it.generation.number());
+        let observed = self.status().and_then(|status| status.observed_generation.number());
+        observed.is_some() && observed < generation && self.is_run_by_druid()
+    }
+
+    /// Lists the stored Etcds whose status shows that they have joined this Etcd.
+    pub(crate) fn proved_joiners(&self) -> impl Iterator<Item = &Joiner> {
+        self.joiners.iter().filter(|joiner| joiner.is_proved)
     }
 
     /// Whether the object is terminating, which the deletion timestamp shows.

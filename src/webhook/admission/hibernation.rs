@@ -1,41 +1,50 @@
-//! Keeps the number of members in an annotation while etcd-druid hibernates a cluster, since
-//! etcd-druid empties `status.members`.
+//! Keeps the number of members in an annotation while etcd-druid's status may not show it: from the
+//! first decrease of `replicas` until etcd-druid has applied a spec with running members.
 
 use json_patch::PatchOperation;
 
 use super::annotate::annotate;
+use crate::etcd::Etcd;
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
-use crate::etcd::{Etcd, Status};
-use crate::rules::{View, hibernated_size};
+use crate::rules::{View, hibernated_size, is_asleep, known_size};
+
+/// What becomes of the annotation.
+enum Note {
+    Keep,
+    Write(i64),
+    Remove,
+}
 
 /// Writes or removes the annotation of an updated object, and returns the operation that does the
 /// same.
 pub(super) fn note_size(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<PatchOperation> {
-    let replicas = new.spec.get()?.replicas.number()?;
-    if replicas > 0 {
-        return annotate(new, HIBERNATED_REPLICAS, None);
+    match choose_note(&View::new(new, ""), &View::new(old, ""))? {
+        Note::Keep => None,
+        Note::Write(size) => annotate(new, HIBERNATED_REPLICAS, Some(size.to_string())),
+        Note::Remove => annotate(new, HIBERNATED_REPLICAS, None),
     }
-    let size = size_to_note(new, old)?;
-    annotate(new, HIBERNATED_REPLICAS, Some(size.to_string()))
 }
 
-/// Returns the size for the annotation of a hibernated Etcd, or `None` if the annotation doesn't
-/// change.
-fn size_to_note(new: &Etcd<'_>, old: &Etcd<'_>) -> Option<i64> {
-    let new = View::new(new, "");
-    let old = View::new(old, "");
-
-    // After `kubectl scale`, which can't annotate, the status still has the members until
-    // etcd-druid reconciles.
-    let listed = i64::try_from(old.status().map_or(0, Status::member_count)).ok()?;
-    let size = match old.replicas()? {
-        0 if new.annotation(HIBERNATED_REPLICAS).is_some() => return None,
-        0 => listed.max(hibernated_size(&old)),
-        running => running.max(listed),
-    };
-
-    if !old.is_run_by_druid() || size <= 0 || size == hibernated_size(&new) {
-        return None;
+fn choose_note(new: &View<'_>, old: &View<'_>) -> Option<Note> {
+    let replicas = new.replicas()?;
+    if !old.is_run_by_druid() {
+        return Some(if replicas > 0 { Note::Remove } else { Note::Keep });
     }
-    Some(size)
+
+    // `kubectl scale` can't annotate, so any later update makes up for it.
+    let old_replicas = old.replicas()?;
+    let size = old_replicas.max(known_size(old).members);
+    let is_pending = replicas < old_replicas || old.awaits_druid();
+    let is_needed = replicas == 0 || is_asleep(old) || (is_pending && replicas < size);
+    if !is_needed {
+        return Some(Note::Remove);
+    }
+
+    // A person may correct the number.
+    let is_by_person = replicas == old_replicas && new.annotation(HIBERNATED_REPLICAS).is_some();
+    let size = if is_asleep(old) { known_size(old).members } else { size };
+    if is_by_person || size <= 0 || size == hibernated_size(new) {
+        return Some(Note::Keep);
+    }
+    Some(Note::Write(size))
 }

@@ -1,5 +1,7 @@
-//! Looks up the Etcd that a Scale belongs to, and validates the Scale as an update of that Etcd.
+//! Looks up stored Etcds: those that have joined an Etcd, and the one that a Scale belongs to. A
+//! Scale is validated as an update of that Etcd.
 
+use std::cell::LazyCell;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -8,7 +10,10 @@ use super::case::UpdatePair;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
-use crate::rules::{Findings, REPLICAS, Request, RuleLevel, SCALE_UNCHECKED, View, warning};
+use crate::rules::input::Join;
+use crate::rules::{
+    Findings, Joiner, PeerUrls, REPLICAS, Request, RuleLevel, SCALE_UNCHECKED, View, warning,
+};
 
 /// Provides the stored Etcds that this process knows.
 pub trait Stored: Debug + Send + Sync {
@@ -24,6 +29,23 @@ pub trait Stored: Debug + Send + Sync {
     fn with_backups_near(&self, _place: &BackupPlace, _except: (&str, &str)) -> Option<String> {
         None
     }
+
+    /// Calls `visit` with the join of each Etcd that names a source.
+    fn visit_joins(&self, _visit: &mut dyn FnMut(&Join)) {}
+}
+
+/// Prepares a stored Etcd for the rules, with the Etcds that name it as their source.
+pub(super) fn with_joiners<'a>(mut view: View<'a>, stored: Option<&dyn Stored>) -> View<'a> {
+    let Some(stored) = stored else { return view };
+    // Most clusters have no join, and so need no URLs.
+    let urls = LazyCell::new(|| PeerUrls::from_view(&view));
+    let mut joiners: Vec<Joiner> = Vec::new();
+    stored.visit_joins(&mut |join| {
+        joiners.extend(urls.as_ref().and_then(|urls| join.as_joiner_of(urls)));
+    });
+
+    view.joiners = joiners;
+    view
 }
 
 /// The Etcd to look up.
@@ -54,6 +76,7 @@ pub(super) fn validate_scale(
     change: &UpdatePair<'_>,
     namespace: &str,
     stored: Option<&str>,
+    others: Option<&dyn Stored>,
     validate: impl Fn(&Request<'_>) -> Findings,
 ) -> Result<Findings, Rejection> {
     let (Some(stored), Some(old), Some(new)) =
@@ -69,7 +92,7 @@ pub(super) fn validate_scale(
 
     let old = with_replicas(etcd.clone(), old);
     let new = with_replicas(etcd, new);
-    let old = View::new(&old, namespace);
+    let old = with_joiners(View::new(&old, namespace), others);
     let new = View::new(&new, namespace);
 
     let mut found = validate(&Request::Update { old: &old, new: &new });

@@ -10,7 +10,7 @@ use super::ownership::move_ownership;
 use super::policy::{Audited, Enforcement, Policy};
 use super::prepare::{is_conflict, prepare};
 use super::review::{Body, NoReview, Request};
-use super::stored::{Stored, look_up, validate_scale};
+use super::stored::{Stored, look_up, validate_scale, with_joiners};
 use super::typed;
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use crate::rules::{self, Finding, Findings, View};
@@ -104,17 +104,19 @@ fn run_rules(
     Ok(match case {
         Case::Create(new) => check_write(view(new), None, context, policy, stored),
         Case::Update(UpdatePair { old, new }) => {
-            check_write(view(new), Some(&view(old)), context, policy, stored)
+            let old = with_joiners(view(old), stored);
+            check_write(view(new), Some(&old), context, policy, stored)
         }
         Case::UpdateStatus(UpdatePair { old, new }) => {
             check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {
-            validate_scale(change, &context.namespace, context.scaled.as_deref(), check_request)?
+            let scaled = context.scaled.as_deref();
+            validate_scale(change, &context.namespace, scaled, stored, check_request)?
         }
         Case::Delete(old) => {
             let old = View { is_orphaning: context.is_orphaning, ..view(old) };
-            check_request(&rules::Request::Delete(&old))
+            check_request(&rules::Request::Delete(&with_joiners(old, stored)))
         }
     })
 }

@@ -19,6 +19,7 @@ use tokio::sync::watch;
 use super::watched::WatchedEtcd;
 use crate::etcd::{BackupPlace, BackupPlaces};
 use crate::rules::RuleLevel;
+use crate::rules::input::Join;
 use crate::webhook::admission::{Asked, Lookup, Neighbours, Policy, Stored};
 
 /// What to do if an Etcd isn't in the cache.
@@ -135,6 +136,8 @@ struct CachedEtcds {
     bytes: usize,
     /// The keys of the Etcds that there was no room for.
     left_out: HashSet<String>,
+    /// The keys of the Etcds that name a source, which are few.
+    joiners: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -145,6 +148,8 @@ struct CachedEtcd {
     json: Option<Arc<str>>,
     /// Where the Etcd's backups are.
     backups: Option<BackupPlace>,
+    /// The source that the Etcd names.
+    join: Option<Join>,
     /// The rules that the Etcd breaks regardless of other Etcds, or `None` if the Etcd wasn't
     /// checked.
     broken: Option<BrokenRules>,
@@ -161,7 +166,9 @@ impl CachedEtcd {
 
     /// Returns the bytes that count for the limit of the cache.
     fn bytes(&self) -> usize {
-        self.json.as_deref().map_or(0, str::len) + self.broken.as_deref().map_or(0, size_of_val)
+        self.json.as_deref().map_or(0, str::len)
+            + self.join.as_ref().map_or(0, Join::bytes)
+            + self.broken.as_deref().map_or(0, size_of_val)
     }
 }
 
@@ -210,6 +217,7 @@ impl Etcds {
             version: watched.version().to_owned(),
             json: json.map(Arc::from),
             backups: watched.backup_place(),
+            join: watched.join(),
             broken: json.and_then(|json| self.find_broken_rules(watched, json)),
         }
     }
@@ -402,6 +410,9 @@ impl CachedEtcds {
         }
 
         self.bytes += bytes;
+        if entry.join.is_some() {
+            self.joiners.insert(key(namespace, name));
+        }
         self.entries.insert(key(namespace, name), entry);
     }
 
@@ -409,6 +420,7 @@ impl CachedEtcds {
         let Some((namespace, name)) = watched.key() else { return };
         let key = key(namespace, name);
         self.left_out.remove(&key);
+        self.joiners.remove(&key);
         if let Some(entry) = self.entries.remove(&key) {
             self.bytes -= entry.bytes();
         }
@@ -466,6 +478,11 @@ impl Stored for Etcds {
 
     fn with_backups_near(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
         self.find_by_backups(except, |other| other.overlaps(place))
+    }
+
+    fn visit_joins(&self, visit: &mut dyn FnMut(&Join)) {
+        let kept = &self.read().kept;
+        kept.joiners.iter().filter_map(|key| kept.entries.get(key)?.join.as_ref()).for_each(visit);
     }
 }
 

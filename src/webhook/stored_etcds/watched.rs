@@ -13,6 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::base::util::raw_json::RawJson;
 use crate::etcd::{self, BackupPlace, Etcd, Metadata, Spec, Status};
+use crate::rules::input::Join;
 
 /// An object from a watch.
 #[derive(Clone, Debug, Default)]
@@ -56,6 +57,11 @@ impl WatchedEtcd {
 
     pub(crate) fn json(&self) -> &str {
         &self.json
+    }
+
+    /// Returns what the Etcd says about the cluster that it joins.
+    pub(super) fn join(&self) -> Option<Join> {
+        Join::from_etcd(&Etcd::parse(&self.json)?, self.metadata.namespace.as_deref()?)
     }
 
     /// Returns where the Etcd's backups are.

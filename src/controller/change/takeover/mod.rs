@@ -24,10 +24,8 @@ use crate::controller::way_out::Stall;
 use crate::etcd::ConditionType;
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 
+pub(crate) use crate::etcd::DRUID_FINALIZER;
 pub(crate) use checks::TakeoverCheck;
-
-/// etcd-druid's finalizer, on Etcds and on their Secrets.
-pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 
 /// The reason of the condition `TakenOver`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::EnumIter)]

@@ -8,7 +8,7 @@ const MEMBER_NAME: &str = "spec.etcd.bootstrapWithExistingCluster.members[].name
 pub(super) fn validations() -> Vec<Validation> {
     let mut all = vec![required(), name(), member_name_prefix(), member_name_length()];
     all.extend(labels());
-    all.extend([bootstrap_member_name(), bootstrap_member_name_default()]);
+    all.push(bootstrap_member_name());
     all
 }
 
@@ -121,17 +121,5 @@ fn bootstrap_member_name() -> Validation {
         matches("self", "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"),
         " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a \
          letter or a digit. Rename the member at the source (restart it with another --name)",
-    )
-}
-
-fn bootstrap_member_name_default() -> Validation {
-    Validation::new(
-        "bootstrap-member-name-default",
-        MEMBER_NAME,
-        "self != 'default'",
-        literal(
-            "\"default\" is etcd's name for a member that was started without one, so several \
-             members can have it. Restart the source member with its own --name",
-        ),
     )
 }

@@ -1,9 +1,11 @@
 //! Edits of the source cluster after the join, and what a join leaves unused.
 
 use crate::base::text::phrase::{Phrase, bare, phrase, quote, value};
+use crate::etcd::druid;
+use crate::rules::common::reconciliation::announce_wait_for_druid;
 use crate::rules::finding::{Report, WarningCollector, invalid, warning};
 use crate::rules::input::hash::{HashMap, HashSet};
-use crate::rules::input::shared::are_sources_gone;
+use crate::rules::input::shared::{SharedCluster, are_sources_gone};
 use crate::rules::input::source_edits::{describe_endpoints_edit, describe_members_edit};
 use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address};
 
@@ -66,12 +68,23 @@ pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollect
 
     let is_edited =
         describe_members_edit(change).is_some() || describe_endpoints_edit(change).is_some();
-    if is_edited && !do_sources_leave(change) {
-        warnings.announce(warning(
-            BOOTSTRAP,
-            "the join is complete: an edit of bootstrapWithExistingCluster has no effect",
-        ));
+    if !is_edited || do_sources_leave(change) {
+        return;
     }
+
+    let effect = if !change.is_run_by_druid() || change.new.replicas() == Some(0) {
+        "has no effect".into()
+    } else if SharedCluster::from_view(change.old).is_some_and(|shared| !shared.can_spare_a_voter())
+    {
+        let outage = "the cluster has no quorum meanwhile";
+        phrase!("changes no member, but {}, and {}", druid::RESTARTS_FOR_SOURCE, outage)
+    } else {
+        phrase!("changes no member, but {}", druid::RESTARTS_FOR_SOURCE)
+    };
+    let effect =
+        phrase!("the join is complete: an edit of bootstrapWithExistingCluster {}", effect);
+    warnings.announce(warning(BOOTSTRAP, effect));
+    announce_wait_for_druid(change, BOOTSTRAP, warnings);
 }
 
 pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector) {
@@ -96,14 +109,10 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
         let draft = warning(BOOTSTRAP, phrase!("{}: {}", effect, names));
         warnings.announce_with_advice(draft.fix(advice));
     } else if change.is_run_by_druid() {
-        let (members, otherwise) = if is_one {
-            ("this member", "it stays a voter")
-        } else {
-            ("these members", "they stay voters")
-        };
+        let otherwise = if is_one { "it stays a voter" } else { "they stay voters" };
         let effect = phrase!(
-            "etcd-druid 0.39 and later remove {} from the cluster: {}. Under earlier releases {}",
-            members,
+            "{}: {}. Under earlier releases {}",
+            druid::REMOVES_SOURCE_MEMBERS,
             names,
             otherwise
         );
@@ -116,6 +125,7 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
         };
         warnings.announce(warning(BOOTSTRAP, effect));
     }
+    announce_wait_for_druid(change, BOOTSTRAP, warnings);
 }
 
 pub(super) fn backup_not_restored(view: &View<'_>, warnings: &mut WarningCollector) {

@@ -60,23 +60,21 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, settings: &Settings, report
     }
 }
 
-/// Checks that no source member is called `default`.
-pub(super) fn bootstrap_member_name_default(
-    view: &View<'_>,
-    settings: &Settings,
-    report: &mut Report,
-) {
-    for (index, name) in source_names(view).filter(|(_, name)| *name == "default") {
-        let problem = "is etcd's name for a member that was started without one, so several \
-                       members can have it";
-        let fix = if settings.operator() == Operator::Druid {
-            "restart the source member with its own --name, and write that"
-        } else {
-            "write any other label: the controller recognises the member by its peer URLs"
-        };
-        report
-            .add(invalid(name_field(index), name).because(problem).fix(fix).if_kept(KEEP_NAME_FIX));
-    }
+/// Warns of the only source member that is called `default`. Two break `bootstrap-member-name-unique`.
+pub(super) fn bootstrap_member_name_default(view: &View<'_>, warnings: &mut WarningCollector) {
+    let mut named = source_names(view).filter(|(_, name)| *name == "default");
+    let (Some((index, _)), None) = (named.next(), named.next()) else { return };
+
+    let problem = "\"default\" is etcd's name for every member that was started without one";
+    let fix = match warnings.operator {
+        Operator::Druid => {
+            "if a second member has it (etcdctl member list), restart that one with its own --name"
+        }
+        Operator::Warden => {
+            "list every member (etcdctl member list), and write another label for each further one"
+        }
+    };
+    warnings.add(warning(name_field(index), problem).fix(fix));
 }
 
 /// Checks that no two source members have the same name.

@@ -40,12 +40,6 @@ pub(super) const RULES: &[Rule] = &[
         "A source member's name must be an RFC 1123 label.",
     ),
     rule!(
-        "bootstrap-member-name-default",
-        &[Object(member_names::bootstrap_member_name_default)],
-        "A source member can't be named `default`, since etcd gives that name to every member \
-         without one.",
-    ),
-    rule!(
         "bootstrap-member-name-unique",
         &[Object(member_names::bootstrap_member_name_unique)],
         "Source members must have different names.",
@@ -187,6 +181,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "etcd-druid's CRD rejects the name of a member that the spec lists.",
     ),
     warning!(
+        "bootstrap-member-name-default",
+        On::Object(member_names::bootstrap_member_name_default),
+        "A source member is named `default`, as etcd names every member without a name.",
+    ),
+    warning!(
         "host-underscore",
         On::Object(urls::host_underscore),
         "A host of the existing cluster has an underscore."
@@ -199,8 +198,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "edit-after-join",
         On::Changed(after_join::edit_after_join),
-        "`members` or `clientEndpoints` change after the join, which has no effect, except that \
-         members can be removed.",
+        "`members` or `clientEndpoints` change after the join, and no member is removed.",
     ),
     warning!(
         "leave-source",

@@ -7,7 +7,7 @@ use crate::etcd::{
 };
 use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
 use crate::rules::input::shared::{
-    SharedCluster, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
+    SharedCluster, guarded_on_deletion, is_protected, leaves_first, left_behind,
 };
 use crate::rules::input::{NAME, Settings, View, items};
 
@@ -82,14 +82,17 @@ pub(super) fn dead_members_remain(
     settings: &Settings,
     warnings: &mut WarningCollector,
 ) {
-    let is_rejected = quorum_lost_by_deletion(view, settings).is_some();
-    if view.is_terminating() || left_behind(view, settings).is_none() || is_rejected {
+    let Some(shared) = left_behind(view, settings) else { return };
+    let is_rejected = guarded_on_deletion(view, settings).is_some_and(SharedCluster::loses_quorum);
+    if view.is_terminating() || is_rejected {
         return;
     }
 
-    let members = view.status().into_iter().flat_map(|status| items(&status.members));
-    let names: Vec<Phrase> =
-        members.filter_map(|(_, member)| member.name.text()).map(bare).collect();
+    let mut names: Vec<Phrase> = Vec::new();
+    if !shared.is_worst_case {
+        let members = view.status().into_iter().flat_map(|status| items(&status.members));
+        names.extend(members.filter_map(|(_, member)| member.name.text()).map(bare));
+    }
     let (effect, them) = match names.len() {
         1 => ("a dead member remains in the shared cluster's list", "it"),
         _ => ("dead members remain in the shared cluster's list", "them"),

@@ -6,12 +6,15 @@ mod image;
 mod immutable;
 mod quorum;
 mod replicas;
+mod source;
 mod takeover;
 
 use super::row::Check::{Changed, Deleted, Frozen, Object};
 use super::row::{Group, Rule, WarningCheck as On, WarningRule, rule, warning};
 use crate::etcd::Effect;
 use crate::rules::common::effects::announce;
+
+pub(crate) use source::named_as_source;
 
 const GROUP: Group = Group::Life;
 
@@ -64,6 +67,12 @@ pub(super) const RULES: &[Rule] = &[
          quorum.",
     )
     .beyond_crd("CEL sees no annotations, so it can't know whether the quorum may be lost"),
+    rule!(
+        "joined-scale-in",
+        &[Changed(quorum::joined_scale_in)],
+        "Under etcd-druid, an Etcd that others have joined can't remove members.",
+    )
+    .beyond_crd("CEL sees only one object"),
     rule!(
         "joined-delete",
         &[Deleted(quorum::joined_delete)],
@@ -130,6 +139,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "An Etcd is deleted during its join, before its members have reported.",
     ),
     warning!(
+        "named-as-source",
+        On::Elsewhere,
+        "Members stop or leave, and another Etcd may have joined them.",
+    ),
+    warning!(
         "volumes-not-ready",
         On::Deleted(deletion::volumes_not_ready),
         "An Etcd is deleted while its condition `DataVolumesReady` is `False`.",
@@ -137,7 +151,7 @@ pub(super) const WARNINGS: &[WarningRule] = &[
     warning!(
         "scale-in",
         On::Changed(replicas::scale_in),
-        "Members leave the cluster or stop, because `replicas` shrinks."
+        "Members leave the cluster or stop, because `replicas` shrinks or an address is dropped."
     ),
     warning!(
         "restart",

@@ -1,13 +1,15 @@
-//! Hibernation, deletion and the `leave` finalizer of an Etcd whose votes a shared cluster needs.
+//! Hibernation, scale-in, deletion and the `leave` finalizer of an Etcd that shares its cluster.
 
 use crate::base::text::counted;
-use crate::base::text::phrase::{Phrase, phrase, plain, string};
+use crate::base::text::phrase::{Phrase, bare, phrase, plain, string};
 use crate::etcd::annotations::SOURCES_REMOVED;
-use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
+use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator, druid};
+use crate::rules::common::joiners::{list_joiners, removing_field};
 use crate::rules::finding::{Report, forbidden};
+use crate::rules::input::joins::are_sources_removed;
 use crate::rules::input::replicas::{REPLICAS, is_size_frozen, replicas_changed};
 use crate::rules::input::shared::{
-    OtherVoters, SharedCluster, allows_quorum_loss, are_sources_removed, quorum_lost_by_deletion,
+    OtherVoters, SharedCluster, allows_quorum_loss, guarded_on_deletion,
 };
 use crate::rules::input::{Change, NAME, Settings, View};
 
@@ -76,12 +78,14 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     else {
         return;
     };
-    if shared.others == OtherVoters::PerhapsRemoved && are_sources_removed(change.new) {
+    let is_alone = shared.others == OtherVoters::PerhapsRemoved && are_sources_removed(change.new);
+    if is_alone || shared.sources == 0 {
         return;
     }
 
     let problem = phrase!("can't become 0: {}", describe_loss(shared));
     let first = advise_first_step(
+        change.old,
         shared,
         "keep it running until the source members have left the cluster".into(),
     );
@@ -90,16 +94,40 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
 }
 
+/// Rejects an update for which etcd-druid removes members, if other Etcds have joined the cluster.
+pub(super) fn joined_scale_in(change: &Change<'_>, report: &mut Report) {
+    let Some(joiners) = list_joiners(change.old.proved_joiners()) else { return };
+    let Some(field) = removing_field(change) else { return };
+    if is_size_frozen(change) || allows_quorum_loss(change.new) {
+        return;
+    }
+
+    let problem =
+        phrase!("can't remove members: {}, those of {}", druid::REMOVES_JOINED_MEMBERS, joiners);
+    let fix = phrase!(
+        "restore the stored value until the migration has ended, or {} if those members may be \
+         lost",
+        advise_allowing_loss()
+    );
+    report.add(forbidden(field).because(problem).fix(fix).reads(&[ALLOW_QUORUM_LOSS_FIELD]));
+}
+
 /// Rejects the deletion of a part of a shared cluster if the other members would lose their
 /// quorum.
 pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, report: &mut Report) {
     // Kubernetes stops at the first rejection, and would never delete a joiner in the same
     // namespace. The controller keeps the members running for as long as their votes are needed.
     let is_held = settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
-    if is_held && view.replicas() > Some(0) && NAMESPACE_CONTROLLERS.contains(&user) {
+    let is_with_namespace = NAMESPACE_CONTROLLERS.contains(&user);
+    if is_held && view.replicas() > Some(0) && is_with_namespace {
         return;
     }
-    let Some(shared) = quorum_lost_by_deletion(view, settings) else { return };
+
+    let mut shared = guarded_on_deletion(view, settings);
+    if is_with_namespace {
+        shared = shared.and_then(|shared| shared.without_namespace(view));
+    }
+    let Some(shared) = shared.filter(|shared| shared.loses_quorum()) else { return };
 
     let lacks_controller =
         settings.operator() == Operator::Druid && view.has_finalizer(LEAVE_FINALIZER);
@@ -113,11 +141,13 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
         advise_allowing_loss()
     );
     let fix = match shared.others {
-        OtherVoters::Joined | OtherVoters::PerhapsRemoved => advise_first_step(shared, remove),
+        OtherVoters::Joined | OtherVoters::PerhapsRemoved => {
+            advise_first_step(view, shared, remove)
+        }
         OtherVoters::Joiners => {
             phrase!(
                 "{}, or {} if the cluster may be lost",
-                LET_JOINERS_LEAVE_FIX,
+                advise_ending_join(view),
                 advise_allowing_loss()
             )
         }
@@ -130,14 +160,15 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => "source",
         OtherVoters::Joiners => "joined",
     };
-    let remaining = if shared.sources == 1 {
-        phrase!("the {} member alone is less", others)
-    } else {
-        phrase!("the {} members alone are fewer", others)
+    let remaining = match (shared.sources, shared.stopped) {
+        (1, 0) => phrase!("the {} member alone is less", others),
+        (_, 0) => phrase!("the {} members alone are fewer", others),
+        (running, _) => phrase!("{} of them would run, fewer", running),
     };
     phrase!(
-        "the cluster of this Etcd has {} {} and {}, and {} than its quorum of {}",
-        shared.sources,
+        "the cluster of this Etcd {} {} {} and {}, and {} than its quorum of {}",
+        if shared.is_worst_case { "may have" } else { "has" },
+        shared.sources + shared.stopped,
         others,
         plain(counted(shared.targets, "own member")),
         remaining,
@@ -145,11 +176,26 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
     )
 }
 
-const LET_JOINERS_LEAVE_FIX: &str =
-    "let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)";
+/// Returns how an Etcd stops sharing its cluster with the Etcds that have joined it.
+fn advise_ending_join(view: &View<'_>) -> Phrase {
+    let Some(joiner) = view.proved_joiners().next() else {
+        return "let the joined members leave first: delete the Etcds that they belong to \
+                (status.otherVoters)"
+            .into();
+    };
+    phrase!(
+        "end the migration first: remove bootstrapWithExistingCluster from {}, annotate that Etcd \
+         {}: reconcile, and wait until its status no longer lists this Etcd's members (before \
+         etcd-druid {}, remove them with etcdctl, and annotate that Etcd {}: \"true\")",
+        bare(joiner),
+        druid::OPERATION,
+        plain(druid::REMOVES_SOURCE_MEMBERS.since),
+        SOURCES_REMOVED
+    )
+}
 
 /// Returns what to do first: `if_joined` if this Etcd has joined a source cluster.
-fn advise_first_step(shared: SharedCluster, if_joined: Phrase) -> Phrase {
+fn advise_first_step(view: &View<'_>, shared: SharedCluster, if_joined: Phrase) -> Phrase {
     match shared.others {
         OtherVoters::Joined => if_joined,
         OtherVoters::PerhapsRemoved => phrase!(
@@ -158,7 +204,7 @@ fn advise_first_step(shared: SharedCluster, if_joined: Phrase) -> Phrase {
             string("true").at(SOURCES_REMOVED_FIELD),
             if_joined
         ),
-        OtherVoters::Joiners => LET_JOINERS_LEAVE_FIX.into(),
+        OtherVoters::Joiners => advise_ending_join(view),
     }
 }
 

@@ -3,13 +3,14 @@
 use std::ops::Range;
 
 use crate::base::text::phrase::{Phrase, bare, phrase, value};
-use crate::etcd::{Field, Operator, REPLICAS_MAX, Status};
+use crate::etcd::{Field, Operator, REPLICAS_MAX, Status, druid};
+use crate::rules::common::joiners::{list_joiners, removing_field};
+use crate::rules::common::reconciliation::announce_wait_for_druid;
 use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
 };
-use crate::rules::input::hash::HashSet;
 use crate::rules::input::replicas::{
-    KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed,
+    KnownSize, REPLICAS, is_asleep, is_size_frozen, known_size, replicas_changed,
 };
 use crate::rules::input::shared::SharedCluster;
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View, items};
@@ -37,8 +38,8 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
 }
 
 /// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the
-/// cluster. etcd-druid removes members since 0.39, and the CRD of earlier releases rejects the
-/// change. Also checks that a hibernated cluster wakes with at least its known number of members.
+/// cluster. A release of etcd-druid that can't do so has a CRD that rejects the change.
+/// Also checks that a hibernated cluster wakes with at least its known number of members.
 pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
     if is_size_frozen(change) || new == 0 {
@@ -63,7 +64,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))
         };
         draft.because(problem).fix(fix)
-    } else if old == 0 && new < members {
+    } else if is_asleep(change.old) && new < members {
         let problem = phrase!(
             "can't wake with {}: the cluster has {} members ({}), and fewer may have no quorum",
             new,
@@ -99,43 +100,43 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
         announce_hibernation(change, warnings);
     }
 
-    let ordinals = &change.effects().leaving_members;
-    if ordinals.is_empty() || !(change.takes_members_out() || change.is_run_by_druid()) {
+    if !change.takes_members_out() && !change.is_run_by_druid() {
         return;
     }
 
-    if change.old.has_external_members() {
-        announce_dropped_addresses(change, warnings);
+    let leaving = if change.old.has_external_members() {
+        describe_dropped_addresses(change)
     } else {
-        announce_leaving_members(change, ordinals.clone(), warnings);
-    }
-}
-
-fn announce_dropped_addresses(change: &Change<'_>, warnings: &mut WarningCollector) {
-    let kept: HashSet<&str> = change.new.external_addresses().collect();
-    let dropped = change.old.external_addresses().filter(|address| !kept.contains(address));
-    let dropped: Vec<Phrase> = dropped.map(bare).collect();
-    let (members, them) = match dropped.len() {
-        0 => return,
-        1 => ("member", "it"),
-        _ => ("members", "them"),
+        describe_leaving_members(change, change.effects().leaving_members.clone())
     };
+    let Some(leaving) = leaving else { return };
+    let field = removing_field(change).unwrap_or(REPLICAS);
+    warnings.announce(warning(field, leaving));
 
-    let effect = phrase!(
-        "etcd-druid doesn't remove the externally managed {} at {} from the cluster",
-        members,
-        Phrase::list(dropped)
-    );
-    let fix = phrase!("remove {} with etcdctl member remove", them);
-    warnings.announce_with_advice(warning(REPLICAS, effect).fix(fix));
+    if change.is_run_by_druid()
+        && let Some(joiners) = list_joiners(change.old.proved_joiners())
+    {
+        let effect = phrase!("{}, those of {}", druid::REMOVES_JOINED_MEMBERS, joiners);
+        warnings.announce(warning(field, effect));
+    }
+    announce_wait_for_druid(change, field, warnings);
 }
 
-fn announce_leaving_members(
-    change: &Change<'_>,
-    mut ordinals: Range<u64>,
-    warnings: &mut WarningCollector,
-) {
-    let Some(own) = change.new.member_names() else { return };
+fn describe_dropped_addresses(change: &Change<'_>) -> Option<Phrase> {
+    let dropped = change.dropped_addresses();
+    if dropped.is_empty() {
+        return None;
+    }
+
+    Some(phrase!(
+        "{}: {}. Under earlier releases, use etcdctl member remove",
+        druid::REMOVES_EXTERNAL_MEMBERS,
+        Phrase::list(dropped.into_iter().map(bare))
+    ))
+}
+
+fn describe_leaving_members(change: &Change<'_>, mut ordinals: Range<u64>) -> Option<Phrase> {
+    let own = change.new.member_names()?;
 
     // During a scale-out, the last members don't exist yet.
     let listed = change.old.status().into_iter().flat_map(|status| items(&status.members));
@@ -143,17 +144,16 @@ fn announce_leaving_members(
         ordinals.end = ordinals.end.min(last.saturating_add(1));
     }
     if ordinals.is_empty() {
-        return;
+        return None;
     }
 
     let first = phrase!("{}-{}", bare(own), ordinals.start);
     let last = phrase!("{}-{}", bare(own), ordinals.end - 1);
-    let effect = match ordinals.end - ordinals.start {
+    Some(match ordinals.end - ordinals.start {
         1 => phrase!("the member {} leaves the cluster", first),
         2 => phrase!("the members {} and {} leave the cluster one by one", first, last),
         _ => phrase!("the members {} to {} leave the cluster one by one", first, last),
-    };
-    warnings.announce(warning(REPLICAS, effect));
+    })
 }
 
 fn announce_hibernation(change: &Change<'_>, warnings: &mut WarningCollector) {

@@ -2,21 +2,20 @@
 
 use crate::base::text::phrase::{bare, phrase, removal, value};
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
+use crate::etcd::druid::{self, WITHOUT_RUNTIME};
 use crate::etcd::{Minor, Operator, RESTORE, RESTORE_PREFIX};
 use crate::rules::catalogue::DRUID_PREFIX;
 use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
-use crate::rules::input::replicas::{REPLICAS, hibernated_size};
+use crate::rules::input::replicas::{REPLICAS, hibernated_size, known_size};
 use crate::rules::input::security::SECURITY;
 use crate::rules::input::sizes::{CAPACITY, capacity};
 use crate::rules::input::{CLIENT_TLS, Change, IMAGE, RESTORE_FIELD, STORE_PREFIX, View};
 
 const HIBERNATED_FIELD: &str = "metadata.annotations[etcd-warden.dev/hibernated-replicas]";
-const WITHOUT_RUNTIME: &str = "druid.gardener.cloud/disable-etcd-runtime-component-creation";
 
 pub(super) fn druid_security(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.security().is_some() {
-        let draft =
-            warning(SECURITY, "etcd-druid ignores spec.security, and runs the cluster without it");
+        let draft = warning(SECURITY, druid::IGNORES_SECURITY);
         let fix = "use spec.etcd.clientUrlTls and peerUrlTls instead";
         warnings.add(draft.fix(fix));
     }
@@ -25,9 +24,7 @@ pub(super) fn druid_security(view: &View<'_>, warnings: &mut WarningCollector) {
 pub(super) fn druid_probe_tls(view: &View<'_>, warnings: &mut WarningCollector) {
     let has_tls = view.config().is_some_and(|config| config.client_url_tls.is_set());
     if has_tls && view.backup().is_some_and(|backup| backup.tls.is_absent()) {
-        let problem =
-            "under etcd-druid, pods with clientUrlTls never become ready without spec.backup.tls";
-        warnings.add(warning(CLIENT_TLS, problem).fix("set both"));
+        warnings.add(warning(CLIENT_TLS, druid::NEEDS_BACKUP_TLS).fix("set both"));
     }
 }
 
@@ -36,8 +33,7 @@ pub(super) fn druid_image(view: &View<'_>, warnings: &mut WarningCollector) {
     let name = short_name(image);
     if name == "etcd" || (Minor::of_image(image).is_some() && !name.contains("wrapper")) {
         let fix = phrase!("write an image of etcd-wrapper, or {}", removal("remove the field"));
-        warnings
-            .add(warning(IMAGE, "under etcd-druid, an image of plain etcd doesn't start").fix(fix));
+        warnings.add(warning(IMAGE, druid::NEEDS_WRAPPER).fix(fix));
     }
 }
 
@@ -50,10 +46,7 @@ fn short_name(image: &str) -> &str {
 
 pub(super) fn druid_restore(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.annotation(RESTORE).is_some() {
-        let problem = phrase!(
-            "etcd-druid ignores {}: it restores the newest backup, or begins empty",
-            RESTORE
-        );
+        let problem = phrase!("etcd-druid ignores {}: {}", RESTORE, druid::RESTORES_NEWEST);
         let fix = match view.annotation(RESTORE_PREFIX) {
             Some(_) => phrase!("remove the annotation, and {}", RESTORE_PREFIX),
             None => removal("remove the annotation"),
@@ -69,20 +62,24 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
         return;
     }
 
-    if old > 1 && new == 0 && hibernated_size(change.new) < old {
+    // A join can't be hibernated, and the first generation has never had more replicas.
+    let generation = change.old.etcd.metadata.get().and_then(|it| it.generation.number());
+    let has_run = !change.old.is_joining() && generation != Some(1);
+    let members = old.max(known_size(change.old).members);
+    if old > 0 && new == 0 && members > 1 && hibernated_size(change.new) < members {
         let problem = phrase!(
-            "etcd-druid forgets that the cluster has {} members, and it has no quorum if it wakes \
-             with fewer",
-            old
+            "{} {} members, and it has no quorum if it wakes with fewer",
+            druid::FORGETS_SIZE,
+            members
         );
-        let size = value(phrase!("\"{}\"", old)).at(HIBERNATED_FIELD);
+        let size = value(phrase!("\"{}\"", members)).at(HIBERNATED_FIELD);
 
         warnings.add(warning(REPLICAS, problem).fix(phrase!(
             "annotate the Etcd {}: {}",
             HIBERNATED_REPLICAS,
             size
         )));
-    } else if old == 0 && new > 0 && !change.has_members() && hibernated_size(change.old) == 0 {
+    } else if old == 0 && new > 0 && members == 0 && has_run {
         let problem = phrase!(
             "the size before the hibernation isn't known: if the cluster had more members than {}, \
              it may have no quorum",
@@ -104,8 +101,8 @@ pub(super) fn druid_statefulset(change: &Change<'_>, warnings: &mut WarningColle
     let new = capacity(change.new, Operator::Druid);
     if old.amount().is_some() && new.amount().is_some() && old.amount() != new.amount() {
         let problem = phrase!(
-            "can't change in etcd-druid's StatefulSet, and blocks all later updates unless the \
-             StatefulSet has {} already",
+            "{} unless the StatefulSet has {} already",
+            druid::KEEPS_CAPACITY,
             bare(new.text())
         );
         let fix = "keep the size with which the Etcd was created, and expand the PVCs instead";
@@ -114,11 +111,10 @@ pub(super) fn druid_statefulset(change: &Change<'_>, warnings: &mut WarningColle
 
     let has_no_pods = |view: &View<'_>| view.annotation(WITHOUT_RUNTIME).is_some();
     if has_no_pods(change.old) && !has_no_pods(change.new) {
-        let problem = "if the StatefulSet was created without runtime components, it can't get a \
-                       serviceName, and etcd-druid applies no further change";
         let field = format_args!("metadata.annotations[{WITHOUT_RUNTIME}]");
         warnings.announce_with_advice(
-            warning(field, problem).fix(phrase!("keep the annotation {}", WITHOUT_RUNTIME)),
+            warning(field, druid::KEEPS_SERVICE_NAME)
+                .fix(phrase!("keep the annotation {}", WITHOUT_RUNTIME)),
         );
     }
 }
@@ -126,8 +122,8 @@ pub(super) fn druid_statefulset(change: &Change<'_>, warnings: &mut WarningColle
 /// Returns the warning that the prefix of a store overlaps another Etcd's prefix.
 pub(crate) fn overlapping_prefix(other: &str) -> Finding {
     let problem = phrase!(
-        "under etcd-druid, a restore can pick a snapshot of {}, since one prefix begins with the \
-         other",
+        "{} {}, since one prefix begins with the other",
+        druid::CONFUSES_PREFIXES,
         bare(other)
     );
     let finding = warning(STORE_PREFIX, problem).fix("write another prefix");

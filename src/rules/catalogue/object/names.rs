@@ -1,6 +1,7 @@
 //! The name of an Etcd, and the prefix of its members' names.
 
 use crate::base::text::phrase::{Phrase, phrase, quote, string, value};
+use crate::etcd::druid::ROLE_LABEL_PREFIX;
 use crate::etcd::{Field, LABEL_MAX, Operator, hyphenated, is_dns1035_label, is_rfc1123_label};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
@@ -10,7 +11,7 @@ const GENERATE_NAME: &str = "metadata.generateName";
 /// revisions are derived from the Etcd's name.
 const NAME_MAX: usize = 52;
 /// Maximum length of a name that etcd-druid can put into a label of its Role.
-const DRUID_NAME_MAX: usize = LABEL_MAX - "druid.gardener.cloud-etcd-".len();
+const DRUID_NAME_MAX: usize = LABEL_MAX - ROLE_LABEL_PREFIX.len();
 /// Number of characters that the API server appends to `generateName`.
 const GENERATED_SUFFIX_LENGTH: usize = 5;
 /// Minimum number of members that a prefix must leave room for, however few replicas there are now:

@@ -3,6 +3,7 @@
 use crate::base::text::phrase::{phrase, quote, string};
 use crate::etcd::Operator;
 use crate::etcd::checks::{Schedule, check_druid_schedule};
+use crate::etcd::druid;
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid};
 use crate::rules::input::schedules::{self, druid_schedules};
 use crate::rules::input::{Settings, View};
@@ -31,10 +32,7 @@ pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Repor
 pub(super) fn weekday_7(view: &View<'_>, warnings: &mut WarningCollector) {
     for (field, text) in druid_schedules(view) {
         if text.ends_with('7') && Schedule::read(text).is_some_and(|schedule| schedule.weekday_7) {
-            let draft = field_warning(
-                field,
-                "etcd-druid's backup container doesn't know weekday 7 and rejects the schedule",
-            );
+            let draft = field_warning(field, druid::LACKS_WEEKDAY_7);
             warnings.add(draft.showing(quote(text)).fix("write *, or 1 to 6"));
         }
     }

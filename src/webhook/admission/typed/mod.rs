@@ -89,8 +89,11 @@ fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
         .status
         .get()
         .is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
+    // etcd-druid drops the condition after the source has left the spec and the record.
+    let old = View::new(&change.old, "");
     lacks_record
-        && View::new(&change.old, "").is_complete()
+        && old.bootstrap().is_some()
+        && old.is_complete()
         && !View::new(&change.new, "").is_complete()
 }
 
