@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 use url::{Host, Url};
 
@@ -80,6 +81,16 @@ pub(super) struct Args {
         conflicts_with_all = ["url", "service", "ca"]
     )]
     wait: Option<Duration>,
+    /// Merge patch for the Etcd of the dry runs, if a policy of the cluster rejects it
+    #[arg(
+        long,
+        value_name = "JSON",
+        help_heading = CHECK,
+        value_parser = merge_patch,
+        requires = "check",
+        conflicts_with_all = ["url", "service", "ca"]
+    )]
+    patch: Option<Value>,
     #[command(flatten)]
     cluster: ClusterAccess,
 }
@@ -134,7 +145,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
 async fn check(args: &Args, shipped: Registration) -> Result<(), Failure> {
     let named = args.cluster.connect("").await?;
-    let mut checker = Checker::new(named.cluster.client, named.namespace, shipped);
+    let mut checker =
+        Checker::new(named.cluster.client, named.namespace, args.patch.clone(), shipped);
     let start = Instant::now();
     loop {
         let report = checker.check().await?;
@@ -210,6 +222,12 @@ fn service(text: &str) -> Result<Address, &'static str> {
     Ok(Address::Service { namespace: namespace.to_owned(), name: name.to_owned(), port })
 }
 
+/// Parses a JSON object.
+fn merge_patch(text: &str) -> Result<Value, &'static str> {
+    let patch = serde_json::from_str(text).ok().filter(Value::is_object);
+    patch.ok_or(r#"write a JSON object, such as '{"metadata":{"labels":{"owner":"me"}}}'"#)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -230,6 +248,14 @@ mod tests {
             "https://[::]:9443",
         ] {
             assert!(server_url(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn patch_is_a_json_object() {
+        assert!(merge_patch(r#"{"spec": {"backup": null}}"#).is_ok());
+        for text in ["", "owner=me", "null", r#"[{"op": "remove", "path": "/spec"}]"#] {
+            assert!(merge_patch(text).is_err(), "{text}");
         }
     }
 

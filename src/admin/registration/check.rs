@@ -5,9 +5,10 @@ use k8s_openapi::api::admissionregistration::v1::{
 };
 use kube::api::ListParams;
 use kube::{Api, Client};
+use serde_json::Value;
 
 use super::manifest::Registration;
-use super::probe::{self, FAULTY, Probe, WARNED};
+use super::probe::{self, Answer, FAULTY, Probe, RESPELLED, WARNED};
 use super::report::{DryRuns, Reply, Report};
 use super::webhooks::Webhooks;
 use crate::base::kubernetes::{CallError, Target};
@@ -18,22 +19,22 @@ use crate::webhook::stored_etcds::has_own_crd;
 pub(crate) struct Checker {
     client: Client,
     namespace: String,
+    /// The user's merge patch of each Etcd.
+    patch: Option<Value>,
     shipped: Registration,
-    /// The probes that no rule has rejected yet. Each rejection leaves an audit record, so none is
-    /// repeated.
+    /// The probes for `/validate` that have broken no rule yet. Each violation leaves an audit
+    /// record, so none is repeated.
     probes: Vec<Probe>,
 }
 
-/// The result of sending the Etcds that should pass.
-enum Probed {
-    Sent(DryRuns),
-    NoCrd,
-    AllRejected,
-}
-
 impl Checker {
-    pub(crate) fn new(client: Client, namespace: String, shipped: Registration) -> Self {
-        Self { client, namespace, shipped, probes: WARNED.into() }
+    pub(crate) fn new(
+        client: Client,
+        namespace: String,
+        patch: Option<Value>,
+        shipped: Registration,
+    ) -> Self {
+        Self { client, namespace, patch, shipped, probes: WARNED.into() }
     }
 
     /// Checks once. Fails only if the user lacks a permission.
@@ -48,11 +49,12 @@ impl Checker {
     async fn try_check(&mut self) -> Result<Report, CallError> {
         let is_own_crd = has_own_crd(&self.client).await?;
         let operator = if is_own_crd { Operator::Warden } else { Operator::Druid };
-        let runs = match self.send_probes(operator).await? {
-            Probed::Sent(runs) => runs,
-            Probed::NoCrd => return Ok(Report::without_crd()),
-            Probed::AllRejected => return Ok(Report::without_probe(&self.namespace)),
+        let Some((validate, warned)) = self.probe_validate(operator).await? else {
+            return Ok(Report::without_probe(&self.namespace));
         };
+        let respelled = self.send(RESPELLED, operator).await?;
+        let error = warned.failure().or_else(|| respelled.failure()).map(str::to_owned);
+        let runs = DryRuns { mutate: Reply::from_respelled(&respelled), validate, error };
 
         let webhooks = match self.find_webhooks().await {
             Err(error) if error.is_forbidden() => None,
@@ -62,43 +64,39 @@ impl Checker {
 
         // Only a mistake shows warn-only mode. It leaves an audit record, so it comes last.
         if report.is_complete() {
-            report.add_enforcement(&FAULTY.send(&self.client, &self.namespace, operator).await?);
+            report.add_enforcement(&self.send(FAULTY, operator).await?);
         }
         Ok(report)
     }
 
-    /// Sends one probe after the other, until `/validate` answers or a request fails.
-    async fn send_probes(&mut self, operator: Operator) -> Result<Probed, CallError> {
-        let mut probed = Probed::AllRejected;
+    /// Sends one probe after the other, until `/validate` answers or no other Etcd would help.
+    /// Returns `None` if each probe breaks a rule.
+    async fn probe_validate(
+        &mut self,
+        operator: Operator,
+    ) -> Result<Option<(Reply, Answer)>, CallError> {
+        let mut last = None;
         for probe in self.probes.clone() {
-            let answer = probe.send(&self.client, &self.namespace, operator).await?;
-            if answer.lacks_crd() {
-                return Ok(Probed::NoCrd);
-            }
+            let answer = self.send(probe, operator).await?;
             if answer.breaks_a_rule() {
                 self.probes.retain(|other| other.id != probe.id);
                 continue;
             }
-            if let Some(status) = answer.error.clone() {
-                let error = probe::target(&self.namespace).failed(kube::Error::Api(status.boxed()));
-                if error.is_forbidden() {
-                    return Err(error);
-                }
-            }
 
-            let has_failed = answer.error.is_some();
-            let runs = DryRuns {
-                mutate: Reply::new(answer.is_mutated(), has_failed || answer.is_pruned()),
-                validate: Reply::new(answer.warns_of(probe.id), has_failed),
-                error: answer.error.map(|status| status.message),
-            };
-            if runs.validate != Reply::Silent {
-                return Ok(Probed::Sent(runs));
+            let reply = Reply::from_warned(&answer, probe.id);
+            let may_try_another = answer.failure().is_none_or(probe::is_denial);
+            last = Some((reply, answer));
+            if reply == Reply::Answers || !may_try_another {
+                break;
             }
-            probed = Probed::Sent(runs);
         }
 
-        Ok(probed)
+        Ok(last)
+    }
+
+    async fn send(&self, probe: Probe, operator: Operator) -> Result<Answer, CallError> {
+        let etcd = probe.etcd(operator, self.patch.as_ref());
+        probe::send(&self.client, &self.namespace, &etcd).await
     }
 
     async fn find_webhooks(&self) -> Result<Webhooks, CallError> {

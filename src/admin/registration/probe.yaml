@@ -6,9 +6,6 @@ spec:
   replicas: 3
   labels: {}
   etcd:
-    # /mutate writes the host in lower case.
-    additionalAdvertisePeerURLs:
-    - {memberName: etcd-warden-check-0, urls: ["https://CHECK.example:2380"]}
     authSecretRef: {name: root}
     peerUrlTls:
       tlsCASecretRef: {name: peer-ca}

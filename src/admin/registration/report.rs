@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::probe::{Answer, FAULTY};
+use super::probe::{Answer, FAULTY, RESPELLED, is_denial, names_webhook};
 use super::webhooks::{Installed, MUTATE, REINVOKE, VALIDATE, Webhooks};
 use crate::base::text::escaped;
 use crate::etcd::Operator;
@@ -15,24 +15,46 @@ const REGISTER: &str = "reapply your manifests, or the output of `etcd-warden re
 const REACH: &str =
     "check that the server runs, that the API server reaches it, and that caBundle has its CA";
 const TROUBLESHOOT: &str = "see `etcd-warden explain docs/server-failures.md`";
+const UNPROVED: &str = "isn't proved to answer: the dry run failed";
+const PRUNED: &str = "isn't proved to answer: the CRD lacks spec.etcd.bootstrapWithExistingCluster, \
+                      which this check needs. Upgrade the CRD";
+const LOWERED: &str = "either its matchConditions skip the Etcd of this check, or the rule levels \
+                       switch its warnings off. Name another namespace with -n";
+const PATCH: &str = r#"adapt the Etcd, as in --patch '{"metadata":{"labels":{"owner":"me"}}}'"#;
 
-/// What the dry runs show about a stage.
+/// What the dry runs show about a stage. Only `Answers` passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reply {
     Answers,
     Silent,
-    /// The dry run couldn't have shown an answer.
+    /// The dry run failed, perhaps before the API server called the webhook.
     Unknown,
+    /// The CRD lacks the field that would have shown an answer.
+    Pruned,
 }
 
 impl Reply {
-    pub(super) fn new(has_answered: bool, is_inconclusive: bool) -> Self {
-        if has_answered {
+    /// Reads the reply of `/mutate`.
+    pub(super) fn from_respelled(answer: &Answer) -> Self {
+        if answer.is_mutated() {
             Self::Answers
-        } else if is_inconclusive {
-            Self::Unknown
-        } else {
+        } else if answer.is_pruned() {
+            Self::Pruned
+        } else if answer.failure().is_none() || answer.warns_of(RESPELLED.id) {
             Self::Silent
+        } else {
+            Self::Unknown
+        }
+    }
+
+    /// Reads the reply of `/validate` to an Etcd that causes this warning, and breaks no rule.
+    pub(super) fn from_warned(answer: &Answer, id: &str) -> Self {
+        if answer.warns_of(id) {
+            Self::Answers
+        } else if answer.failure().is_none() {
+            Self::Silent
+        } else {
+            Self::Unknown
         }
     }
 }
@@ -96,8 +118,8 @@ impl Report {
     pub(super) fn without_probe(namespace: &str) -> Self {
         let mut report = Self { is_final: true, ..Self::default() };
         let text = format!(
-            "the server answers, but its rule levels for the namespace {namespace} reject every \
-             Etcd of this check: name another namespace with -n"
+            "the server answers, but every Etcd of this check breaks a rule in the namespace \
+             {namespace}: name another namespace with -n, or correct --patch"
         );
         report.add(Mark::Fails, DRY_RUN, text);
         report
@@ -123,9 +145,22 @@ impl Report {
         }
 
         if let Some(error) = &runs.error {
-            report.add(Mark::Fails, DRY_RUN, format!("{error}; {TROUBLESHOOT}"));
+            report.add_error(error, [runs.mutate, runs.validate].contains(&Reply::Unknown));
         }
         report
+    }
+
+    /// Adds why a dry run failed. Another party's error counts only if it may hide an answer.
+    fn add_error(&mut self, error: &str, may_hide_answer: bool) {
+        let is_foreign = !is_own_error(error);
+        if is_foreign && !may_hide_answer {
+            let text = format!("is rejected, but not by etcd-warden: {error}");
+            self.add(Mark::Notice, DRY_RUN, text);
+        } else if is_foreign && is_denial(error) {
+            self.add(Mark::Fails, DRY_RUN, format!("{error}; {PATCH}"));
+        } else {
+            self.add(Mark::Fails, DRY_RUN, format!("{error}; {TROUBLESHOOT}"));
+        }
     }
 
     fn add_webhooks(&mut self, runs: &DryRuns, webhooks: &Webhooks) {
@@ -158,7 +193,12 @@ impl Report {
     ) {
         match installed {
             Some(installed) => {
-                self.add_reply(name, reply, explain_silence(installed, other));
+                let mut cause = explain_silence(installed, other);
+                // A failed call would have failed the dry run.
+                if reply == Reply::Silent && !installed.fails_open && !installed.has_selector {
+                    cause = Some(LOWERED);
+                }
+                self.add_reply(name, reply, cause);
                 self.add_differences(name, installed);
             }
             None if reply == Reply::Answers => {
@@ -170,16 +210,14 @@ impl Report {
     }
 
     fn add_reply(&mut self, name: &'static str, reply: Reply, cause: Option<&str>) {
-        match (reply, cause) {
-            (Reply::Answers, _) => self.add(Mark::Works, name, "answers"),
-            (Reply::Silent, _) => {
-                self.add(Mark::Fails, name, format!("doesn't answer: {}", cause.unwrap_or(REACH)));
-            }
-            (Reply::Unknown, Some(cause)) => {
-                self.add(Mark::Notice, name, format!("the dry run shows no answer: {cause}"));
-            }
-            (Reply::Unknown, None) => self.add(Mark::Notice, name, "the dry run shows no answer"),
-        }
+        let text = match (reply, cause) {
+            (Reply::Answers, _) => return self.add(Mark::Works, name, "answers"),
+            (Reply::Silent, _) => format!("doesn't answer: {}", cause.unwrap_or(REACH)),
+            (Reply::Unknown, Some(cause)) => format!("{UNPROVED}, and {cause}"),
+            (Reply::Unknown, None) => UNPROVED.to_owned(),
+            (Reply::Pruned, _) => PRUNED.to_owned(),
+        };
+        self.add(Mark::Fails, name, text);
     }
 
     fn add_differences(&mut self, name: &'static str, installed: &Installed) {
@@ -191,26 +229,38 @@ impl Report {
     /// Adds what became of the faulty Etcd.
     pub(super) fn add_enforcement(&mut self, answer: &Answer) {
         let id = FAULTY.id;
-        if answer.is_rejected_by(id) && answer.is_rejected_at(VALIDATE) {
+        let failure = answer.failure();
+        if let Some(error) = failure
+            && is_own_error(error)
+        {
+            // Another attempt would leave another record.
+            self.is_final = answer.breaks_a_rule();
+            self.add(Mark::Fails, DRY_RUN, format!("{error}; {TROUBLESHOOT}"));
+        } else if answer.rejection_by(id).is_some_and(|error| !names_webhook(error, VALIDATE)) {
+            self.add(Mark::Works, MISTAKES, "are rejected");
+        } else if answer.is_rejected()
+            || (failure.is_some() && answer.warns_of(id) && !answer.tolerates(id))
+        {
             let text = format!(
                 "are rejected, but the CRD answers first, without a fix: run the server with \
                  --audit-after-mutation, and let {REINVOKE} select the same Etcds as {MUTATE}"
             );
             self.add(Mark::Notice, MISTAKES, text);
-        } else if answer.is_rejected_by(id) {
-            self.add(Mark::Works, MISTAKES, "are rejected");
         } else if answer.warns_of(id) {
             let text = format!("only cause warnings: warn-only mode is on, or `{id}` is lowered");
             self.add(Mark::Notice, MISTAKES, text);
-        } else if let Some(status) = &answer.error {
-            // Another attempt would leave another record.
-            self.is_final = answer.breaks_a_rule();
-            self.add(Mark::Fails, DRY_RUN, format!("{}; {TROUBLESHOOT}", status.message));
+        } else if let Some(error) = failure {
+            let text = format!("an invalid label is rejected, but not by etcd-warden: {error}");
+            self.add(Mark::Notice, MISTAKES, text);
         } else {
             let text = format!("an invalid label passes without a warning: `{id}` may be off");
             self.add(Mark::Notice, MISTAKES, text);
         }
     }
+}
+
+fn is_own_error(error: &str) -> bool {
+    [MUTATE, REINVOKE, VALIDATE].iter().any(|webhook| names_webhook(error, webhook))
 }
 
 /// Returns the likely reason why a registered webhook doesn't answer. The API server reports no
@@ -262,10 +312,21 @@ mod tests {
         assert!(Report::new(Operator::Druid, &ANSWERED, None).is_complete());
         for runs in [
             DryRuns { mutate: Reply::Silent, ..ANSWERED },
+            DryRuns { mutate: Reply::Pruned, ..ANSWERED },
+            DryRuns { mutate: Reply::Unknown, error: Some("denied".to_owned()), ..ANSWERED },
             DryRuns { validate: Reply::Silent, ..ANSWERED },
             DryRuns { validate: Reply::Unknown, error: Some("denied".to_owned()), ..ANSWERED },
         ] {
             assert!(!Report::new(Operator::Druid, &runs, None).is_complete(), "{runs:?}");
+        }
+    }
+
+    #[test]
+    fn error_after_both_answers_fails_only_if_it_is_ours() {
+        for (webhook, passes) in [("owner.example", true), (VALIDATE, false), (REINVOKE, false)] {
+            let error = Some(format!("failed calling webhook {webhook:?}: EOF"));
+            let report = Report::new(Operator::Druid, &DryRuns { error, ..ANSWERED }, None);
+            assert_eq!(report.is_complete(), passes, "{report}");
         }
     }
 
