@@ -21,6 +21,8 @@ mod program;
 #[cfg(test)]
 mod reconcile;
 #[cfg(test)]
+mod registration;
+#[cfg(test)]
 mod status;
 #[cfg(test)]
 #[path = "../support/mod.rs"]
