@@ -7,11 +7,31 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::quick_start::follow;
-use crate::harness::{Bed, Output, druid, eventually};
+use crate::harness::{Bed, Output, eventually};
 use crate::support::process::{self, Process};
 
 const OWN_CRD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/manifests/crd/etcds.yaml");
 const CONFIGURATIONS: &str = "mutatingwebhookconfiguration,validatingwebhookconfiguration";
+
+const OWNER_POLICY: &str = r#"
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: owner}
+spec:
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [druid.gardener.cloud]
+      apiVersions: ["*"]
+      operations: [CREATE]
+      resources: [etcds]
+  validations:
+  - expression: object.metadata.?labels.owner.hasValue()
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: owner}
+spec: {policyName: owner, validationActions: [Deny]}
+"#;
 
 /// How long the API server may take to notice a change.
 const SOON: Duration = Duration::from_secs(30);
@@ -59,10 +79,16 @@ impl<'b> Local<'b> {
 
     #[track_caller]
     fn fails_with(&self, parts: &[&str]) {
-        let report = eventually(SOON, "the check names what is missing", || {
-            let Output { status, stdout, stderr, .. } = self.run(&["--check"]);
+        self.until_reported(&[], 1, parts);
+    }
+
+    /// Repeats the check until it has this exit status, and its report has all parts.
+    #[track_caller]
+    fn until_reported(&self, flags: &[&str], code: i32, parts: &[&str]) {
+        let report = eventually(SOON, "the check reports it", || {
+            let Output { status, stdout, stderr, .. } = self.run(&[&["--check"], flags].concat());
             let is_named = parts.iter().all(|part| stdout.contains(part));
-            if status.code() == Some(1) && is_named { Ok(stdout) } else { Err(stdout + &stderr) }
+            if status.code() == Some(code) && is_named { Ok(stdout) } else { Err(stdout + &stderr) }
         });
         println!("{report}");
     }
@@ -83,13 +109,22 @@ fn remove(webhooks: &mut Value, index: usize) {
     webhooks.as_array_mut().unwrap().remove(index);
 }
 
+/// Lets the API server distrust the server at each of these webhooks.
+fn break_calls(webhooks: &mut Value) {
+    for webhook in webhooks.as_array_mut().unwrap() {
+        webhook["clientConfig"]["caBundle"] = Value::Null;
+    }
+}
+
 /// Checks each stage, in each mode, with the installed CRD.
-fn check_stages(bed: &Bed, owner: &str) {
+pub(super) fn check_stages(bed: &Bed, owner: &str) {
     let server = Local::start(bed, &["--audit-after-mutation"]);
     server.register(|mutating, _| *mutating = json!([]));
     server.fails_with(&["[-] mutate.etcd-warden.dev: isn't", "[+] validate.etcd-warden.dev"]);
     server.register(|_, validating| remove(validating, 0));
     server.fails_with(&["[+] mutate.etcd-warden.dev", "[-] validate.etcd-warden.dev: isn't"]);
+    server.register(|mutating, _| break_calls(mutating));
+    server.fails_with(&["[-] mutate.etcd-warden.dev: doesn't", "[+] validate.etcd-warden.dev"]);
 
     assert_eq!(server.run(&["--check", "--wait=3s"]).status.code(), Some(1));
     server.register(|_, _| {});
@@ -149,14 +184,39 @@ fn check_names_what_a_registration_lacks() {
 }
 
 #[test]
-#[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
-fn check_works_with_both_crds_of_etcd_druid() {
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn check_tells_others_rejections_from_our_faults() {
+    const MUTATES: &str = "[+] mutate.etcd-warden.dev: answers";
+    const VALIDATES: &str = "[+] validate.etcd-warden.dev: answers";
+    const FOREIGN: &str = "[!] dry run: is rejected, but not by etcd-warden";
+    const OWNED: &str = r#"--patch={"metadata":{"labels":{"owner":"me"}}}"#;
+
     let bed = Bed::start();
-    for file in ["crd-etcds.yaml", "crd-etcds_without_cel.yaml"] {
-        install_crd(&bed, &druid::data().join(file));
-        check_stages(&bed, "etcd-druid's");
-        bed.kubectl(&["delete", "crd/etcds.druid.gardener.cloud"]).ok();
-    }
+    install_crd(&bed, Path::new(OWN_CRD));
+    let server = Local::start(&bed, &["--audit-after-mutation"]);
+
+    // The API server calls all validating webhooks, even if one fails.
+    server.register(|_, validating| {
+        let mut other = validating[0].clone();
+        other["name"] = json!("other.example.com");
+        other["clientConfig"]["caBundle"] = Value::Null;
+        validating.as_array_mut().unwrap().push(other);
+    });
+    server.until_reported(&[], 0, &[MUTATES, VALIDATES, FOREIGN, "other.example.com"]);
+
+    // A quota comes after all webhooks.
+    bed.kubectl(&["create", "quota", "none", "--hard=count/etcds.druid.gardener.cloud=0"]).ok();
+    server.register(|_, _| {});
+    server.until_reported(&[], 0, &[MUTATES, VALIDATES, FOREIGN, "quota: none"]);
+    server.register(|mutating, _| break_calls(mutating));
+    server.fails_with(&["[-] mutate.etcd-warden.dev: doesn't answer", VALIDATES]);
+    bed.kubectl(&["delete", "quota", "none"]).ok();
+
+    // A policy comes before the validating webhooks.
+    bed.apply(OWNER_POLICY);
+    server.register(|_, _| {});
+    server.fails_with(&[MUTATES, "[-] validate.etcd-warden.dev: isn't proved", "--patch"]);
+    server.until_reported(&[OWNED], 0, &[MUTATES, VALIDATES, "[+] mistakes: are rejected"]);
 }
 
 #[test]

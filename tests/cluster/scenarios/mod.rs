@@ -49,6 +49,7 @@ mod levels;
 mod limited;
 mod linted;
 mod local_server;
+mod local_server_druid;
 mod lost_node;
 mod lost_source;
 mod lost_status;
