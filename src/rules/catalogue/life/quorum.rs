@@ -184,12 +184,14 @@ fn advise_ending_join(view: &View<'_>) -> Phrase {
             .into();
     };
     phrase!(
-        "end the migration first: remove bootstrapWithExistingCluster from {}, annotate that Etcd \
-         {}: reconcile, and wait until its status no longer lists this Etcd's members (before \
-         etcd-druid {}, remove them with etcdctl, and annotate that Etcd {}: \"true\")",
+        "end the migration first: remove bootstrapWithExistingCluster from {}, give it the \
+         annotation {}: reconcile, and wait until its status no longer lists this Etcd's members \
+         (before etcd-druid {}, remove them with etcdctl, and give {} the annotation {}: \
+         \"true\")",
         bare(joiner),
         druid::OPERATION,
         plain(druid::REMOVES_SOURCE_MEMBERS.since),
+        bare(joiner),
         SOURCES_REMOVED
     )
 }
