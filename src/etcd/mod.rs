@@ -62,6 +62,7 @@ pub(crate) use backup_place::BackupPlace;
 pub(crate) use backup_places::BackupPlaces;
 pub(crate) use conditions::{ConditionStatus, ConditionType, MemberReadiness, Reason};
 pub(crate) use druid::FINALIZER as DRUID_FINALIZER;
+pub(crate) use druid::defaults::BACKUP_PORT;
 pub(crate) use fault::Fault;
 pub(crate) use json::declaration::Effect;
 pub(crate) use json::field::Decode;
@@ -73,7 +74,7 @@ pub(crate) use names::{
 };
 pub(crate) use operator::Operator;
 pub(crate) use release::{Minor, Release};
-pub(crate) use resource::backup::{BACKUP_PORT, OwnedBackup, OwnedStore};
+pub(crate) use resource::backup::{OwnedBackup, OwnedStore};
 pub(crate) use resource::config::{
     CLIENT_PORT, DEFAULT_QUOTA, METRICS_PORT, OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls,
     PEER_PORT, READINESS_PORT,
@@ -81,7 +82,7 @@ pub(crate) use resource::config::{
 #[cfg(test)]
 pub(crate) use resource::declared::declared;
 pub(crate) use resource::declared::{json_name, switches};
-pub(crate) use resource::object::{DEFAULT_CAPACITY, DEFAULT_CAPACITY_OF_DRUID, OwnedSpec};
+pub(crate) use resource::object::{DEFAULT_CAPACITY, OwnedSpec};
 pub(crate) use resource::operation;
 pub(crate) use resource::operation::{FormerCluster, Operation, OperationResult};
 pub(crate) use resource::security::{

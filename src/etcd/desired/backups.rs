@@ -2,7 +2,7 @@
 
 use super::Desired;
 use crate::etcd::checks::Duration;
-use crate::etcd::{Operator, OwnedStore, StoreType};
+use crate::etcd::{Operator, OwnedStore, StoreType, druid};
 
 /// For how long etcd-warden keeps the WAL by default.
 pub(crate) const DEFAULT_WAL_RETENTION: &str = "48h";
@@ -19,7 +19,7 @@ impl<'a> Desired<'a> {
     pub(crate) fn wal_retention(self, operator: Operator) -> &'a str {
         self.spec.backup.delta_snapshot_retention_period.as_deref().unwrap_or(match operator {
             Operator::Warden => DEFAULT_WAL_RETENTION,
-            Operator::Druid => "0s",
+            Operator::Druid => druid::defaults::DELTA_SNAPSHOT_RETENTION,
         })
     }
 

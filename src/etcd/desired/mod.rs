@@ -27,6 +27,9 @@ pub(crate) use pods::{
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};
 
+/// For how long the controller's members keep old revisions by default.
+pub(crate) const DEFAULT_COMPACTION_RETENTION: &str = "30m";
+
 /// What the spec of an Etcd asks for. A field that has no method here needs no interpretation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Desired<'a> {
@@ -67,7 +70,11 @@ impl<'a> Desired<'a> {
     }
 
     pub(crate) fn compaction_retention(self) -> &'a str {
-        self.spec.shared_config.auto_compaction_retention.as_deref().unwrap_or("30m")
+        self.spec
+            .shared_config
+            .auto_compaction_retention
+            .as_deref()
+            .unwrap_or(DEFAULT_COMPACTION_RETENTION)
     }
 
     /// Returns etcd's further settings as text, without the settings that admission rejects. The

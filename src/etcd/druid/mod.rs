@@ -3,6 +3,8 @@
 //! The release that runs a cluster isn't known, so a message names the release if the supported
 //! ones differ. Messages take their statements from here.
 
+pub(crate) mod defaults;
+
 use std::fmt;
 
 use crate::base::text::phrase::{Phrase, plain};

@@ -6,7 +6,7 @@ use crate::base::text::phrase::phrase;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
-use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_CAPACITY_OF_DRUID};
+use crate::etcd::{DEFAULT_CAPACITY, druid};
 
 const CLASS_FIELD: &str = "spec.storageClass";
 const CAPACITY_FIELD: &str = "spec.storageCapacity";
@@ -17,8 +17,11 @@ pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
     let [old, new] = edit.both(Desired::capacity);
     // Volumes without a size in the spec have either default. Their deletion is announced if they
     // may be larger, and a futile change if they are.
-    let assumed =
-        if edit.new_spec().replace_volumes { DEFAULT_CAPACITY } else { DEFAULT_CAPACITY_OF_DRUID };
+    let assumed = if edit.new_spec().replace_volumes {
+        DEFAULT_CAPACITY
+    } else {
+        druid::defaults::STORAGE_CAPACITY
+    };
     let old = old.or_else(|| Quantity::read(assumed));
     let shrinks = old.zip(new).is_some_and(|(old, new)| new < old);
     if !edit.new_spec().replace_volumes {

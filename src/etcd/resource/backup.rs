@@ -10,9 +10,6 @@ use crate::etcd::store_type::StoreType;
 use k8s_openapi::api::core::v1::{EnvVar, ResourceRequirements, VolumeMount};
 use validator::Validate;
 
-/// The default of `spec.backup.port`.
-pub(crate) const BACKUP_PORT: u16 = 8080;
-
 resource! {
     impl 'a;
     /// `spec.backup`.
@@ -32,7 +29,8 @@ resource! {
         #[effect(Ignored("full snapshots are taken by their schedule alone"))]
         #[validate(nested)]
         "snapshotCompaction" => snapshot_compaction: SnapshotCompaction? as OwnedSnapshotCompaction,
-        /// When to take full snapshots: a cron expression with five fields, such as "0 */24 * * *".
+        /// When to take full snapshots: a cron expression with five fields. Default: every 24
+        /// hours, or "0 */1 * * *" under etcd-druid.
         #[effect(RestartWithBackups)]
         #[audit(ANY)]
         #[validate(custom(function = checks::schedules))]
@@ -71,7 +69,7 @@ resource! {
         #[validate(custom(function = checks::quantities))]
         "deltaSnapshotMemoryLimit" => delta_snapshot_memory_limit: IntOrText<'a> = "100Mi",
         /// How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s" means not
-        /// longer than necessary. The controller's default is "48h".
+        /// longer than necessary. Default: "48h", or "0s" under etcd-druid.
         #[effect(RestartWithBackups, BackupsDeleted)]
         #[audit(ANY)]
         #[validate(custom(function = checks::durations_or_off))]

@@ -38,7 +38,8 @@ resource! {
         #[effect(Restart)]
         #[validate(custom(function = checks::numbers))]
         "snapshotCount" => snapshot_count: Int64 as u64 = 10_000,
-        /// When to defragment the database: a cron expression in UTC, such as "0 */24 * * *".
+        /// When to defragment the database: a cron expression in UTC. Default: never, or
+        /// "0 0 */3 * *" under etcd-druid.
         #[effect(Nothing)]
         #[audit(ANY)]
         #[validate(custom(function = checks::schedules))]

@@ -19,7 +19,6 @@ use validator::Validate;
 
 /// The size of a new Etcd's volumes: a restore needs three times the default quota.
 pub(crate) const DEFAULT_CAPACITY: &str = "24Gi";
-pub(crate) const DEFAULT_CAPACITY_OF_DRUID: &str = "16Gi";
 
 read! {
     impl 'a;
@@ -111,8 +110,8 @@ resource! {
         #[audit(OBJECT_NAME)]
         "storageClass" => storage_class: Text<'a>?,
         /// Size of each member's volume, such as 32Gi. Choose three times the quota, so that there
-        /// is room for a restore. Without it, a new Etcd gets 24Gi, and existing volumes keep their
-        /// size.
+        /// is room for a restore. Without it, a new Etcd gets 24Gi (16Gi under etcd-druid), and
+        /// existing volumes keep their size.
         #[effect(VolumesDeleted, Ineffective)]
         #[validate(custom(function = checks::storage_capacity))]
         "storageCapacity" => storage_capacity: IntOrText<'a>?,
@@ -211,9 +210,9 @@ resource! {
         #[audit(ENUM)]
         #[validate(custom(function = checks::auto_compaction_mode))]
         "autoCompactionMode" => auto_compaction_mode: Text<'a>?,
-        /// How much to keep. In mode periodic, a duration such as "30m" (the default) or a number
-        /// of hours such as "1". In mode revision, a number of revisions such as "1000". "0"
-        /// switches compaction off.
+        /// How much to keep. In mode periodic, a duration or a number of hours such as "1". In mode
+        /// revision, a number of revisions such as "1000". "0" switches compaction off. Default:
+        /// "30m", or "15m" under etcd-druid since 0.39.
         #[effect(Restart)]
         #[audit(ANY)]
         "autoCompactionRetention" => auto_compaction_retention: Text<'a>?,

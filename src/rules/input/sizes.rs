@@ -6,9 +6,7 @@ use std::fmt;
 use super::node::JsonNode;
 use super::view::View;
 use crate::etcd::checks::Quantity;
-use crate::etcd::{
-    DEFAULT_CAPACITY, DEFAULT_CAPACITY_OF_DRUID, DEFAULT_QUOTA, Field, IntOrText, Operator, Path,
-};
+use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Operator, Path, druid};
 
 pub(crate) const QUOTA: &str = "spec.etcd.quota";
 pub(crate) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
@@ -55,7 +53,7 @@ pub(crate) fn capacity<'a>(view: &View<'a>, operator: Operator) -> SizeField<'a>
     let field = view.spec().map_or(&Field::Absent, |spec| &spec.storage_capacity);
     let default = match operator {
         Operator::Warden => DEFAULT_CAPACITY,
-        Operator::Druid => DEFAULT_CAPACITY_OF_DRUID,
+        Operator::Druid => druid::defaults::STORAGE_CAPACITY,
     };
     SizeField { field, default }
 }

@@ -1,20 +1,24 @@
 //! Automatic compaction.
 
-use crate::base::text::phrase::{phrase, removal, string};
-use crate::etcd::Field;
+use crate::base::text::phrase::{Phrase, phrase, plain, removal, string};
 use crate::etcd::checks::Duration;
+use crate::etcd::desired::DEFAULT_COMPACTION_RETENTION;
+use crate::etcd::druid::defaults::{COMPACTION_RETENTION, COMPACTION_RETENTION_SINCE};
+use crate::etcd::{Field, Operator};
 use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, required};
 use crate::rules::input::compaction::{CompactionMode, RETENTION};
 use crate::rules::input::{Settings, View};
 
 /// Checks that the retention is valid in the compaction mode.
-pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn auto_compaction(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
     let Some(mode) = CompactionMode::from_config(shared) else { return };
     match (&shared.auto_compaction_retention, mode) {
         (Field::Absent, CompactionMode::Revision) => {
-            let problem =
-                "the default, 30m, is no number of revisions, and etcd would never compact";
+            let problem = phrase!(
+                "the default, {}, is no number of revisions, and etcd would never compact",
+                default_retention(settings.operator())
+            );
             let fix = phrase!("write how many revisions to keep, such as {}", string("1000"));
             report.add(required(RETENTION).because(problem).fix(fix));
         }
@@ -31,6 +35,15 @@ pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report
             );
         }
         _ => {}
+    }
+}
+
+fn default_retention(operator: Operator) -> Phrase {
+    match operator {
+        Operator::Warden => plain(DEFAULT_COMPACTION_RETENTION),
+        Operator::Druid => plain(format_args!(
+            "{COMPACTION_RETENTION} since etcd-druid {COMPACTION_RETENTION_SINCE}"
+        )),
     }
 }
 
