@@ -75,12 +75,12 @@ pub mod managed {
 pub mod member {
     pub use crate::base::member::format::{decode, encode};
     pub use crate::base::member::{
-        Alarm, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, Config,
-        EVICTION_REQUEST, Endpoints, EtcdSettings, Eviction, EvictionRequest, FoundBackups,
-        FoundTimeline, Listed, MEMBER_REPORT, MemberId, Owner, Progress, REMOVAL_REQUEST,
-        RemovalRequest, Report, RestoreRequest, Role, Scheme, SeenStarts, SnapshotRequest, Source,
-        Starts, StoreListing, TASK_REQUEST, Task, TaskRequest, TaskResult, TlsFiles, Usage, Volume,
-        WaitReason, Waiting,
+        Advertised, Alarm, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, ClusterId,
+        ClusterRecord, Config, EVICTION_REQUEST, Endpoints, EtcdSettings, Eviction,
+        EvictionRequest, FoundBackups, FoundTimeline, Listed, MEMBER_REPORT, MemberId, Owner,
+        Progress, REMOVAL_REQUEST, RemovalRequest, Report, RestoreRequest, Role, Scheme,
+        SeenStarts, SnapshotRequest, Source, Starts, StoreListing, TASK_REQUEST, Task, TaskRequest,
+        TaskResult, TlsFiles, Usage, Volume, WaitReason, Waiting,
     };
 }
 

@@ -120,8 +120,18 @@ pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure>
 fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -> Option<String> {
     let settings: serde_json::Value = serde_json::from_slice(file).ok()?;
     let url = settings.get("advertise-client-urls")?.as_str()?.split(',').next()?;
-    let is_own = MemberUrl::read(url).host() == format!("{pod}.{etcd}-peer.{namespace}.svc");
-    is_own.then(|| url.to_owned())
+    let host = MemberUrl::read(url).host();
+    let own_host = format!("{pod}.{etcd}-peer.{namespace}.svc");
+    if host.starts_with(&format!("{pod}.{etcd}-peer.")) && host.rsplit('.').next() == Some("svc") {
+        return (host == own_host).then(|| url.to_owned());
+    }
+
+    // With `overrideDefaultURL`, a member advertises no URL of its pod.
+    let name = settings.get("name")?.as_str()?;
+    let listener = settings.get("listen-client-urls")?.as_str()?.split(',').next()?;
+    let (scheme, _) = listener.split_once("://")?;
+    let (_, port) = listener.rsplit_once(':')?;
+    name.ends_with(pod.as_str()).then(|| format!("{scheme}://{own_host}:{port}"))
 }
 
 /// Returns an etcdctl command for this pod's etcd. The settings are environment variables, since
@@ -224,5 +234,15 @@ mod tests {
             assert_eq!(find(&format!("http://{host}:2379")), None, "{host}");
         }
         assert_eq!(find_own_url(b"", &identity), None);
+
+        for (name, expected) in [("p-main-0", Some(own)), ("p-main-1", None)] {
+            let overridden = json!({
+                "name": name,
+                "advertise-client-urls": "https://a.example:443",
+                "listen-client-urls": "https://[::]:2379",
+            });
+            let found = find_own_url(overridden.to_string().as_bytes(), &identity);
+            assert_eq!(found.as_deref(), expected);
+        }
     }
 }

@@ -76,8 +76,7 @@ pub(crate) use operator::Operator;
 pub(crate) use release::{Minor, Release};
 pub(crate) use resource::backup::{OwnedBackup, OwnedStore};
 pub(crate) use resource::config::{
-    CLIENT_PORT, DEFAULT_QUOTA, METRICS_PORT, OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls,
-    PEER_PORT, READINESS_PORT,
+    CLIENT_PORT, DEFAULT_QUOTA, METRICS_PORT, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT,
 };
 #[cfg(test)]
 pub(crate) use resource::declared::declared;

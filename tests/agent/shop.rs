@@ -768,6 +768,7 @@ fn config(replicas: u32) -> Config {
             client_port: 2379,
             readiness_port: 9095,
             additional_peer_urls: BTreeMap::new(),
+            advertised: BTreeMap::new(),
             skip_client_san_verification: false,
         },
         etcd: EtcdSettings {

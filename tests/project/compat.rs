@@ -68,6 +68,7 @@ mod tests {
                 client_port: 2379,
                 readiness_port: 9095,
                 additional_peer_urls: [(text("p-main-1"), vec![url("10.0.0.7")])].into(),
+                advertised: [].into(),
                 skip_client_san_verification: true,
             },
             etcd: EtcdSettings {

@@ -72,8 +72,8 @@ groups:
     - {tlsCASecretRef: {name: other-ca}, serverTLSSecretRef: {name: other}}
     etcd.additionalAdvertisePeerURLs: [[{memberName: main-0, urls: ["http://a.example:2380"]}]]
     etcd.additionalAdvertisedURLs:
-    - clientURLs: {overrideDefaultURL: true, members: [{name: main-0, urls: ["http://a.example:2379"]}]}
-      peerURLs: {overrideDefaultURL: true, members: [{name: main-0, urls: ["http://a.example:2380"]}]}
+    - clientURLs: {overrideDefaultURL: true, members: [{name: main-1, urls: ["http://b.example:2379"]}]}
+      peerURLs: {overrideDefaultURL: true, members: [{name: main-1, urls: ["http://b.example:2380"]}]}
     etcd.bootstrapWithExistingCluster:
     - members: [&first {name: src-1, peerUrls: ["http://10.0.0.1:2380"]}, &second {name: src-2, peerUrls: ["http://10.0.0.2:2380"]}]
       clientEndpoints: ["http://10.0.0.1:2379", "http://10.0.0.2:2379"]

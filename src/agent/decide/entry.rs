@@ -139,9 +139,16 @@ pub(crate) fn is_to_leave(config: &Config, member: &Member) -> bool {
 }
 
 /// Returns the ordinal at the end of an entry's name. A member that has never started has no name,
-/// so the ordinal is taken from the first host below a peer Service.
+/// so the ordinal is taken from the URLs that replace a pod's own, or else from the first host
+/// below a peer Service.
 fn ordinal_of(config: &Config, member: &Member) -> Option<u32> {
     let pod = if member.name.is_empty() {
+        let names = config.endpoints.advertised.keys();
+        let mut ordinals = names.filter_map(|name| config.ordinal_of(name));
+        if let Some(ordinal) = ordinals.find(|ordinal| is_of(config, *ordinal, member)) {
+            return Some(ordinal);
+        }
+
         let mut hosts = member.peer_urls.iter().map(|url| MemberUrl::read(url).host());
         let host = hosts.find(|host| host.contains("-peer."))?;
         host.split('.').next()?.to_owned()
@@ -279,5 +286,17 @@ mod tests {
         ] {
             assert_eq!(stray(&facts, &learner(name, &url)).is_some(), is_stray, "{name} {url}");
         }
+    }
+
+    #[test]
+    fn unstarted_sibling_is_known_by_its_overriding_url() {
+        let url = "http://a.example:2380";
+        let mut config = config(3, &[]);
+        config.endpoints.additional_peer_urls.insert("main-1".to_owned(), vec![url.to_owned()]);
+        config.endpoints.advertised.entry("main-1".to_owned()).or_default().overrides_peer_url =
+            true;
+
+        assert!(is_sibling(&config, &voter(7, "", &[url])));
+        assert!(!is_sibling(&config, &voter(7, "", &["http://b.example:2380"])));
     }
 }

@@ -80,7 +80,7 @@ impl Settings<'_> {
         set("listen-client-urls", json!(listen(endpoints.client_scheme, endpoints.client_port)));
         set("listen-metrics-urls", json!(listen(Scheme::Http, METRICS_PORT)));
         set("initial-advertise-peer-urls", json!(self.config.peer_urls(self.ordinal).join(",")));
-        set("advertise-client-urls", json!(self.config.client_url(self.ordinal)));
+        set("advertise-client-urls", json!(self.config.client_urls(self.ordinal).join(",")));
         set("strict-reconfig-check", json!(true));
         set("quota-backend-bytes", json!(etcd.quota_bytes));
         set("snapshot-count", json!(etcd.snapshot_count));
@@ -134,11 +134,10 @@ impl Settings<'_> {
 
         if modes.clients.is_plain {
             for key in ["listen-client-urls", "advertise-client-urls"] {
-                let url = file.get(key).and_then(Value::as_str).unwrap_or_default();
-                file.insert(
-                    key.to_owned(),
-                    format!("{url},{}", Scheme::Http.applied_to(url)).into(),
-                );
+                let urls = file.get(key).and_then(Value::as_str).unwrap_or_default();
+                let plain: Vec<String> =
+                    urls.split(',').map(|url| Scheme::Http.applied_to(url)).collect();
+                file.insert(key.to_owned(), format!("{urls},{}", plain.join(",")).into());
             }
         }
 
@@ -254,7 +253,7 @@ pub(crate) fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> Stri
 mod tests {
     use super::*;
     use crate::agent::testing::{config, others, voter};
-    use crate::base::member::TlsFiles;
+    use crate::base::member::{Advertised, TlsFiles};
 
     fn file(
         config: &Config,
@@ -289,6 +288,32 @@ mod tests {
         assert_eq!(file["initial-advertise-peer-urls"], "http://main-1.main-peer.shop.svc:2380");
         assert_eq!(file["strict-reconfig-check"], true);
         assert!(file.get("peer-transport-security").is_none());
+    }
+
+    #[test]
+    fn further_urls_join_or_replace_the_pods_own() {
+        let [client, peer] = ["http://a.example:2379", "http://a.example:2380"];
+        for (overrides, own_client, own_peer) in [
+            (true, "", ""),
+            (
+                false,
+                "http://main-1.main-peer.shop.svc:2379,",
+                "http://main-1.main-peer.shop.svc:2380,",
+            ),
+        ] {
+            let advertised = Advertised {
+                client_urls: vec![client.to_owned()],
+                overrides_client_url: overrides,
+                overrides_peer_url: overrides,
+            };
+            let mut config = config(3, &[]);
+            config.endpoints.advertised.insert("main-1".to_owned(), advertised);
+            config.endpoints.additional_peer_urls.insert("main-1".to_owned(), vec![peer.into()]);
+
+            let file = file(&config, (6, 16), &StartMode::Again).unwrap();
+            assert_eq!(file["advertise-client-urls"], format!("{own_client}{client}"));
+            assert_eq!(file["initial-advertise-peer-urls"], format!("{own_peer}{peer}"));
+        }
     }
 
     #[test]

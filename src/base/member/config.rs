@@ -67,10 +67,25 @@ pub struct Endpoints {
     /// Further peer URLs, by member name.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub additional_peer_urls: std::collections::BTreeMap<String, Vec<String>>,
+    /// Further client URLs, and which further URLs replace the pod's own, by member name.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub advertised: std::collections::BTreeMap<String, Advertised>,
     /// Whether members accept a peer's certificate without comparing the certificate's names with
     /// the address that the peer connects from.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_client_san_verification: bool,
+}
+
+/// What one member advertises, apart from its further peer URLs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Advertised {
+    /// Further client URLs.
+    pub client_urls: Vec<String>,
+    /// Whether the further client URLs replace the pod's own.
+    pub overrides_client_url: bool,
+    /// Whether the further peer URLs replace the pod's own.
+    pub overrides_peer_url: bool,
 }
 
 /// Scheme of a URL.
@@ -234,13 +249,32 @@ impl Config {
         format!("{}.{name}-peer.{namespace}.svc", self.pod(ordinal))
     }
 
-    /// Returns every peer URL of a member: the pod's own URL first, then the additional URLs.
+    /// Returns every peer URL of a member: the pod's own URL first, unless the additional URLs
+    /// replace it. The list is never empty.
     pub fn peer_urls(&self, ordinal: u32) -> Vec<String> {
-        let Endpoints { peer_scheme, peer_port, additional_peer_urls, .. } = &self.endpoints;
-        let own = format!("{}://{}:{peer_port}", peer_scheme.name(), self.host(ordinal));
-        let additional =
-            additional_peer_urls.get(&self.member(ordinal)).into_iter().flatten().cloned();
-        std::iter::once(own).chain(additional).collect()
+        let Endpoints { peer_scheme, peer_port, additional_peer_urls, advertised, .. } =
+            &self.endpoints;
+        let member = self.member(ordinal);
+        let overrides = advertised.get(&member).is_some_and(|it| it.overrides_peer_url);
+
+        let mut urls = additional_peer_urls.get(&member).cloned().unwrap_or_default();
+        if !overrides || urls.is_empty() {
+            urls.insert(0, format!("{}://{}:{peer_port}", peer_scheme.name(), self.host(ordinal)));
+        }
+        urls
+    }
+
+    /// Returns every client URL that a member advertises, in the same order as its peer URLs.
+    pub(crate) fn client_urls(&self, ordinal: u32) -> Vec<String> {
+        let Endpoints { client_scheme, advertised, .. } = &self.endpoints;
+        let advertised = advertised.get(&self.member(ordinal)).cloned().unwrap_or_default();
+
+        let mut urls: Vec<String> =
+            advertised.client_urls.iter().map(|url| client_scheme.applied_to(url)).collect();
+        if !advertised.overrides_client_url || urls.is_empty() {
+            urls.insert(0, self.client_url(ordinal));
+        }
+        urls
     }
 
     /// Gives all peer URLs another scheme.
@@ -252,7 +286,7 @@ impl Config {
         }
     }
 
-    /// Returns a member's client URL.
+    /// Returns the client URL of a member's pod.
     pub fn client_url(&self, ordinal: u32) -> String {
         let Endpoints { client_scheme, client_port, .. } = &self.endpoints;
         format!("{}://{}:{client_port}", client_scheme.name(), self.host(ordinal))

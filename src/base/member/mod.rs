@@ -59,7 +59,7 @@ pub(crate) mod users;
 
 pub use backup_report::BackupReport;
 pub use cluster_record::ClusterRecord;
-pub use config::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, TlsFiles};
+pub use config::{Advertised, Config, Endpoints, EtcdSettings, Owner, Scheme, Source, TlsFiles};
 pub(crate) use empty_voters::EmptyVoters;
 pub(crate) use first_annotations::{find_annotation, former_annotation};
 pub(crate) use id::Identity;

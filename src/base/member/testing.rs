@@ -23,6 +23,7 @@ pub(crate) fn config(replicas: u32, source: &[(&str, &str)]) -> Config {
             client_port: 2379,
             readiness_port: 9095,
             additional_peer_urls: BTreeMap::new(),
+            advertised: BTreeMap::new(),
             skip_client_san_verification: false,
         },
         etcd: EtcdSettings {

@@ -10,15 +10,15 @@ use super::target::Target;
 use crate::base::member::format::encode_pretty;
 use crate::base::member::users::Users;
 use crate::base::member::{
-    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, EmptyVoters, Endpoints, EtcdSettings, Owner,
+    Advertised, CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, EmptyVoters, Endpoints, EtcdSettings, Owner,
     SOURCES_LEFT_KEY, Scheme, Source, Starts,
 };
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Protection, Side, TlsLevel};
 use crate::controller::render::{Clearances, ETCD_IMAGE, Kind, ObjectPart, Render, RenderError};
 use crate::etcd::checks::Quantity;
-use crate::etcd::desired::Desired;
-use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
+use crate::etcd::desired::{Desired, Port};
+use crate::etcd::{IntOrText, OwnedBootstrap};
 
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before the
 /// source's members.
@@ -80,7 +80,7 @@ pub(crate) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError
             member_name_prefix: spec.member_name_prefix.clone(),
         },
         replicas: target.pods,
-        endpoints: endpoints(etcd.desired(), target),
+        endpoints: endpoints(etcd, target),
         etcd: etcd_settings(etcd.desired(), target)?,
         source: match spec.source() {
             Some(listed) if !target.is_joined => {
@@ -95,9 +95,9 @@ pub(crate) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError
 }
 
 /// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and
-/// ports of their peer URLs.
-fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
-    let etcd = &desired.spec.etcd;
+/// ports of their peer URLs, and their further client URLs.
+fn endpoints(etcd: &Etcd, target: &Target) -> Endpoints {
+    let desired = etcd.desired();
     let protection = &target.protection;
     let scheme = |side: &Side| Scheme::with_tls(side.level > TlsLevel::Plain);
     let mut endpoints = Endpoints {
@@ -106,7 +106,8 @@ fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
         client_scheme: scheme(&protection.clients),
         client_port: desired.client_port(),
         readiness_port: desired.readiness_port(),
-        additional_peer_urls: additional_peer_urls(&etcd.additional_advertise_peer_urls),
+        additional_peer_urls: additional_peer_urls(desired),
+        advertised: advertised(desired),
         skip_client_san_verification: protection
             .peers
             .secrets()
@@ -116,11 +117,10 @@ fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
     if let Some(frozen) = &target.frozen {
         let registered = &frozen.config;
         endpoints.peer_port = registered.endpoints.peer_port;
-        for member in (0..registered.replicas).map(|ordinal| registered.member(ordinal)) {
-            match registered.endpoints.additional_peer_urls.get(&member) {
-                Some(urls) => endpoints.additional_peer_urls.insert(member, urls.clone()),
-                None => endpoints.additional_peer_urls.remove(&member),
-            };
+        for member in frozen.members(etcd) {
+            let kept = &registered.endpoints;
+            copy_entry(&member, &kept.additional_peer_urls, &mut endpoints.additional_peer_urls);
+            copy_entry(&member, &kept.advertised, &mut endpoints.advertised);
         }
 
         for url in endpoints.additional_peer_urls.values_mut().flatten() {
@@ -131,9 +131,35 @@ fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
     endpoints
 }
 
-/// Maps members to their additional URLs. The first entry of a member counts, as in etcd-druid.
-fn additional_peer_urls(entries: &[OwnedAdvertisedUrls]) -> BTreeMap<String, Vec<String>> {
-    entries.iter().rev().map(|entry| (entry.member_name.clone(), entry.urls.clone())).collect()
+/// Gives `to` the entry that `from` has for a member, or none.
+fn copy_entry<T: Clone>(member: &str, from: &BTreeMap<String, T>, to: &mut BTreeMap<String, T>) {
+    match from.get(member) {
+        Some(entry) => to.insert(member.to_owned(), entry.clone()),
+        None => to.remove(member),
+    };
+}
+
+fn additional_peer_urls(desired: Desired<'_>) -> BTreeMap<String, Vec<String>> {
+    let all = desired.further_urls(Port::Peers).into_iter();
+    all.map(|(member, further)| (member.to_owned(), further.urls.to_vec())).collect()
+}
+
+/// Has no entry for a member with only further peer URLs, whose configuration stays the same as
+/// under earlier releases.
+fn advertised(desired: Desired<'_>) -> BTreeMap<String, Advertised> {
+    let mut all = BTreeMap::<String, Advertised>::new();
+    for (member, further) in desired.further_urls(Port::Clients) {
+        let entry = all.entry(member.to_owned()).or_default();
+        entry.client_urls = further.urls.to_vec();
+        entry.overrides_client_url = further.overrides;
+    }
+
+    for (member, further) in desired.further_urls(Port::Peers) {
+        if further.overrides {
+            all.entry(member.to_owned()).or_default().overrides_peer_url = true;
+        }
+    }
+    all
 }
 
 fn etcd_settings(desired: Desired<'_>, target: &Target) -> Result<EtcdSettings, RenderError> {

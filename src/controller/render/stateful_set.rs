@@ -103,6 +103,10 @@ fn without_resizable_sizes(pod_spec: &Value) -> Value {
 /// Hashes the settings of a running etcd. Excludes the number of members, the source cluster, and
 /// the URLs with which new members are registered.
 fn config_hash(config: &Config) -> String {
-    let endpoints = Endpoints { additional_peer_urls: BTreeMap::new(), ..config.endpoints.clone() };
+    let endpoints = Endpoints {
+        additional_peer_urls: BTreeMap::new(),
+        advertised: BTreeMap::new(),
+        ..config.endpoints.clone()
+    };
     hash(&json!([endpoints, config.etcd]))
 }

@@ -146,6 +146,15 @@ pub(crate) struct Frozen {
 }
 
 impl Frozen {
+    /// Lists the registered members. The configuration of a hibernated Etcd has no replicas.
+    pub(crate) fn members(&self, etcd: &Etcd) -> Vec<String> {
+        let count = match self.config.replicas {
+            0 => etcd.pods_of_known_members(),
+            replicas => replicas,
+        };
+        (0..count).map(|ordinal| self.config.member(ordinal)).collect()
+    }
+
     /// Reads the settings from the existing objects. Fails if the ConfigMap can't be read.
     pub(crate) fn of(
         config_map: &ConfigMap,

@@ -340,6 +340,50 @@ fn registered_peer_urls_and_claims_stay() {
     assert_eq!(config.peer_urls(2)[1], "https://10.0.0.2:2380");
 }
 
+/// Returns a spec in which one member advertises only outside URLs.
+fn with_outside_urls(replicas: u32, member: &str) -> Value {
+    let block = |url: &str| {
+        let entry = json!({"name": member, "urls": [url]});
+        json!({"overrideDefaultURL": true, "members": [entry]})
+    };
+    let blocks = json!({"peerURLs": block("http://a:2380"), "clientURLs": block("http://a:2379")});
+    json!({"replicas": replicas, "etcd": {"additionalAdvertisedURLs": blocks}})
+}
+
+/// Releases up to 0.8.0 ignored the field, so their clusters may have it in the spec.
+#[test]
+fn advertised_urls_change_nothing_for_registered_members() {
+    let plain = json!({"replicas": 1});
+    let outside = with_outside_urls(1, "main-0");
+    for (old, new) in [(plain.clone(), outside.clone()), (outside, plain)] {
+        let before = rendered(old);
+        assert_eq!(rendered_with(new, |target| freeze(target, &before)), before);
+    }
+}
+
+#[test]
+fn new_member_gets_its_advertised_urls_without_a_restart() {
+    let before = rendered(json!({"replicas": 1}));
+    let after = rendered_with(with_outside_urls(2, "main-1"), |target| freeze(target, &before));
+    let config = frozen(&after).config;
+    assert_eq!(config.peer_urls(1), ["http://a:2380"]);
+    assert_eq!(config.client_urls(1), ["http://a:2379"]);
+
+    let [old, new] = [before, after].map(|all| find(&all, Kind::StatefulSet, "main"));
+    assert_eq!(old["spec"]["template"], new["spec"]["template"]);
+}
+
+#[test]
+fn hibernated_members_keep_their_urls() {
+    let hibernated = rendered(json!({"replicas": 0}));
+    let mut woken = etcd(with_outside_urls(1, "main-0"));
+    woken.status.members.push(to_typed(&json!({"name": "main-0"})));
+
+    let target = Target { frozen: Some(frozen(&hibernated)), ..Target::from_etcd(&woken) };
+    let config = config(&woken, &target).unwrap();
+    assert_eq!(config.peer_urls(0), ["http://main-0.main-peer.shop.svc:2380"]);
+}
+
 /// The user can give the volume claim template any name, including that of one of our own volumes.
 #[test]
 fn volume_names_are_unique() {

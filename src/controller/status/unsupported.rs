@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::base::member::Scheme;
+use crate::base::member::{Endpoints, Scheme};
 use crate::controller::change::growth::growth;
 use crate::controller::change::operation::unusable_requests;
 use crate::controller::change::tls::DORMANT;
@@ -10,6 +10,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::Target;
+use crate::etcd::desired::{FORMER_PEER_URLS, FurtherUrls, Port};
 use crate::etcd::effects;
 use crate::etcd::extras::reserved;
 use crate::etcd::settings::faults;
@@ -97,26 +98,49 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     let registered = &frozen.config.endpoints;
     let mut found = Vec::new();
     let mut add = |field: &str, kept: String| {
-        found.push(format!(
-            "spec.{field}: stays {kept}, which can't be changed once there are members"
-        ));
+        found.push(format!("{field}: stays {kept}, which can't be changed once there are members"));
     };
-    if etcd.desired().peer_port() != registered.peer_port {
-        add("etcd.serverPort", registered.peer_port.to_string());
+    let desired = etcd.desired();
+    if desired.peer_port() != registered.peer_port {
+        add("spec.etcd.serverPort", registered.peer_port.to_string());
     }
 
     let plain = |url: &String| Scheme::Http.applied_to(url);
-    for member in (0..frozen.config.replicas).map(|ordinal| frozen.config.member(ordinal)) {
-        let mut entries = etcd.spec.etcd.additional_advertise_peer_urls.iter();
-        let wanted =
-            entries.find(|entry| entry.member_name == member).map_or(&[][..], |entry| &entry.urls);
-        let kept = registered.additional_peer_urls.get(&member).cloned().unwrap_or_default();
-        if !wanted.iter().map(plain).eq(kept.iter().map(plain)) {
-            add("etcd.additionalAdvertisePeerURLs", format!("{kept:?} for {member}"));
+    for port in Port::ALL {
+        let all = desired.further_urls(port);
+        for member in frozen.members(etcd) {
+            let wanted = all.get(member.as_str()).copied().unwrap_or_default();
+            let kept = registered_urls(registered, port, &member);
+            if wanted.overrides == kept.overrides
+                && wanted.urls.iter().map(plain).eq(kept.urls.iter().map(plain))
+            {
+                continue;
+            }
+
+            let is_former =
+                port == Port::Peers && !kept.overrides && desired.urls_block(port).is_none();
+            let field = if is_former { FORMER_PEER_URLS } else { port.urls_field() };
+            let mode = if kept.overrides { " with overrideDefaultURL" } else { "" };
+            add(field, format!("{:?}{mode} for {member}", kept.urls));
         }
     }
 
     found
+}
+
+/// Returns the further URLs that a member has.
+fn registered_urls<'a>(registered: &'a Endpoints, port: Port, member: &str) -> FurtherUrls<'a> {
+    let advertised = registered.advertised.get(member);
+    match port {
+        Port::Peers => FurtherUrls {
+            urls: registered.additional_peer_urls.get(member).map_or(&[], Vec::as_slice),
+            overrides: advertised.is_some_and(|it| it.overrides_peer_url),
+        },
+        Port::Clients => advertised.map_or_default(|it| FurtherUrls {
+            urls: &it.client_urls,
+            overrides: it.overrides_client_url,
+        }),
+    }
 }
 
 /// Lists what the spec asks of TLS and authentication in vain.

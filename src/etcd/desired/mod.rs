@@ -10,6 +10,7 @@ mod names;
 mod pods;
 mod secrets;
 mod tls;
+mod urls;
 
 use crate::etcd::checks::Quantity;
 use crate::etcd::settings::{self, ELECTION, HEARTBEAT, Settings};
@@ -26,6 +27,7 @@ pub(crate) use pods::{
 };
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};
+pub(crate) use urls::{FORMER_PEER_URLS, FurtherUrls};
 
 /// For how long the controller's members keep old revisions by default.
 pub(crate) const DEFAULT_COMPACTION_RETENTION: &str = "30m";

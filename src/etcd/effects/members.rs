@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::edit::{ClusterFacts, Edit};
 use super::result::Effects;
-use crate::etcd::desired::Desired;
+use crate::etcd::desired::{Desired, FORMER_PEER_URLS, Port};
 
 pub(super) const SERVER_PORT: &str = "spec.etcd.serverPort";
 
@@ -49,17 +49,39 @@ pub(super) fn find_registered(edit: &Edit<'_>, effects: &mut Effects) {
     }
 
     let [before, after] = edit.replicas();
-    if edit.changes(|desired| advertised_urls(desired, before.min(after))) {
-        effects.add_ineffective("spec.etcd.additionalAdvertisePeerURLs", INEFFECTIVE_REASON);
+    let changes_urls = |port| {
+        edit.changes(|desired| advertised_urls(desired, port, before.min(after)))
+            || edit.changes(|desired| overrides_for_same_members(desired, port))
+    };
+    if changes_urls(Port::Peers) {
+        let is_former = edit.changes(|desired| &desired.spec.etcd.additional_advertise_peer_urls);
+        let field = if is_former { FORMER_PEER_URLS } else { Port::Peers.urls_field() };
+        effects.add_ineffective(field, INEFFECTIVE_REASON);
+    }
+    if changes_urls(Port::Clients) {
+        let reason = "members keep the client URLs that they have";
+        effects.add_ineffective(Port::Clients.urls_field(), reason);
     }
 }
 
-/// Returns the further peer URLs of the first members, by ordinal, and all with one scheme.
-fn advertised_urls(desired: Desired<'_>, members: u64) -> BTreeSet<(u64, Vec<String>)> {
-    let entries = desired.spec.etcd.additional_advertise_peer_urls.iter().filter_map(|entry| {
-        let ordinal = entry.member_name.rsplit('-').next()?.parse().ok()?;
-        let urls = entry.urls.iter().map(|url| url.replace("https:", "http:"));
-        (ordinal < members).then(|| (ordinal, urls.collect()))
+/// Returns the further URLs of the first members, by ordinal, all with one scheme, and whether they
+/// replace the pod's own.
+fn advertised_urls(
+    desired: Desired<'_>,
+    port: Port,
+    members: u64,
+) -> BTreeSet<(u64, Vec<String>, bool)> {
+    let entries = desired.further_urls(port).into_iter().filter_map(|(member, further)| {
+        let ordinal = member.rsplit('-').next()?.parse().ok()?;
+        let urls = further.urls.iter().map(|url| url.replace("https:", "http:"));
+        (ordinal < members).then(|| (ordinal, urls.collect(), further.overrides))
     });
     entries.collect()
+}
+
+/// Whether a block has `overrideDefaultURL`, and the same members on both sides. An [`Edit`] omits
+/// such a list.
+fn overrides_for_same_members(desired: Desired<'_>, port: Port) -> bool {
+    let block = desired.urls_block(port);
+    block.is_some_and(|block| block.members.is_empty() && block.override_default_url == Some(true))
 }

@@ -8,10 +8,10 @@ resource! {
     impl 'a;
     /// `spec.etcd.additionalAdvertisedURLs`.
     pub struct AdditionalUrls<'a>, OwnedAdditionalUrls = "an object" {
-        /// More URLs for clients. With https if clientUrlTls is set, otherwise with http.
+        /// More URLs for clients. With https if clients use TLS, otherwise with http.
         #[effect(OfParent)]
         "clientURLs" => client_urls: UrlsOfMembers<'a>? as OwnedUrlsOfMembers,
-        /// More URLs for peers. With https if peerUrlTls is set, otherwise with http.
+        /// More URLs for peers. With https if peers use TLS, otherwise with http.
         #[effect(OfParent)]
         "peerURLs" => peer_urls: UrlsOfMembers<'a>? as OwnedUrlsOfMembers,
     }
@@ -22,7 +22,7 @@ resource! {
     /// The URLs of one kind.
     pub struct UrlsOfMembers<'a>, OwnedUrlsOfMembers = "an object" {
         /// Whether the listed members advertise only these URLs, and not their name in the
-        /// cluster's DNS.
+        /// cluster's DNS. The pods must then reach these URLs.
         #[effect(OfParent)]
         "overrideDefaultURL" => override_default_url: bool?,
         /// The members with more URLs: 1 to 10.

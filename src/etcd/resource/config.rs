@@ -118,8 +118,9 @@ resource! {
         /// CPU and memory of the container with etcd. By default it requests 50m and 128Mi.
         #[effect(Restart, Resize)]
         "resources" => resources: Raw? as ResourceRequirements,
-        /// More client and peer URLs of this Etcd's members, for etcd-druid 0.39 and later.
-        #[effect(Ignored("write peer URLs in spec.etcd.additionalAdvertisePeerURLs"))]
+        /// More client and peer URLs of this Etcd's members, also under etcd-druid since
+        /// 0.39. A member's entry in additionalAdvertisePeerURLs takes precedence.
+        #[effect(Ineffective)]
         "additionalAdvertisedURLs" => additional_advertised_urls: AdditionalUrls<'a>? as OwnedAdditionalUrls,
         /// More environment variables of the container with etcd, as in a pod's spec.
         #[effect(Restart)]

@@ -71,11 +71,13 @@ fn peer_hosts(etcd: &Etcd, pods: u32) -> BTreeSet<String> {
     // a wildcard.
     let own = (0..pods.max(MEMBERS))
         .map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
-    let further =
-        etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
-    let further =
-        further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
-    own.chain(further).map(canonical).collect()
+    own.chain(further_hosts(etcd, Port::Peers)).map(canonical).collect()
+}
+
+/// Lists the hosts in the members' further URLs.
+fn further_hosts(etcd: &Etcd, port: Port) -> Vec<String> {
+    let urls = etcd.desired().further_urls(port).into_values().flat_map(|further| further.urls);
+    urls.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned()).collect()
 }
 
 fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
@@ -98,7 +100,7 @@ fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
     let hosts =
         hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
-    hosts.map(canonical).collect()
+    hosts.chain(further_hosts(etcd, Port::Clients)).map(canonical).collect()
 }
 
 /// Returns a host in the form that is read back from a certificate.

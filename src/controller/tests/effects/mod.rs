@@ -183,6 +183,7 @@ impl Trial {
         let ignored = ignored.map(|field| {
             if field.starts_with("spec.security") { "spec.etcd.peerUrlTls" } else { field }
         });
+        let ignored = ignored.map(outcome::one_name_for_peer_urls);
         expect(
             ignored.collect::<BTreeSet<_>>() == after.kept_fields(),
             "which changes are ignored",

@@ -10,7 +10,7 @@ use crate::base::pki::check::KeyMaterial;
 use crate::controller::render::POD_HASH;
 use crate::controller::render::protection::{Protection, Side, TlsLevel};
 use crate::etcd::checks::Duration;
-use crate::etcd::desired::{Certificates, Port, SecretNames};
+use crate::etcd::desired::{Certificates, FORMER_PEER_URLS, Port, SecretNames};
 
 /// Returns, for the id of each announcement, whether a change from `old` to `new` deserves it.
 pub(super) fn deserved_warnings(old: &Cluster, new: &Cluster) -> BTreeMap<&'static str, bool> {
@@ -95,6 +95,11 @@ fn is_distrusted(port: Port, old: &Cluster, new: &Cluster) -> bool {
     ["main-0.main-peer.shop.svc", "etcd.example"]
         .iter()
         .any(|host| serves(before, host) && !serves(after, host))
+}
+
+/// The controller can't tell which of the two fields has given a member its peer URLs.
+pub(super) fn one_name_for_peer_urls(field: &str) -> &str {
+    if field == FORMER_PEER_URLS { Port::Peers.urls_field() } else { field }
 }
 
 const MINIMUM: &str = "--setting=tls-min-version=TLS1.3";
@@ -206,10 +211,13 @@ impl Cluster {
             "spec.etcd.serverPort",
             "spec.etcd.peerUrlTls",
             "spec.etcd.additionalAdvertisePeerURLs",
+            "spec.etcd.additionalAdvertisedURLs.peerURLs",
+            "spec.etcd.additionalAdvertisedURLs.clientURLs",
             "spec.storageCapacity",
         ];
 
         let named = named.into_iter().filter(|field| self.says("Supported", &format!("{field}: ")));
+        let named = named.map(one_name_for_peer_urls);
         let class =
             self.stateful_set()["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
                 .as_str();

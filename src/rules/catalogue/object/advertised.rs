@@ -51,14 +51,18 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
 
 /// Checks `additionalAdvertisedURLs` like `additionalAdvertisePeerURLs`. etcd-druid has the field
 /// since 0.39.
-pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn advertised_urls(view: &View<'_>, settings: &Settings, report: &mut Report) {
     for (port, kind) in [(Port::Clients, UrlKind::OwnClients), (Port::Peers, UrlKind::OwnPeers)] {
         let Some(block) = view.additional_block(port) else { continue };
         check_members(view, &members_field(port), block, report);
 
         let urls = view.additional_urls(port);
         check_syntax(view, &urls, kind, report);
-        check_scheme(view, &urls, kind, view.own_tls(port), report);
+        let tls = match settings.operator() {
+            Operator::Warden => view.tls(port),
+            Operator::Druid => view.own_tls(port),
+        };
+        check_scheme(view, &urls, kind, tls, report);
         check_host(&urls, kind, report);
         // Clients may reach several members through one load balancer, so their URLs needn't differ.
         if kind == UrlKind::OwnPeers {

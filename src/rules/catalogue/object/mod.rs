@@ -196,7 +196,7 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(advertised::advertised_urls)],
         "The URLs in `additionalAdvertisedURLs` must be valid, and belong to members of this Etcd.",
     )
-    .beyond_crd("only etcd-druid acts on the field, and has its own CRD"),
+    .beyond_crd("it only limits the lengths in this field"),
     rule!(
         "env",
         &[Object(env::env)],
