@@ -8,12 +8,13 @@ use serde_json::{Value, json};
 use super::kubernetes::Kubernetes;
 use super::pod::ETCD;
 use super::world::World;
+use crate::base::member::Config;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Inventory;
 use crate::controller::plan::MergePatch;
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER, PART_OF, claim_name};
 use crate::controller::sample::to_typed;
-use crate::controller::takeover::{DRUID_FINALIZER, TakeoverState};
+use crate::controller::takeover::{DRUID_CONFIG, DRUID_FINALIZER, TakeoverState};
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 
 impl Kubernetes {
@@ -70,6 +71,26 @@ impl Kubernetes {
         Some(())
     }
 
+    /// Writes etcd-druid's configuration, with the settings that the controller's members had.
+    fn write_config_of_druid(&mut self) {
+        let name = Config::name(&self.etcd.name);
+        let mut objects = Rc::make_mut(&mut self.objects).iter_mut();
+        let live = objects.find(|live| live.kind == Kind::ConfigMap && live.name == name).unwrap();
+        let settings = Config::read(live.entry(Config::KEY).unwrap()).unwrap().etcd;
+
+        let config = json!({
+            "auto-compaction-mode": settings.auto_compaction_mode,
+            "auto-compaction-retention": settings.auto_compaction_retention,
+            "quota-backend-bytes": settings.quota_bytes,
+            "snapshot-count": settings.snapshot_count,
+            "metrics": settings.metrics,
+            "enable-grpc-gateway": settings.enable_grpc_gateway,
+            "initial-advertise-peer-urls": {},
+            "advertise-client-urls": {},
+        });
+        live.json_mut()["data"][DRUID_CONFIG] = config.to_string().into();
+    }
+
     fn set_of_druid(&self) -> Value {
         let labels = json!({MANAGED_BY: DRUID, PART_OF: self.etcd.name});
         let claim = json!({
@@ -119,7 +140,14 @@ impl World {
         }
 
         let cluster = self.volumes[&site.claims[&0]].log.unwrap().cluster;
+        site.write_config_of_druid();
         site.change(|etcd| {
+            // The defragmentation isn't due while the model runs.
+            etcd.spec.etcd.defragmentation_schedule.get_or_insert_with(|| "0 0 1 7 *".to_owned());
+            let backup = &mut etcd.spec.backup;
+            backup.full_snapshot_schedule.get_or_insert_with(|| "0 0 * * *".to_owned());
+            backup.delta_snapshot_retention_period.get_or_insert_with(|| "48h".to_owned());
+
             etcd.annotations = [(TAKEOVER.to_owned(), cluster.to_string())].into();
             etcd.spec.etcd.image.get_or_insert_with(|| ETCD.to_owned());
             etcd.status.conditions.push(

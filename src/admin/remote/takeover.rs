@@ -14,10 +14,12 @@ use super::{Named, RemoteError};
 use crate::admin::import::{Survey, faults};
 use crate::base::kubernetes::Target;
 use crate::base::member::Config;
+use crate::base::pb::etcdserverpb::Member;
 use crate::base::text::size;
 use crate::controller::Etcd;
 use crate::controller::takeover::{DRUID_FINALIZER, TakeoverCheck};
 use crate::etcd::Minor;
+use crate::etcd::desired::Port;
 use crate::etcd_client::ClientFactory;
 
 pub(crate) async fn survey(
@@ -49,14 +51,8 @@ pub(crate) fn checks_of_cluster(
     config: &Config,
     image: &str,
 ) -> [TakeoverCheck; 5] {
-    let unlisted = (0..config.replicas).find(|ordinal| !lists_member(survey, config, *ordinal));
-    let unlisted = unlisted.map(|ordinal| {
-        format!(
-            "the cluster has no member {} at {}: run etcdctl member update",
-            config.member(ordinal),
-            config.peer_urls(ordinal).join(",")
-        )
-    });
+    let unlisted =
+        (0..config.replicas).find_map(|ordinal| why_unlisted(&survey.members, config, ordinal));
 
     let mut releases = survey.statuses.values().map(|status| &status.version);
     let other = releases.find(|version| {
@@ -90,14 +86,28 @@ pub(crate) fn checks_of_cluster(
     ]
 }
 
-/// Whether the cluster has a member with the name and exactly the peer URLs that the spec gives
-/// this ordinal.
-fn lists_member(survey: &Survey, config: &Config, ordinal: u32) -> bool {
+/// Says how the member list differs from the name and the peer URLs that the spec gives an ordinal.
+/// No advice drops a URL, which a peer may depend on.
+fn why_unlisted(members: &[Member], config: &Config, ordinal: u32) -> Option<String> {
     let name = config.member(ordinal);
-    let urls = config.peer_urls(ordinal);
-    survey.members.iter().any(|member| {
-        member.name == name && BTreeSet::from_iter(&member.peer_urls) == BTreeSet::from_iter(&urls)
-    })
+    let Some(member) = members.iter().find(|member| member.name == name) else {
+        return Some(format!("the cluster has no member {name}: let etcd-druid repair it first"));
+    };
+
+    let wanted = config.peer_urls(ordinal);
+    if let Some(url) = member.peer_urls.iter().find(|url| !wanted.contains(url)) {
+        return Some(format!(
+            "{name} has the peer URL {url}, which the spec lacks: write it into {}",
+            Port::Peers.urls_field()
+        ));
+    }
+
+    let missing = wanted.iter().find(|url| !member.peer_urls.contains(url))?;
+    Some(format!(
+        "{name} lacks the peer URL {missing}: run etcdctl member update {:x} --peer-urls={}",
+        member.id,
+        wanted.join(",")
+    ))
 }
 
 /// Returns the command that deletes etcd-druid's webhook configuration, if there is one. Without
@@ -144,5 +154,33 @@ fn collect_secret_names<'v>(value: &'v Value, names: &mut BTreeSet<&'v str>) {
         let name = value.get("name").and_then(Value::as_str);
         names.extend(name.filter(|name| key.ends_with("ecretRef") && !name.is_empty()));
         collect_secret_names(value, names);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::member::testing::config;
+
+    #[test]
+    fn advice_about_peer_urls_drops_none() {
+        let own = "http://main-0.main-peer.shop.svc:2380";
+        let outside = "http://a.example:2380";
+        let advise = |config: &Config, urls: &[&str]| {
+            let peer_urls = urls.iter().map(|url| (*url).to_owned()).collect();
+            let member = Member { id: 10, name: "main-0".into(), peer_urls, ..Member::default() };
+            why_unlisted(&[member], config, 0).unwrap_or_default()
+        };
+
+        let mut config = config(1, &[]);
+        for urls in [&[own, outside][..], &[outside]] {
+            let advice = advise(&config, urls);
+            assert!(advice.ends_with("additionalAdvertisedURLs.peerURLs"), "{advice}");
+        }
+
+        config.endpoints.additional_peer_urls.insert("main-0".into(), vec![outside.into()]);
+        assert_eq!(advise(&config, &[outside, own]), "");
+        let advice = advise(&config, &[outside]);
+        assert!(advice.ends_with(&format!("update a --peer-urls={own},{outside}")), "{advice}");
     }
 }

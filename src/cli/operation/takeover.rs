@@ -15,10 +15,10 @@ use crate::admin::remote::takeover::{checks_of_cluster, release_secrets, survey,
 use crate::base::text::escaped;
 use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
-use crate::controller::takeover::{TakeoverCheck, TakeoverState};
+use crate::controller::takeover::{KeptSetting, TakeoverCheck, TakeoverState};
 use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
-use crate::etcd::{ConditionType, Minor, Release, operation};
+use crate::etcd::{ConditionType, Minor, Release, druid, operation};
 
 const TAKEOVER_STEPS: [&str; 7] = [
     "the cluster's id is recorded, so that no other cluster can be formed",
@@ -85,7 +85,7 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
     let etcd = follow_condition(&named, &common.wait, is_done).await?;
     release_secrets(&named, &etcd).await?;
     common.wait.say(&format!(
-        "{name} is taken over. Write the same spec.etcd.image into your manifest\n"
+        "{name} is taken over. Write the same spec.etcd.image and settings into your manifest\n"
     ))?;
     common.wait.conclude(&named, None, operation::OpState::Succeeded.name(), "taken over")
 }
@@ -146,14 +146,29 @@ async fn check_takeover(
         cluster.as_deref().unwrap_or_default()
     )))?;
     common.wait.say("\n")?;
+    print_kept(common, &preview.kept_forward)?;
 
-    Ok(json!({
+    let mut change = json!({
         "metadata": {
             "uid": etcd.uid,
             "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former}
         },
         "spec": {"etcd": {"image": image}},
-    }))
+    });
+    for setting in &preview.kept_forward {
+        setting.add_to(&mut change);
+    }
+    Ok(change)
+}
+
+fn print_kept(common: &Common, settings: &[KeptSetting]) -> Result<(), Failure> {
+    if !settings.is_empty() {
+        common.wait.say("the spec gets the settings that the members run with:\n")?;
+    }
+    for setting in settings {
+        common.wait.say(&(escaped(&format!("  {setting}")) + "\n"))?;
+    }
+    Ok(())
 }
 
 /// Returns `spec.etcd.image`, unless that is an image of plain etcd.
@@ -252,13 +267,13 @@ async fn follow_condition(
 pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<(), Failure> {
     let (named, etcd) = common.connect().await?;
     let Etcd { name, namespace, .. } = &etcd;
+    let preview = preview_takeover(&named.cluster.client, &etcd).await?;
     if matches!(
         TakeoverState::from_etcd(&etcd),
         None | Some(
             TakeoverState::InProgress | TakeoverState::Complete | TakeoverState::HandBackWaits
         )
     ) {
-        let preview = preview_takeover(&named.cluster.client, &etcd).await?;
         let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
         let later = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
             "its images have etcd 3.5, with its feature gate UpgradeEtcdVersion, and \
@@ -272,13 +287,21 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
         print_checks(common, &[&own[..], &preview.back].concat())?;
     }
 
+    print_kept(common, &preview.kept_back)?;
+    if etcd.spec.etcd.defragmentation_schedule.is_none() {
+        common.wait.say(&format!(
+            "without spec.etcd.defragmentationSchedule, etcd-druid defragments at {:?}\n",
+            druid::defaults::DEFRAGMENTATION_SCHEDULE
+        ))?;
+    }
+
     let change =
         json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
     if !store_request(common, &named, &change, &HAND_BACK_STEPS).await? {
         return common.wait.say(if common.dry_run {
             ""
         } else {
-            "run the command again to restore spec.etcd.image\n"
+            "run the command again to complete the spec\n"
         });
     }
 
@@ -294,6 +317,13 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
         "metadata": {"annotations": {FORMER_IMAGE: null}},
         "spec": {"etcd": {"image": image}}
     });
+    patch(&named, &change, /* dry_run */ false).await?;
+
+    // In a request of their own, so that a rejected setting doesn't hold the image back.
+    let mut change = json!({});
+    for setting in &preview.kept_back {
+        setting.add_to(&mut change);
+    }
     patch(&named, &change, /* dry_run */ false).await?;
 
     common.wait.say(&format!(

@@ -49,6 +49,8 @@ const SECRET_VOLUMES: [(&str, &str, &str, &[&str]); 9] = [
 ];
 const ETCD: &str = "etcd";
 const SIDECAR: &str = "backup-restore";
+/// Runs the command in the first line of the configuration.
+const RUN_COMMENT: &str = r#"read -r hash line </var/etcd/config/etcd.conf.yaml; eval "$line""#;
 
 /// etcd-druid, for an Etcd `main`.
 struct Druid<'a> {
@@ -89,6 +91,27 @@ impl<'a> Druid<'a> {
             url("$HOSTNAME", 2379),
             tls.join(" ")
         )
+    }
+
+    /// Returns the configuration of etcd-druid 0.40. Its first line is a comment with the command.
+    fn config(&self) -> String {
+        let scheme = if self.has_tls() { "https" } else { "http" };
+        let urls = |port: u16| -> Value {
+            let domain = format!("main-peer.{}.svc", self.shop.name);
+            let entry = |pod| (pod, json!([format!("{scheme}://{pod}.{domain}:{port}")]));
+            ["main-0", "main-1", "main-2"].into_iter().map(entry).collect()
+        };
+        let config = json!({
+            "auto-compaction-mode": "periodic",
+            "auto-compaction-retention": "15m",
+            "quota-backend-bytes": 32 << 20,
+            "snapshot-count": 10_000,
+            "metrics": "basic",
+            "enable-grpc-gateway": false,
+            "initial-advertise-peer-urls": urls(2380),
+            "advertise-client-urls": urls(2379),
+        });
+        format!("# {}\n{config}\n", self.command())
     }
 
     fn pod(&self) -> Value {
@@ -132,7 +155,7 @@ impl<'a> Druid<'a> {
             "containers": [{
                 "name": ETCD,
                 "image": IMAGE_3_5,
-                "command": ["sh", "/var/etcd/config/etcd.conf.yaml"],
+                "command": ["sh", "-c", RUN_COMMENT],
                 "volumeMounts": mounts(ETCD),
                 "readinessProbe": {
                     "httpGet": {"path": "/health", "port": 9095},
@@ -191,7 +214,7 @@ impl<'a> Druid<'a> {
                     }],
                 }),
             ),
-            ("v1", "ConfigMap", "main-config", json!({"data": {"etcd.conf.yaml": self.command()}})),
+            ("v1", "ConfigMap", "main-config", json!({"data": {"etcd.conf.yaml": self.config()}})),
             ("v1", "Service", "main-client", json!({"spec": {"selector": pods, "ports": ports}})),
             (
                 "v1",
@@ -371,6 +394,10 @@ fn a_cluster_of_etcd_druid_is_taken_over_in_place() {
         "each pod is replaced once: {revision}"
     );
     druid.assert_nothing_is_left();
+    let config =
+        shop.kubectl(&["get", "configmap", "main-config", "--output=jsonpath={.data}"]).ok();
+    assert!(config.contains("15m"), "the retention stays: {config}");
+    assert_eq!(main.object()["spec"]["etcd"]["defragmentationSchedule"], "0 0 */3 * *");
     assert_eq!(main.object()["metadata"]["finalizers"], json!(["etcd-warden.dev/leave"]));
     assert_eq!(druid.identity(&main), before);
     println!("the longest pause was {:.1?}", writer.longest_pause());

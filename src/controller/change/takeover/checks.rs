@@ -57,6 +57,8 @@ impl Takeover<'_> {
             ("the pods are as the spec says", self.unapplied()),
             ("no join is under way", join),
             ("the spec can be carried out", self.unsupported()),
+            ("the settings stay", self.changed_setting()),
+            ("the members keep their URLs", self.lost_url()),
             ("the certificates fit", self.unfit_certificate()),
             ("backups work, and go on", self.no_backup()),
         ]

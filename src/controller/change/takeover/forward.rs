@@ -4,8 +4,8 @@
 use serde_json::json;
 
 use super::{
-    DRUID_FINALIZER, Takeover, TakeoverStage, hand_over, has_agent, has_druid_finalizer,
-    interim_role, relabel,
+    DRUID_CONFIG, DRUID_FINALIZER, Takeover, TakeoverStage, hand_over, has_agent,
+    has_druid_finalizer, interim_role, relabel,
 };
 use crate::base::member::ClusterId;
 use crate::controller::change::restart::{NEW_TEMPLATE, propose};
@@ -20,9 +20,6 @@ use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 use crate::etcd::annotations::TAKEOVER;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::{at, items_of};
-
-/// Key of etcd-druid's configuration, in the same ConfigMap as the agents'.
-const DRUID_CONFIG: &str = "etcd.conf.yaml";
 
 impl Takeover<'_> {
     /// Returns the recorded cluster id, or else the id in the annotation.

@@ -5,6 +5,7 @@
 mod back;
 mod checks;
 mod forward;
+mod settings;
 #[cfg(test)]
 mod tests;
 
@@ -23,9 +24,15 @@ use crate::controller::typed::PodLike as _;
 use crate::controller::way_out::Stall;
 use crate::etcd::ConditionType;
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
+use crate::etcd::json::own::read_owned;
+use crate::etcd::raw::at;
 
 pub(crate) use crate::etcd::DRUID_FINALIZER;
 pub(crate) use checks::TakeoverCheck;
+pub(crate) use settings::KeptSetting;
+
+/// Key of etcd-druid's configuration, in the same ConfigMap as the agents'.
+pub(crate) const DRUID_CONFIG: &str = "etcd.conf.yaml";
 
 /// The reason of the condition `TakenOver`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::EnumIter)]
@@ -118,6 +125,10 @@ pub(crate) fn next(observed: &Derived) -> Option<(TakeoverState, Plan)> {
 pub(crate) struct TakeoverPreview {
     pub(crate) forward: Vec<TakeoverCheck>,
     pub(crate) back: Vec<TakeoverCheck>,
+    /// What a takeover writes into the spec. `forward` and `config` count on it.
+    pub(crate) kept_forward: Vec<KeptSetting>,
+    /// What a hand-back writes into the spec.
+    pub(crate) kept_back: Vec<KeptSetting>,
     /// The configuration that the agents will have.
     pub(crate) config: Option<Config>,
 }
@@ -126,10 +137,24 @@ pub(crate) fn preview(inputs: Inputs) -> TakeoverPreview {
     let inventory = inputs.inventory.clone().unwrap_or_default();
     let observed = Derived::new(inputs);
     let takeover = Takeover { etcd: &observed.etcd, inventory: &inventory, observed: &observed };
+
+    let kept_forward = takeover.kept_in_takeover();
+    let mut object = json!({"spec": observed.etcd.spec});
+    for setting in &kept_forward {
+        setting.add_to(&mut object);
+    }
+    let mut patched = observed.etcd.clone();
+    if let Ok(spec) = read_owned(at(&object, "spec").clone()) {
+        patched.spec = spec;
+    }
+    let patched = Takeover { etcd: &patched, ..takeover };
+
     TakeoverPreview {
-        forward: takeover.checks(),
+        forward: patched.checks(),
         back: takeover.checks_of_way_back(),
-        config: takeover.config().ok(),
+        kept_forward,
+        kept_back: takeover.kept_on_way_back(),
+        config: patched.config().ok(),
     }
 }
 
