@@ -111,7 +111,7 @@ pub(super) const RULES: &[Rule] = &[
     rule!(
         "takeover-frozen",
         &[Changed(takeover::takeover_frozen)],
-        "`replicas`, ports, TLS and authentication can't change during a takeover.",
+        "`replicas`, ports, URLs, TLS and authentication can't change during a takeover.",
     )
     .beyond_crd("CEL can't read finalizers"),
 ];

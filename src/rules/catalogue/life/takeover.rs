@@ -6,7 +6,7 @@ use crate::rules::finding::{Finding, Report, forbidden};
 use crate::rules::input::ports::changed_ports;
 use crate::rules::input::replicas::{REPLICAS, replicas_changed};
 use crate::rules::input::security::{AUTH_SECRET, SECURITY};
-use crate::rules::input::{Change, View};
+use crate::rules::input::{ADVERTISED, Change, View};
 
 /// Rejects changes of the settings that etcd-druid's pods and the controller's pods must agree on.
 pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
@@ -19,6 +19,20 @@ pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
         if old.own_tls(port).source != new.own_tls(port).source {
             report.add(forbid_change(port.field(TlsSource::Own)));
         }
+
+        let [before, after] = [old, new].map(|view| {
+            let block = view.additional_block(port)?;
+            Some((block.override_default_url.is_true(), &block.members))
+        });
+        if before != after {
+            report.add(forbid_change(port.urls_field()));
+        }
+    }
+
+    let [before, after] =
+        [old, new].map(|view| view.config()?.additional_advertise_peer_urls.get());
+    if before != after {
+        report.add(forbid_change(ADVERTISED));
     }
 
     if replicas_changed(change).is_some() {
