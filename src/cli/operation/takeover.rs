@@ -15,7 +15,9 @@ use crate::admin::remote::takeover::{checks_of_cluster, release_secrets, survey,
 use crate::base::text::escaped;
 use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
-use crate::controller::takeover::{KeptSetting, TakeoverCheck, TakeoverState};
+use crate::controller::takeover::{
+    KeptSetting, TakeoverCheck, TakeoverState, check_external_members,
+};
 use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
 use crate::etcd::{ConditionType, Minor, Release, druid, operation};
@@ -97,6 +99,8 @@ async fn check_takeover(
     etcd: &Etcd,
     image: Option<String>,
 ) -> Result<Value, Failure> {
+    print_checks(common, check_external_members(etcd).as_slice())?;
+
     let survey = survey(|| common.etcd.cluster.kubectl(), named, etcd).await;
     let found = survey.as_ref().ok();
     let plain = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());

@@ -2,6 +2,7 @@
 
 use super::{Takeover, has_agent, is_ready};
 use crate::base::member::{Config, TlsFiles};
+use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::LiveObject;
 use crate::controller::observe::secrets::Secrets;
@@ -25,6 +26,17 @@ fn fault_unless(holds: bool, fault: &str) -> Option<String> {
     (!holds).then(|| fault.to_owned())
 }
 
+/// Returns a failed check if the members run outside of pods. The advice of every other check would
+/// be wrong then.
+pub(crate) fn check_external_members(etcd: &Etcd) -> Option<TakeoverCheck> {
+    if etcd.spec.externally_managed_member_addresses.is_empty() {
+        return None;
+    }
+    let fault = "externally managed members can't be taken over: move the cluster by a join \
+                 (etcd-warden explain docs/migrate.md)";
+    Some(("the members run in etcd-druid's pods", Some(fault.to_owned())))
+}
+
 impl Takeover<'_> {
     /// Returns the configuration that the agents will have.
     pub(super) fn config(self) -> Result<Config, RenderError> {
@@ -33,6 +45,10 @@ impl Takeover<'_> {
 
     /// Checks what the API server shows of a takeover.
     pub(super) fn checks(self) -> Vec<TakeoverCheck> {
+        if let Some(check) = check_external_members(self.etcd) {
+            return vec![check];
+        }
+
         let spec = &self.etcd.spec;
         let mut objects = self.observed.objects.iter();
         let foreign =
@@ -43,10 +59,8 @@ impl Takeover<'_> {
         let druid = self.inventory.druid.as_ref();
         let druid =
             druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
-        let is_alone =
-            spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
         let join = fault_unless(
-            is_alone,
+            spec.source().is_none(),
             "the spec names members of others: end the join, and remove them from the spec",
         );
 

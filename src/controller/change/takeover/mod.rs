@@ -28,7 +28,7 @@ use crate::etcd::json::own::read_owned;
 use crate::etcd::raw::at;
 
 pub(crate) use crate::etcd::DRUID_FINALIZER;
-pub(crate) use checks::TakeoverCheck;
+pub(crate) use checks::{TakeoverCheck, check_external_members};
 pub(crate) use settings::KeptSetting;
 
 /// Key of etcd-druid's configuration, in the same ConfigMap as the agents'.

@@ -115,7 +115,14 @@ fn decide(change: Change) -> Option<Next> {
 #[test]
 fn failed_check_changes_nothing() {
     assert_eq!(decide(|_, _| {}).unwrap().state, TakeoverState::InProgress);
-    let cases: [(Change, &str); 15] = [
+    let cases: [(Change, &str); 16] = [
+        (
+            |etcd, all| {
+                etcd.spec.externally_managed_member_addresses = vec!["10.0.0.1".into()];
+                all.pods.clear();
+            },
+            "move the cluster by a join",
+        ),
         (|_, all| all.configure("30m", "15m"), r#"autoCompactionRetention: "15m""#),
         (|etcd, _| etcd.spec.etcd.defragmentation_schedule = None, "defragmentationSchedule: "),
         (|etcd, _| add_store(etcd), "fullSnapshotSchedule: "),
