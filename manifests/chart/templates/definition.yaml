@@ -2,7 +2,7 @@
 {{- $present := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" $name }}
 {{- if not (or .Values.nextToDruid .Values.webhookOnly) }}
 {{- if and $present (not (has "etcd-warden" ($present.spec.names.categories | default list))) }}
-{{- fail (printf "this cluster has the resource definition %s of etcd-druid, and two operators would undo each other's work: add --set nextToDruid=true" $name) }}
+{{- fail (printf "this cluster has the resource definition %s of etcd-druid, and two operators would undo each other's work: add --set nextToDruid=true. To replace etcd-druid, stop it and run kubectl apply -k manifests/crd first: see docs/takeover.md" $name) }}
 {{- end }}
 {{- /* Argo CD has no lookup, but passes the cluster's kinds. Only etcd-druid installs this one. */}}
 {{- if and (not $present) (.Capabilities.APIVersions.Has "druid.gardener.cloud/v1alpha1/EtcdCopyBackupsTask") }}

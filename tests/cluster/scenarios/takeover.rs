@@ -8,7 +8,11 @@ use serde_json::{Value, json};
 
 use super::backups::backed_up;
 use crate::harness::certificates::{secrets, with_tls};
-use crate::harness::{Etcd, IMAGE_3_5, Installed, Namespace, Shell, Writer, eventually, spec};
+use crate::harness::chart::Chart;
+use crate::harness::installed::{manifests, with_image};
+use crate::harness::{
+    Etcd, IMAGE_3_5, Installed, Namespace, Options, Shell, Writer, eventually, spec,
+};
 use crate::support::pem::Authority;
 
 const SOON: Duration = Duration::from_mins(3);
@@ -378,7 +382,7 @@ fn a_cluster_of_etcd_druid_is_taken_over_in_place() {
     assert_eq!(main.object(), object);
     main.change(&json!({"runAsRoot": true}));
 
-    println!("{}", shell.follow("Take over from etcd-druid", 0));
+    println!("{}", shell.follow("Take over from etcd-druid", 1));
     let pods = [0, 1, 2]
         .map(|ordinal| main.pod(ordinal)["metadata"]["labels"]["controller-revision-hash"].take());
     let revision = shop
@@ -538,4 +542,31 @@ fn a_takeover_follows_a_corrected_image() {
     main.until_ready();
     assert_eq!(druid.identity(&main), before);
     writer.nothing_is_lost_by(&main, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
+fn helm_replaces_etcd_druid_as_the_manual_says() {
+    let chart = Chart::package();
+    for earlier in [None, Some("--set=webhookOnly=true"), Some("--set=nextToDruid=true")] {
+        let installed = Installed::on(with_image(&Options::default()), &manifests("standalone"));
+        let bed = &installed.bed;
+        let crd = crate::harness::druid::data().join("crd-etcds.yaml");
+        bed.kubectl(&["apply", "--server-side", "--filename", crd.to_str().unwrap()]).ok();
+        eventually(SOON, "the API server serves Etcds", || {
+            bed.kubectl(&["get", "etcds"]).attempt()
+        });
+
+        let refusal = chart.apply(bed, "install", &["--create-namespace"]).rejected();
+        assert!(refusal.contains("docs/takeover.md"), "{refusal}");
+        if let Some(value) = earlier {
+            chart.apply(bed, "install", &["--create-namespace", "--wait", value]).ok();
+        }
+
+        chart.run(Shell::block("Take over from etcd-druid", 0), Some(bed)).ok();
+        installed
+            .kubectl(&["rollout", "status", "deployment/etcd-warden-controller", "--timeout=2m"])
+            .ok();
+        installed.validates();
+    }
 }
