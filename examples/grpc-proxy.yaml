@@ -18,7 +18,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
       - name: proxy
-        image: gcr.io/etcd-development/etcd:v3.6.16
+        image: gcr.io/etcd-development/etcd:v3.6.18
         command:
         - etcd
         - grpc-proxy

@@ -14,7 +14,7 @@ spec:
     authentication: {}
   storageCapacity: 16Gi
   etcd:
-    image: gcr.io/etcd-development/etcd:v3.6.16
+    image: gcr.io/etcd-development/etcd:v3.6.18
     quota: 4Gi
     defragmentationSchedule: "0 3 * * 6"
     resources:

@@ -32,7 +32,7 @@ spec:
       type: RuntimeDefault
   containers:
   - name: restore
-    image: gcr.io/etcd-development/etcd:v3.6.16
+    image: gcr.io/etcd-development/etcd:v3.6.18
     command:
     - etcdutl
     - snapshot

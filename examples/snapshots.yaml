@@ -37,7 +37,7 @@ spec:
               type: RuntimeDefault
           containers:
           - name: snapshot
-            image: gcr.io/etcd-development/etcd:v3.6.16
+            image: gcr.io/etcd-development/etcd:v3.6.18
             command:
             - etcdctl
             - --endpoints=http://main-client:2379

@@ -43,7 +43,7 @@ pub mod crd {
 pub mod etcd {
     pub use crate::etcd::annotations::ANNOTATIONS;
     pub use crate::etcd::backup_place::BackupPlace;
-    pub use crate::etcd::release::{Minor, Release};
+    pub use crate::etcd::release::{EtcdFix, Minor, REPOSITORY, Release, default_image};
     pub use crate::etcd::resource::status::OwnedCondition;
 }
 

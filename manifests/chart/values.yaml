@@ -18,7 +18,7 @@ architecture: ""
 
 # The image of Etcds without spec.etcd.image, with etcd 3.5.20 or a later 3.5, 3.6 or 3.7. A change restarts their members,
 # one at a time. Not with nextToDruid.
-etcdImage: gcr.io/etcd-development/etcd:v3.6.16
+etcdImage: gcr.io/etcd-development/etcd:v3.6.18
 
 # Limits the controller and its permissions to these namespaces. Default: all. The Etcds of a namespace that you take off the
 # list keep running, but get no changes, repairs or renewed certificates. Not with nextToDruid.

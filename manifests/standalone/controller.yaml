@@ -68,7 +68,7 @@ spec:
           value: etcd-warden:0.8.0
         # For Etcds that name none in spec.etcd.image: etcd's own image. A change restarts their members, one at a time.
         - name: ETCD_WARDEN_ETCD_IMAGE
-          value: gcr.io/etcd-development/etcd:v3.6.16
+          value: gcr.io/etcd-development/etcd:v3.6.18
         ports:
         - name: probes
           containerPort: 8080

@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 
 use crate::backup::memory;
 use crate::base::text::tail;
-use crate::etcd::{Minor, Release};
+use crate::etcd::{EtcdFix, Minor, Release};
 
 /// The first minor that can replay a WAL without a cluster.
 const OLDEST_MINOR: Minor = Minor::new(3, 5);
@@ -275,13 +275,13 @@ impl Tools {
         }
 
         let remedy = if said.contains("unknown flag: --bump") {
-            "; use etcdutl 3.5.10 or later"
+            format!("; use etcdutl {} or later", EtcdFix::BumpsRevision.oldest_release())
         } else {
-            ""
+            String::new()
         };
         Err(ToolsError::Restore {
             directory: directory.to_owned(),
-            said: failure_reason(&said) + remedy,
+            said: failure_reason(&said) + &remedy,
         })
     }
 }

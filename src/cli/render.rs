@@ -15,6 +15,7 @@
 //! next reconciliation. The recordings leave out the pods' specs.
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use clap::ValueEnum;
 use jiff::Timestamp;
@@ -33,13 +34,14 @@ use crate::base::telemetry;
 use crate::base::text::escaped;
 use crate::controller::preview;
 use crate::etcd::raw::at;
+use crate::etcd::release::default_image;
 use crate::lint::diagnostics::{Level, Report, Source, text};
 use crate::lint::discovery::files::STDIN;
 use crate::lint::objects::Objects;
 use crate::lint::{Filter, Lint};
 
 /// The images in `manifests/standalone`.
-const ETCD_IMAGE: &str = "gcr.io/etcd-development/etcd:v3.6.16";
+static ETCD_IMAGE: LazyLock<String> = LazyLock::new(default_image);
 const AGENT_IMAGE: &str = concat!("etcd-warden:", env!("CARGO_PKG_VERSION"));
 
 /// The start of the year 9000. A certificate can name no year after 9999.
@@ -51,7 +53,7 @@ const OUTPUT: &str = "Output";
 /// The flags of `render`.
 #[derive(Debug, clap::Args)]
 #[command(
-    mut_arg("etcd_image", |flag| flag.default_value(ETCD_IMAGE).help("Image for Etcds without spec.etcd.image")),
+    mut_arg("etcd_image", |flag| flag.default_value(ETCD_IMAGE.as_str()).help("Image for Etcds without spec.etcd.image")),
     mut_arg("agent_image", |flag| flag.default_value(AGENT_IMAGE)),
     mut_arg("controller_lease", |flag| flag.hide(true)),
     after_help = "\

@@ -73,7 +73,7 @@ pub(crate) use names::{
     is_qualified_name, is_rfc1123_label, is_rfc1123_subdomain, ordinal,
 };
 pub(crate) use operator::Operator;
-pub(crate) use release::{Minor, Release};
+pub(crate) use release::{EtcdFix, Minor, Release};
 pub(crate) use resource::backup::{OwnedBackup, OwnedStore};
 pub(crate) use resource::config::{
     CLIENT_PORT, DEFAULT_QUOTA, METRICS_PORT, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT,

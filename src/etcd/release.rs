@@ -1,9 +1,87 @@
 //! The releases of etcd: their syntax, which release may follow which, and what each release can
 //! do.
+//!
+//! Only this file names patch releases. `tests/project/etcd_releases.rs` compares the manifests,
+//! the manual and the test beds with it.
 
 use super::names::ordinal;
 use std::fmt;
 use std::str::FromStr;
+
+/// The repository of etcd's own images.
+pub const REPOSITORY: &str = "gcr.io/etcd-development/etcd";
+
+/// The minors that members can run, from the oldest on.
+const MINORS: [Minor; 3] = [Minor::new(3, 5), Minor::new(3, 6), Minor::new(3, 7)];
+
+/// One patch for each of [`MINORS`].
+type Patches = [u64; MINORS.len()];
+
+/// The newest patches, which the tests run.
+const TESTED: Patches = [37, 18, 5];
+
+/// A correction in etcd that etcd-warden relies on, or advises.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumIter)]
+pub enum EtcdFix {
+    /// `etcdutl snapshot restore` can raise the revision.
+    BumpsRevision,
+    /// The check of compactions' hashes raises no false alarm. Before 3.5.10, a compaction that a
+    /// restart has interrupted gets a wrong hash (etcd issue 15919). The patches up to 3.5.18 have
+    /// changed which deleted keys a compaction keeps, also after a restart.
+    ReliableCompactionHash,
+    /// etcd stores promotions where 3.6 reads them (etcd issue 19557).
+    StoresPromotions,
+    /// No known fault damages data. 3.5 could bring removed members back in the update to 3.6, and
+    /// 3.6 could record a learner as a voter.
+    NoKnownDataFault,
+    /// A nested transaction can't write other users' keys (CVE-2026-33343).
+    ChecksNestedTransactions,
+    /// Adding a member needs only a quorum of connected voters, and not all voters.
+    AddsWithQuorum,
+    /// A learner stays a learner when its URL changes.
+    UpdatesLearner,
+    /// Each user is confined to its keys. In earlier releases, a user who may read one key can read
+    /// all keys after it (etcd pull request 22867).
+    IsolatesUsers,
+}
+
+impl EtcdFix {
+    /// Returns the first patches with the fix, from etcd's changelogs. 0 stands for every patch.
+    const fn first_patches(self) -> Patches {
+        match self {
+            Self::BumpsRevision => [10, 0, 0],
+            Self::ReliableCompactionHash => [19, 0, 0],
+            Self::StoresPromotions => [20, 0, 0],
+            Self::NoKnownDataFault => [26, 12, 0],
+            Self::ChecksNestedTransactions => [28, 9, 0],
+            Self::AddsWithQuorum => [30, 11, 0],
+            Self::UpdatesLearner => [31, 12, 0],
+            Self::IsolatesUsers => [37, 18, 5],
+        }
+    }
+
+    /// Returns the first release of each minor that has the fix.
+    pub fn first_releases(self) -> [Release; MINORS.len()] {
+        releases(self.first_patches())
+    }
+
+    /// Returns the oldest release that has the fix.
+    pub(crate) fn oldest_release(self) -> Release {
+        let [oldest, ..] = self.first_releases();
+        oldest
+    }
+}
+
+fn releases(patches: Patches) -> [Release; MINORS.len()] {
+    let mut patches = patches.into_iter();
+    MINORS.map(|minor| Release { minor, patch: patches.next().unwrap_or_default() })
+}
+
+/// Returns the image that the manifests give to Etcds without `spec.etcd.image`.
+pub fn default_image() -> String {
+    let [_, release_of_3_6, _] = Release::tested();
+    release_of_3_6.image()
+}
 
 /// A minor version of etcd such as 3.6. The minor determines the data format, and most of what etcd
 /// can do.
@@ -14,7 +92,8 @@ pub struct Minor {
 }
 
 impl Minor {
-    /// The first minor that can't read requests of the v2 API in a write-ahead log.
+    /// The first minor that can't read requests of the v2 API in a write-ahead log. From 3.7.4 on,
+    /// etcd skips those that 3.5 wrote by itself, but a tag need not tell the patch.
     pub(crate) const WITHOUT_V2: Self = Self::new(3, 7);
 
     /// Creates a minor version.
@@ -117,6 +196,16 @@ impl Release {
         Self { minor: Minor::new(major, minor), patch }
     }
 
+    /// Returns the newest release of each minor. The tests run these, and etcd-warden advises them.
+    pub fn tested() -> [Self; MINORS.len()] {
+        releases(TESTED)
+    }
+
+    /// Returns etcd's own image of this release.
+    pub fn image(self) -> String {
+        format!("{REPOSITORY}:v{self}")
+    }
+
     /// Returns the release that `etcd --version` printed.
     pub fn of_binary(output: &str) -> Option<Self> {
         output.lines().find_map(|line| line.strip_prefix("etcd Version:")?.trim().parse().ok())
@@ -135,33 +224,20 @@ impl Release {
         cluster.minor.may_become(self.minor)
     }
 
-    /// Whether 3.6 loses promotions that this release has applied: since 3.5.20, etcd stores
-    /// promotions where 3.6 reads them (etcd issue 19557).
+    /// Returns the next release that has a fix, if this release lacks it.
+    pub fn next_with(self, fix: EtcdFix) -> Option<Self> {
+        let first = fix.first_releases().into_iter().find(|first| self.minor <= first.minor)?;
+        (self < first).then_some(first)
+    }
+
+    /// Whether this release has a fix. A minor after the known ones has every fix.
+    pub(crate) fn has(self, fix: EtcdFix) -> bool {
+        self.next_with(fix).is_none()
+    }
+
+    /// Whether 3.6 loses promotions that this release has applied. Only 3.5 is followed by 3.6.
     pub(crate) fn loses_promotions(self) -> bool {
-        self.minor == Minor::new(3, 5) && self.patch < 20
-    }
-
-    /// Returns the next release that confines each user to its keys, if this release doesn't. In an
-    /// affected release, transactions and watches reach other keys (CVE-2026-33343,
-    /// GHSA-xg4h-6gfc-h4m8).
-    pub(crate) fn next_that_isolates_users(self) -> Option<Self> {
-        let fixed = [Self::new(3, 5, 33), Self::new(3, 6, 14), Self::new(3, 7, 1)];
-        fixed.into_iter().find(|first| self.minor <= first.minor).filter(|first| self < *first)
-    }
-
-    /// Whether the check of compactions' hashes raises no false alarm. Before 3.5.10, a compaction
-    /// that a restart has interrupted gets a wrong hash (etcd issue 15919). The patches up to 3.5.18
-    /// have changed which deleted keys a compaction keeps, also after a restart.
-    pub(crate) fn has_reliable_compaction_hash(self) -> bool {
-        self >= Self::new(3, 5, 19)
-    }
-
-    /// Whether adding a member needs only a quorum of connected voters. Older releases need all
-    /// voters.
-    pub(crate) fn adds_with_quorum(self) -> bool {
-        let since = [Self::new(3, 5, 30), Self::new(3, 6, 11)];
-        self >= Self::new(3, 7, 0)
-            || since.iter().any(|first| self.minor == first.minor && self >= *first)
+        self.minor == Minor::new(3, 5) && !self.has(EtcdFix::StoresPromotions)
     }
 }
 
@@ -188,6 +264,8 @@ impl fmt::Display for Release {
 
 #[cfg(test)]
 mod tests {
+    use strum::IntoEnumIterator as _;
+
     use super::*;
 
     fn release(text: &str) -> Release {
@@ -232,10 +310,38 @@ mod tests {
         ] {
             let release = release(text);
             assert_eq!(
-                (release.loses_promotions(), release.adds_with_quorum()),
+                (release.loses_promotions(), release.has(EtcdFix::AddsWithQuorum)),
                 (loses, quorum),
                 "{text}"
             );
+        }
+    }
+
+    #[test]
+    fn users_are_isolated_from_the_fixed_patches_on() {
+        for (text, next) in [
+            ("3.4.45", Some("3.5.37")),
+            ("3.5.36", Some("3.5.37")),
+            ("3.5.37", None),
+            ("3.6.0", Some("3.6.18")),
+            ("3.6.17", Some("3.6.18")),
+            ("3.6.18", None),
+            ("3.7.4", Some("3.7.5")),
+            ("3.7.5", None),
+            ("3.8.0", None),
+        ] {
+            let found = release(text).next_with(EtcdFix::IsolatesUsers);
+            assert_eq!(found, next.map(release), "{text}");
+        }
+    }
+
+    #[test]
+    fn tested_releases_and_default_image_have_every_fix() {
+        let default = Release::of_image(&default_image()).unwrap();
+        for release in Release::tested().into_iter().chain([default]) {
+            for fix in EtcdFix::iter() {
+                assert!(release.has(fix), "{release} lacks {fix:?}");
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use super::ciphers;
 use super::json::audit::content::is_word;
 use super::json::audit::{Content, Layout};
 use super::json::schema::Schema;
-use super::release::{Minor, Release};
+use super::release::{EtcdFix, Minor, Release};
 use crate::base::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
 use crate::base::text::typos::count_typos;
 
@@ -361,7 +361,7 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
 /// starting next to a damaged one.
 pub(crate) fn with_defaults(settings: &Settings, release: Release, is_shared: bool) -> Settings {
     let mut all = settings.clone();
-    if release.has_reliable_compaction_hash() && !is_shared {
+    if release.has(EtcdFix::ReliableCompactionHash) && !is_shared {
         all.entry(HASH_CHECK.to_owned()).or_insert(Value::Bool(true));
     }
     all

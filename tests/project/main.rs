@@ -6,6 +6,7 @@
 mod compat;
 mod dependencies;
 mod documentation;
+mod etcd_releases;
 mod history;
 mod layers;
 mod links;

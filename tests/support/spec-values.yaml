@@ -257,7 +257,7 @@ groups:
 
 - with: {etcd.allowDowngrade: true}
   values:
-    etcd.image: ["etcd:v3.5.33"]
+    etcd.image: ["etcd:v3.5.37"]
 
 - with: {security.tls: {}}
   values:

@@ -22,9 +22,6 @@ use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
 const GIBIBYTE: u64 = 1 << 30;
 /// The quota of an etcd that sets none.
 const DEFAULT_QUOTA_BYTES: u64 = 2 * GIBIBYTE;
-/// The releases that the tests run.
-const TESTED_RELEASES: [Release; 3] =
-    [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
 
 /// The Etcd that joins a cluster.
 #[derive(Clone, Debug)]
@@ -39,8 +36,8 @@ pub(crate) struct Import {
 /// Returns etcd's own image for new members of a cluster that runs this release: of the same minor,
 /// or else of the oldest supported minor.
 pub(crate) fn image_for(running: Release) -> String {
-    let tested = TESTED_RELEASES.into_iter().find(|tested| tested.minor >= running.minor);
-    format!("gcr.io/etcd-development/etcd:v{}", tested.unwrap_or(running).max(running))
+    let tested = Release::tested().into_iter().find(|tested| tested.minor >= running.minor);
+    tested.unwrap_or(running).max(running).image()
 }
 
 /// Lists what keeps a cluster from being taken over in place. Unlike a join, a takeover needs every
@@ -70,7 +67,7 @@ fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> 
 /// Returns the release of an image. A tag such as `3.5` stands for a recent release.
 fn release_of_image(image: &str) -> Option<Release> {
     Release::of_image(image).or_else(|| {
-        TESTED_RELEASES.into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image))
+        Release::tested().into_iter().find(|tested| Some(tested.minor) == Minor::of_image(image))
     })
 }
 
@@ -412,7 +409,7 @@ mod tests {
         );
         assert_eq!(
             [&etcd["quota"], &etcd["image"]],
-            ["3Gi", "gcr.io/etcd-development/etcd:v3.5.35"]
+            ["3Gi", "gcr.io/etcd-development/etcd:v3.5.37"]
         );
     }
 

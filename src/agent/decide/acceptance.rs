@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::base::member::{MemberId, WaitReason, quorum};
-use crate::etcd::Release;
+use crate::etcd::EtcdFix;
 
 use crate::agent::decide::entry;
 use crate::agent::decide::facts::{Facts, Live, Member, describe_awaited};
@@ -57,7 +57,7 @@ pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocked> {
 fn adds_with_quorum(live: &Live) -> bool {
     let mut answering =
         live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
-    answering.all(|voter| voter.release.is_some_and(Release::adds_with_quorum))
+    answering.all(|voter| voter.release.is_some_and(|release| release.has(EtcdFix::AddsWithQuorum)))
 }
 
 /// Returns why the agent must not remove its own member, whose data is lost, to join again. Returns

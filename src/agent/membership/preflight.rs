@@ -8,7 +8,7 @@ use crate::agent::decide::facts::{Facts, Live, Member};
 use crate::agent::decide::findings::StoredCluster;
 use crate::agent::decide::source::{another_cluster, check_source_members};
 use crate::agent::decide::{Blocked, obstacles_to_add};
-use crate::etcd::{Minor, Release};
+use crate::etcd::{EtcdFix, Minor, Release};
 
 /// The size of the cluster's data, and the space that this pod has for the data.
 #[derive(Clone, Copy, Debug)]
@@ -219,9 +219,11 @@ pub(crate) fn own_release(own: Release) -> Option<Blocked> {
 }
 
 fn losing_promotions(who: &str) -> Blocked {
+    let fixed = EtcdFix::StoresPromotions.oldest_release();
+    let safe = EtcdFix::NoKnownDataFault.oldest_release();
     let message = format!(
-        "{who}: releases before 3.5.20 don't store promotions, and the cluster would not start \
-         with 3.6: update to 3.5.26 or newer first"
+        "{who}: releases before {fixed} don't store promotions, and the cluster would not start \
+         with 3.6: update to {safe} or newer first"
     );
     Blocked::new(WaitReason::Version, message)
 }

@@ -38,7 +38,7 @@ use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
-use crate::etcd::{ConditionType, Minor, OwnedStatus, Recommendation, Release};
+use crate::etcd::{ConditionType, EtcdFix, Minor, OwnedStatus, Recommendation, Release};
 
 /// What is known of an Etcd.
 #[derive(Clone, Copy)]
@@ -83,16 +83,6 @@ const CHECKS: [RecommendationCheck; 17] = [
     ("OldPassword", old_password),
     ("SlowDisk", slow_disk),
     ("Memory", memory),
-];
-
-/// The first releases of their minors without a known fault that damages data, each with that
-/// fault.
-const FIXED_RELEASES: [(Release, &str); 2] = [
-    (
-        Release::new(3, 5, 26),
-        "can bring removed members back, and lose promotions, in the update to 3.6",
-    ),
-    (Release::new(3, 6, 12), "can record a learner as a voter when its URL changes"),
 ];
 
 const PASSWORD_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
@@ -273,11 +263,13 @@ fn oldest_release(facts: AdviceInputs<'_>) -> Option<Release> {
 
 fn known_data_fault(facts: AdviceInputs<'_>) -> Option<Advice> {
     let oldest = oldest_release(facts)?;
-    let (fixed, fault) = FIXED_RELEASES.iter().find(|(fixed, _)| oldest.minor <= fixed.minor)?;
-    if oldest >= *fixed {
-        return None;
-    }
-    Some(update_etcd(facts, oldest, *fixed, fault))
+    let fixed = oldest.next_with(EtcdFix::NoKnownDataFault)?;
+    let fault = if fixed.minor == Minor::new(3, 5) {
+        "can bring removed members back, and lose promotions, in the update to 3.6"
+    } else {
+        "can record a learner as a voter when its URL changes"
+    };
+    Some(update_etcd(facts, oldest, fixed, fault))
 }
 
 fn users_not_isolated(facts: AdviceInputs<'_>) -> Option<Advice> {
@@ -286,12 +278,12 @@ fn users_not_isolated(facts: AdviceInputs<'_>) -> Option<Advice> {
     }
     let oldest = oldest_release(facts)?;
     let fault = "lets a declared user reach keys outside of its prefixes";
-    Some(update_etcd(facts, oldest, oldest.next_that_isolates_users()?, fault))
+    Some(update_etcd(facts, oldest, oldest.next_with(EtcdFix::IsolatesUsers)?, fault))
 }
 
 fn update_etcd(facts: AdviceInputs<'_>, oldest: Release, fixed: Release, fault: &str) -> Advice {
     let image = retagged_image(facts.etcd, oldest, fixed);
-    let image = image.unwrap_or_else(|| format!("gcr.io/etcd-development/etcd:v{fixed}"));
+    let image = image.unwrap_or_else(|| fixed.image());
     Advice {
         action: format!("update etcd to {fixed} or newer"),
         evidence: format!("{oldest} {fault}"),

@@ -27,7 +27,7 @@ fn each_recommendation_needs_its_evidence() {
 
     assert_eq!(list_recommendations(&sound), []);
     let cases: [(&str, &str, Change); 10] = [
-        ("UsersNotIsolated", "etcd:v3.6.14", |world| {
+        ("UsersNotIsolated", "etcd:v3.6.18", |world| {
             let users = json!({
                 "tls": {},
                 "authentication": {"users": [{"name": "shop", "read": ["/shop/"]}]}

@@ -61,7 +61,7 @@ fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
         ("accessKeyID: REPLACE", "accessKeyID: me".to_owned()),
         ("secretAccessKey: REPLACE", "secretAccessKey: hidden-key".to_owned()),
         ("stringData:", format!("stringData:\n  endpoint: {address}")),
-        ("gcr.io/etcd-development/etcd:v3.6.16", IMAGE_3_6.to_owned()),
+        ("gcr.io/etcd-development/etcd:v3.6.18", IMAGE_3_6.to_owned()),
     ];
 
     let adapted = |block: &str| {

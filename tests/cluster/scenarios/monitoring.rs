@@ -94,7 +94,7 @@ fn prometheus_finds_the_members_and_a_proxy_serves_them() {
 
     shop.apply(
         &include_str!("../../../examples/grpc-proxy.yaml")
-            .replace("gcr.io/etcd-development/etcd:v3.6.16", IMAGE_3_6),
+            .replace("gcr.io/etcd-development/etcd:v3.6.18", IMAGE_3_6),
     );
     shop.rolled_out("deployment/main-proxy");
     let through_proxy = |arguments: &str| {

@@ -110,7 +110,7 @@ fn documented(shop: &Namespace<'_>, snapshot: &str) -> Vec<String> {
     let changes = [
         ("namespace: shop", format!("namespace: {}", shop.name)),
         (".shop.svc", format!(".{}.svc", shop.name)),
-        ("gcr.io/etcd-development/etcd:v3.6.16", IMAGE_3_6.to_owned()),
+        ("gcr.io/etcd-development/etcd:v3.6.18", IMAGE_3_6.to_owned()),
         ("storage: 16Gi", "storage: 64Mi".to_owned()),
         // A bed's volumes belong to root.
         ("runAsNonRoot: true", "runAsNonRoot: false".to_owned()),

@@ -2,7 +2,7 @@
 
 use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote};
 use crate::base::text::quoted;
-use crate::etcd::{Minor, Operator, Release, StoreType};
+use crate::etcd::{EtcdFix, Minor, Operator, Release, StoreType};
 use crate::rules::finding::{Report, WarningCollector, forbidden, invalid, unsupported, warning};
 use crate::rules::input::{Change, IMAGE, Settings, View};
 
@@ -114,9 +114,14 @@ pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut 
     let tls = view.config().and_then(|config| config.peer_url_tls.get());
     let skips_san_verification = tls.is_some_and(|tls| tls.skip_client_san_verification.is_true());
     if Release::of_image(image).is_some_and(Release::loses_promotions) {
-        let problem = "releases of 3.5 before 3.5.20 lose promotions, and the controller starts no \
-                       member with them";
-        report.add(invalid(IMAGE, image).because(problem).fix("write 3.5.33 or newer"));
+        let problem = phrase!(
+            "releases of 3.5 before {} lose promotions, and the controller starts no member with \
+             them",
+            plain(EtcdFix::StoresPromotions.oldest_release())
+        );
+        let [advised, ..] = Release::tested();
+        let fix = phrase!("write {} or newer", plain(advised));
+        report.add(invalid(IMAGE, image).because(problem).fix(fix));
     } else if skips_san_verification
         && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification())
     {

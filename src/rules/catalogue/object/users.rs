@@ -1,8 +1,8 @@
 //! The declared users.
 
 use crate::base::text::phrase::{bare, phrase, plain, quote};
-use crate::etcd::Release;
 use crate::etcd::users::{self, USERS};
+use crate::etcd::{EtcdFix, Release};
 use crate::rules::finding::{Report, WarningCollector, invalid, warning};
 use crate::rules::input::{IMAGE, Settings, View};
 
@@ -45,7 +45,7 @@ pub(super) fn users_not_isolated(view: &View<'_>, warnings: &mut WarningCollecto
         return;
     }
     let Some(release) = view.image().and_then(Release::of_image) else { return };
-    let Some(fixed) = release.next_that_isolates_users() else { return };
+    let Some(fixed) = release.next_with(EtcdFix::IsolatesUsers) else { return };
 
     let problem =
         phrase!("etcd {} lets a declared user reach keys outside of its prefixes", plain(release));
