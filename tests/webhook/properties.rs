@@ -246,7 +246,10 @@ fn druid_etcd_fields() -> Vec<OptionalField> {
         perhaps("/spec/etcd/wrapperPort", &[json!(9095), json!(1)]),
         perhaps(
             "/spec/etcd/image",
-            &[json!("europe-docker.example/etcd-wrapper:v0.6.2"), json!("etcd@sha256:abc")],
+            &[
+                json!("europe-docker.example/etcd-wrapper:v0.6.2"),
+                json!(format!("etcd@sha256:{}", "ab".repeat(32))),
+            ],
         ),
         perhaps("/spec/etcd/metrics", &[json!("basic"), json!("extensive")]),
         perhaps("/spec/etcd/resources", &[json!({"requests": {"cpu": "50m"}})]),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::base::text::replace_ranges;
 use crate::base::util::credentials::REMOVED;
 use crate::base::util::tree::Tree;
-use crate::etcd::image::{after_login, is_image};
+use crate::etcd::image::{after_login, resembles_image};
 use crate::webhook::audit::Redacted;
 
 /// A shorter value counts only as a whole word, so that `info` spares `information`.
@@ -77,9 +77,7 @@ fn without_image_logins(text: &str) -> Cow<'_, str> {
     let mut logins = Vec::new();
     for word in text.split([' ', '\n', '"', '\\']) {
         let rest = after_login(word).filter(|_| !word.contains("://"));
-        if let Some(rest) =
-            rest.filter(|rest| rest.contains('/') && is_image(rest.trim_start_matches('@')))
-        {
+        if let Some(rest) = rest.filter(|rest| rest.contains('/') && resembles_image(rest)) {
             logins.push(start..start + word.len() - rest.len());
         }
         start += word.len() + 1;
@@ -150,5 +148,13 @@ mod tests {
             Withheld::from_etcd(&mut etcd).remove_from(text),
             r#"{"name": "can't pull \"(removed)@r.example/etcd:v3\", no key (removed)"}"#
         );
+    }
+
+    #[test]
+    fn login_goes_also_from_an_image_that_is_invalid() {
+        for image in ["r.example/etcd@sha256:2d71", "r.example/Etcd", "r.example/etcd:-debian"] {
+            let text = format!("can't parse kim:Zqx7@{image}");
+            assert_eq!(without_image_logins(&text), format!("can't parse (removed)@{image}"));
+        }
     }
 }

@@ -3,8 +3,8 @@
 
 use std::fmt::Display;
 
-use crate::base::text::phrase::{phrase, quote, removal, string};
-use crate::etcd::image::{after_login, is_image};
+use crate::base::text::phrase::{phrase, plain, quote, removal, string};
+use crate::etcd::image::{self, after_login};
 use crate::etcd::{Field, Text, is_key, is_rfc1123_label};
 use crate::rules::common::names::check_object_name;
 use crate::rules::finding::{Finding, Report, invalid, required};
@@ -109,7 +109,8 @@ fn check_name_or_empty(field: impl Display, name: &Field<Text<'_>>) -> Option<Fi
 }
 
 fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
-    let image = image.filter(|image| !is_image(image))?;
+    let image = image?;
+    let error = image::check_image(image).err()?;
     let draft = invalid(field, image).because("is no reference to an image");
     if after_login(image).is_some_and(|rest| rest.contains(['/', ':']) && !rest.starts_with("@sha"))
     {
@@ -118,5 +119,5 @@ fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
                 .fix("remove the login before the @, and name its Secret in spec.imagePullSecrets"),
         );
     }
-    Some(draft.fix("write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case"))
+    Some(draft.fix(plain(error)))
 }
