@@ -2,6 +2,7 @@
 //! entries of 3.5, and the image can't be changed back, so a cluster of one would be lost. Any
 //! other minor version waits for a full snapshot, and an earlier version also waits for etcd's
 //! downgrade. A minor must fit the voters of other owners too, and stays while a source votes.
+//! An image that the kubelet can't parse never takes the present one's place.
 
 use super::minor::{MinorStays, downgrade_target, why_minor_stays, write_image_of};
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
@@ -9,6 +10,7 @@ use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Progress;
 use crate::controller::way_out::{Edit, Stall, WayOut};
 use crate::etcd::Minor;
+use crate::etcd::image::ImageError;
 use crate::etcd::operation::{OpStage, OpState};
 
 /// The kind of operation.
@@ -29,6 +31,10 @@ pub(super) fn next(observed: &Observed) -> Progress {
 /// WAL, and a full snapshot is taken.
 fn why_image_stays(observed: &Derived) -> Option<Progress> {
     let current = observed.present_image()?;
+    if let Some(error) = observed.refused_image() {
+        return Some(explain_invalid(observed, error, &format!("{current} stays")).into());
+    }
+
     let before = Minor::of_image(current)?;
     let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;
     let explain = |why: String| format!("{why}; until then {current} stays");
@@ -65,4 +71,11 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
     }
 
     stays(awaited_snapshot(observed)?)
+}
+
+/// Returns the stall for an image that the kubelet can't parse. It doesn't quote the image, which
+/// may have a login.
+pub(super) fn explain_invalid(observed: &Derived, error: ImageError, consequence: &str) -> Stall {
+    let why = format!("the kubelet can't parse spec.etcd.image, so {consequence}: {error}");
+    Stall::new(why, WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.image")))
 }

@@ -1,6 +1,7 @@
 //! Decides which pod restarts next, and what the restart costs the cluster. Rollouts, requested
 //! restarts and deletions use this.
 
+use super::image::explain_invalid;
 use super::minor::write_image_of;
 use super::snapshot_first::awaited_snapshot;
 use super::tls::failed_handshake;
@@ -12,6 +13,7 @@ use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::way_out::Stall;
 use crate::etcd::Minor;
+use crate::etcd::image::check_image;
 
 /// Why an outdated pod restarts. The cause is a change of the spec, or of the controller.
 pub(super) const NEW_TEMPLATE: &str = "its pod template has changed";
@@ -43,6 +45,11 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
 /// Chooses the pod that restarts next. A pod that is down comes first, since a restart may repair
 /// it. The leader comes last.
 pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
+    // An earlier release may have written such an image into the template.
+    if let Some(Err(error)) = observed.present_image().map(check_image) {
+        return Err(explain_invalid(observed, error, "no pod is replaced").into());
+    }
+
     // A pod on a lost node would never end.
     let pods = || pods.iter().copied().filter(|pod| observed.lost_node(pod).is_none());
     if let Some(pod) =

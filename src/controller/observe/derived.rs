@@ -23,6 +23,7 @@ use crate::controller::safeguard::Safeguard;
 use crate::controller::typed::PodLike as _;
 use crate::etcd::Minor;
 use crate::etcd::RESTORE;
+use crate::etcd::image::{ImageError, check_image, is_image};
 
 /// The inputs, the facts that are derived from them, and the target that the mechanisms shape.
 /// Dereferences to [`Inputs`].
@@ -77,6 +78,10 @@ impl Derived {
     /// Returns the image of etcd that the spec, or else the administrator, names. Only the spec
     /// changes a cluster's minor, since that can't be undone without a backup.
     pub(crate) fn wanted_image(&self) -> Option<&str> {
+        if self.refused_image().is_some() {
+            return self.present_image();
+        }
+
         let named = self.installation.image(&self.etcd);
         if self.etcd.spec.etcd.image.is_some() || !self.has_members {
             return named;
@@ -87,6 +92,17 @@ impl Derived {
             (Some(running), Some(default)) if running != default => present,
             _ => named,
         }
+    }
+
+    /// Says why the kubelet can't parse the named image, if that image would replace one that it
+    /// can parse. The webhook may be off, or an earlier release may have admitted the image.
+    pub(crate) fn refused_image(&self) -> Option<ImageError> {
+        let named = self.installation.image(&self.etcd)?;
+        let present = self.present_image()?;
+        if named == present || !is_image(present) {
+            return None;
+        }
+        check_image(named).err()
     }
 
     /// Derives what follows from the inputs alone. The mechanisms shape the rest.

@@ -366,3 +366,37 @@ fn default_image_changes_the_patch_and_never_the_minor() {
     assert_writes!(world.settle(), []);
     assert_eq!(world.condition("Reconciling").status, "False");
 }
+
+const CUT_DIGEST: &str = "etcd:v3.6.4@sha256:2d711642b726";
+
+#[test]
+fn image_that_the_kubelet_cant_parse_replaces_no_pod() {
+    for image in [CUT_DIGEST, "etcd-:v3.7.5", "kim:PLANTED@registry.example/etcd:v3.6.5"] {
+        let mut world = at_rest(&three());
+        world.etcd.spec.etcd.image = Some(image.to_owned());
+
+        assert_eq!(replaced(&mut world), None, "{image}");
+        assert_eq!(template_image(&world), "etcd:v3.6.4", "{image}");
+        world.assert_message_has("AllMembersUpdated", "the kubelet can't parse spec.etcd.image");
+        assert!(!world.condition("AllMembersUpdated").message.contains("PLANTED"));
+
+        world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
+        world.make();
+        assert_eq!(template_image(&world), "etcd:v3.6.5", "{image}");
+    }
+}
+
+#[test]
+fn pods_stay_while_the_template_has_an_invalid_image() {
+    let mut world = World::recorded(&json!({"replicas": 3, "etcd": {"image": CUT_DIGEST}}));
+    world.pods.iter_mut().for_each(|pod| "main-old".clone_into(&mut pod.revision));
+    assert_eq!(template_image(&world), CUT_DIGEST);
+
+    assert_eq!(replaced(&mut world), None);
+    world.assert_message_has("AllMembersUpdated", "so no pod is replaced");
+
+    world.etcd.spec.etcd.image = Some("etcd:v3.6.4".to_owned());
+    world.make();
+    world.pods.iter_mut().for_each(|pod| "main-old".clone_into(&mut pod.revision));
+    assert_eq!(replaced(&mut world).as_deref(), Some("main-2"));
+}

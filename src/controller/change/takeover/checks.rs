@@ -13,6 +13,7 @@ use crate::controller::typed::MetadataExt as _;
 use crate::controller::typed::PodLike as _;
 use crate::etcd::annotations::PREFIX;
 use crate::etcd::desired::Port;
+use crate::etcd::image::check_image;
 use crate::etcd::{ConditionStatus, ConditionType, Minor, OwnedSecurity};
 
 /// What is checked, and the fault if the check fails.
@@ -137,6 +138,10 @@ impl Takeover<'_> {
     }
 
     fn unsupported(self) -> Option<String> {
+        if let Some(Err(error)) = self.etcd.spec.etcd.image.as_deref().map(check_image) {
+            return Some(format!("the kubelet can't parse spec.etcd.image: {error}"));
+        }
+
         let skips = self.etcd.desired().skips_san_verification();
         let Some(minor) = self.etcd.spec.etcd.image.as_deref().and_then(Minor::of_image) else {
             let fault = "spec.etcd.image must name plain etcd of the running minor, with the \

@@ -154,6 +154,10 @@ fn failed_check_changes_nothing() {
             |etcd, _| etcd.spec.etcd.image = Some("etcd-wrapper:v0.6.2".into()),
             "must name plain etcd",
         ),
+        (
+            |etcd, _| etcd.spec.etcd.image = Some("etcd:v3.5.37@sha256:2d711642b726".into()),
+            "the kubelet can't parse spec.etcd.image",
+        ),
         (|etcd, _| etcd.spec.security.peer_auto_tls = true, "remove spec.security"),
         (
             |etcd, _| {
