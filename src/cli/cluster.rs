@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use super::readiness;
-use super::values::{duration, duration_up_to};
+use super::values::{duration, duration_up_to, image, image_or_empty};
 use crate::base::kubernetes::{Cluster, ConnectError};
 use crate::base::lease::{Elector, KubernetesLease, Timing};
 use crate::base::pki::managed;
@@ -114,10 +114,15 @@ pub(super) struct ControllerArgs {
     )]
     controller_lease: String,
     /// Image for Etcds without spec.etcd.image [default: none, they get no pods]
-    #[arg(long, env = "ETCD_WARDEN_ETCD_IMAGE", value_name = "IMAGE")]
+    #[arg(
+        long,
+        env = "ETCD_WARDEN_ETCD_IMAGE",
+        value_name = "IMAGE",
+        value_parser = image_or_empty
+    )]
     etcd_image: Option<String>,
     /// Image of etcd-warden. Members copy their agent from it
-    #[arg(long, env = "ETCD_WARDEN_AGENT_IMAGE", value_name = "IMAGE")]
+    #[arg(long, env = "ETCD_WARDEN_AGENT_IMAGE", value_name = "IMAGE", value_parser = image)]
     agent_image: Option<String>,
     /// Architecture of --agent-image, if it has only one. Members then run only on such nodes
     /// [default: any node]
@@ -307,7 +312,7 @@ impl ClusterArgs {
 impl ControllerArgs {
     pub(super) fn installation(&self) -> render::Installation {
         render::Installation {
-            etcd_image: self.etcd_image.clone(),
+            etcd_image: self.etcd_image.clone().filter(|image| !image.is_empty()),
             agent_image: self.agent_image.clone().unwrap_or_default(),
             architecture: self.agent_architecture.clone(),
             platform: render::Platform {

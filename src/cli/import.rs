@@ -40,7 +40,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "NUMBER", default_value = "3", help_heading = NEW)]
     replicas: u32,
     /// Its image [default: etcd's own, of the source's oldest minor, and at least 3.5]
-    #[arg(long, value_name = "IMAGE", help_heading = NEW)]
+    #[arg(long, value_name = "IMAGE", value_parser = super::values::image, help_heading = NEW)]
     image: Option<String>,
     /// The source's peers have etcd's automatic TLS [default: found out, if one can be reached]
     #[arg(long, help_heading = NEW)]

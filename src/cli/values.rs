@@ -7,6 +7,7 @@ use rustls_pki_types::DnsName;
 use url::Url;
 
 use crate::etcd::checks::{Quantity, go_duration};
+use crate::etcd::image::{ImageError, check_image};
 
 /// Maximum length of a website's address in bytes. The address is part of warnings, which can have
 /// 256 characters.
@@ -18,6 +19,17 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, &'static str> {
         "write an IP address and a port, such as 127.0.0.1:9443, or [::]:9443 for every address of \
          this machine; names aren't looked up"
     })
+}
+
+/// Parses an image as the kubelet does.
+pub(super) fn image(text: &str) -> Result<String, ImageError> {
+    check_image(text)?;
+    Ok(text.to_owned())
+}
+
+/// Parses an image, or the empty text with which the chart says that there is none.
+pub(super) fn image_or_empty(text: &str) -> Result<String, ImageError> {
+    if text.is_empty() { Ok(String::new()) } else { image(text) }
 }
 
 /// Parses a DNS name or an IP address, and returns it as a certificate has it.
@@ -90,6 +102,16 @@ mod tests {
             (long.as_str(), None),
         ] {
             assert_eq!(website(text).ok().as_deref(), expected, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn images_are_those_that_the_kubelet_parses() {
+        for (text, is_image, is_image_or_empty) in
+            [("etcd:v3.6.18", true, true), ("etcd@sha256:2d71", false, false), ("", false, true)]
+        {
+            assert_eq!(image(text).is_ok(), is_image, "{text:?}");
+            assert_eq!(image_or_empty(text).is_ok(), is_image_or_empty, "{text:?}");
         }
     }
 

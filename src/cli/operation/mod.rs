@@ -15,7 +15,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::format::Output;
-use super::values::duration;
+use super::values::{duration, image};
 use super::which::EtcdArgs;
 use super::{Failure, run_until_done};
 use crate::admin::remote::Named;
@@ -183,7 +183,7 @@ It needs kubectl, to ask the members.
         #[command(flatten)]
         common: Common,
         /// Image of plain etcd, of the running minor [default: etcd's own]
-        #[arg(long, value_name = "IMAGE", help_heading = REQUEST)]
+        #[arg(long, value_name = "IMAGE", value_parser = image, help_heading = REQUEST)]
         image: Option<String>,
     },
     /// Leave a cluster to etcd-druid again
@@ -194,7 +194,7 @@ Examples:
         #[command(flatten)]
         common: Common,
         /// Image for etcd-druid [default: the one from before the takeover]
-        #[arg(long, value_name = "IMAGE", help_heading = REQUEST)]
+        #[arg(long, value_name = "IMAGE", value_parser = image, help_heading = REQUEST)]
         image: Option<String>,
     },
     /// Cancel an operation that is queued or running
