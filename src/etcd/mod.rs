@@ -27,6 +27,7 @@ pub(crate) mod ciphers;
 pub(crate) mod conditions;
 pub(crate) mod crd;
 pub(crate) mod desired;
+pub(crate) mod druid;
 pub(crate) mod effects;
 pub(crate) mod extras;
 mod fault;
