@@ -49,6 +49,7 @@ pub use json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 pub use resource::advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
 pub use resource::backup::{Backup, Compression, LeaderElection, SnapshotCompaction, Store};
 pub use resource::config::{AdvertisedUrls, Bootstrap, ClientService, EtcdConfig, SecretRef, Tls};
+pub use resource::external::{EndpointsDiscovery, ExternalMembers};
 pub use resource::object::{Etcd, Metadata, PullSecret, SchedulingConstraints, SharedConfig, Spec};
 pub use resource::security::{Authentication, IssuedTls, IssuerRef, Security, User};
 pub use resource::source_member::SourceMember;

@@ -74,6 +74,8 @@ groups:
     etcd.additionalAdvertisedURLs:
     - clientURLs: {overrideDefaultURL: true, members: [{name: main-0, urls: ["http://a.example:2379"]}]}
       peerURLs: {overrideDefaultURL: true, members: [{name: main-0, urls: ["http://a.example:2380"]}]}
+    etcd.externallyManagedMembers:
+    - {addresses: [], endpointsDiscovery: {endpointsFilePath: /a, refreshEnabled: true, refreshInterval: 30s}}
     etcd.bootstrapWithExistingCluster:
     - members: [&first {name: src-1, peerUrls: ["http://10.0.0.1:2380"]}, &second {name: src-2, peerUrls: ["http://10.0.0.2:2380"]}]
       clientEndpoints: ["http://10.0.0.1:2379", "http://10.0.0.2:2379"]

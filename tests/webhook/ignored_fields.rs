@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::long::by_depth;
 
-/// The fields of etcd-druid 0.39 in the blocks to which etcd-warden adds its own.
+/// The fields of etcd-druid 0.38 to 0.40 in the blocks to which etcd-warden adds its own.
 const OF_DRUID: [(&str, &str); 4] = [
     (
         "/spec",
@@ -29,8 +29,8 @@ const OF_DRUID: [(&str, &str); 4] = [
         "additionalAdvertisePeerURLs additionalAdvertisedURLs authSecretRef \
          backendBboltFreelistType bootstrapWithExistingCluster clientPort clientService \
          clientUrlTls defragmentationSchedule enableGRPCGateway env etcdDefragTimeout \
-         heartbeatDuration image metrics peerUrlTls quota resources serverPort snapshotCount \
-         volumeMounts wrapperPort",
+         externallyManagedMembers heartbeatDuration image metrics peerUrlTls quota resources \
+         serverPort snapshotCount volumeMounts wrapperPort",
     ),
     ("/spec/schedulingConstraints", "affinity tolerations topologySpreadConstraints"),
 ];

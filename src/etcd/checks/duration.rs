@@ -73,6 +73,11 @@ impl Duration {
         u64::try_from(self.nanoseconds / SECOND).ok()
     }
 
+    /// Returns the seconds without their fraction, as etcd-druid's CRD compares durations.
+    pub(crate) const fn whole_seconds(self) -> u128 {
+        self.nanoseconds / SECOND
+    }
+
     /// Whether the duration is 0.
     pub(crate) fn is_zero(self) -> bool {
         self.nanoseconds == 0

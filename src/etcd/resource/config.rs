@@ -1,6 +1,7 @@
 //! `spec.etcd`: how etcd runs, how clients and peers reach etcd, and the existing cluster to join.
 
 use super::advertised::{AdditionalUrls, OwnedAdditionalUrls};
+use super::external::{ExternalMembers, OwnedExternalMembers};
 use super::source_member::{OwnedSourceMember, SourceMember};
 use crate::etcd::checks;
 use crate::etcd::json::audit::{Content, Layout, content};
@@ -126,6 +127,10 @@ resource! {
         /// Mounts of spec.volumes in the container with etcd, as in a pod's spec.
         #[effect(Restart)]
         "volumeMounts" => volume_mounts: Raw as [Named<VolumeMount>],
+        /// Members that run outside of the Etcd's pods, for etcd-druid 0.40 and later.
+        #[effect(Ignored("members run in the controller's own pods"))]
+        #[validate(nested)]
+        "externallyManagedMembers" => externally_managed_members: ExternalMembers<'a>? as OwnedExternalMembers,
     }
 }
 

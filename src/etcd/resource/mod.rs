@@ -9,6 +9,7 @@ pub(super) mod advertised;
 pub(super) mod backup;
 pub(super) mod config;
 pub(super) mod declared;
+pub(super) mod external;
 pub(super) mod object;
 pub(crate) mod operation;
 pub(super) mod security;

@@ -229,6 +229,13 @@ impl OwnedSpec {
             .as_ref()
             .filter(|source| !source.members.is_empty())
     }
+
+    /// Whether either of etcd-druid's fields lists members that run outside of pods.
+    pub(crate) fn has_external_members(&self) -> bool {
+        let members = self.etcd.externally_managed_members.as_ref();
+        members.is_some_and(|members| !members.addresses.is_empty())
+            || !self.externally_managed_member_addresses.is_empty()
+    }
 }
 
 impl<'a> Etcd<'a> {

@@ -2,10 +2,11 @@
 
 use super::hash::{HashMap, map_with_capacity};
 use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::druid::crd::EXTERNAL_ADDRESSES;
 use crate::etcd::{
     Address, Backup, BackupPlace, Bootstrap, ConditionType, DRUID_FINALIZER, Etcd, EtcdConfig,
-    Fault, Field, LEAVE_FINALIZER, MemberNames, Place, SourceMember, Spec, Status, Store,
-    StoreType, Text, is_rfc1123_label,
+    ExternalMembers, Fault, Field, LEAVE_FINALIZER, MemberNames, Place, SourceMember, Spec, Status,
+    Store, StoreType, Text, is_rfc1123_label,
 };
 use std::fmt;
 use std::sync::LazyLock;
@@ -218,10 +219,32 @@ impl<'a> View<'a> {
         (!self.name().is_empty()).then(|| MemberNames { prefix, name: self.name() })
     }
 
+    /// Returns `spec.etcd.externallyManagedMembers`.
+    pub(crate) fn external_members(&self) -> Option<&'a ExternalMembers<'a>> {
+        self.config()?.externally_managed_members.get()
+    }
+
+    /// Returns the path of the field from which etcd-druid takes [`Self::external_addresses`].
+    pub(crate) fn external_addresses_field(&self) -> &'static str {
+        if self.external_members().is_some() {
+            EXTERNAL_ADDRESSES.successor
+        } else {
+            EXTERNAL_ADDRESSES.path
+        }
+    }
+
+    /// Returns that field. The newer block counts as soon as it is there, even without addresses.
+    pub(crate) fn external_addresses_list(&self) -> Option<&'a Field<Vec<Field<Text<'a>>>>> {
+        match self.external_members() {
+            Some(members) => Some(&members.addresses),
+            None => Some(&self.spec()?.externally_managed_member_addresses),
+        }
+    }
+
     /// Lists the addresses of members that run outside of pods. etcd-druid names such members after
     /// their addresses, not by ordinals.
     pub(crate) fn external_addresses(&self) -> impl Iterator<Item = &'a str> + use<'a> {
-        let list = self.spec().map(|spec| &spec.externally_managed_member_addresses);
+        let list = self.external_addresses_list();
         list.into_iter().flat_map(items).map(|(_, address)| &**address)
     }
 

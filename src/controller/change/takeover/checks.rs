@@ -43,8 +43,7 @@ impl Takeover<'_> {
         let druid = self.inventory.druid.as_ref();
         let druid =
             druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
-        let is_alone =
-            spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
+        let is_alone = spec.source().is_none() && !spec.has_external_members();
         let join = fault_unless(
             is_alone,
             "the spec names members of others: end the join, and remove them from the spec",

@@ -1,20 +1,15 @@
-//! The further URLs of the Etcd's own members, and members outside of pods.
+//! The further URLs of the Etcd's own members.
 
-use std::net::Ipv6Addr;
-
-use crate::base::text::phrase::{phrase, removal};
+use crate::base::text::phrase::phrase;
+use crate::etcd::UrlsOfMembers;
 use crate::etcd::desired::Port;
-use crate::etcd::{Address, Operator, UrlsOfMembers};
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty};
 use crate::rules::common::names::check_member_name;
 use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
-use crate::rules::finding::{Report, duplicate, forbidden, invalid, invalid_number, required};
+use crate::rules::finding::{Report, duplicate, required};
 use crate::rules::input::additional_urls::members_field;
 use crate::rules::input::hash::{HashMap, HashSet};
-use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{ADVERTISED, Settings, View, items};
-
-const EXTERNAL_ADDRESSES: &str = "spec.externallyManagedMemberAddresses";
 
 /// Checks `additionalAdvertisePeerURLs`: the number of entries, their member names and their URLs.
 pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -94,62 +89,4 @@ fn check_members(view: &View<'_>, path: &str, list: &UrlsOfMembers<'_>, report: 
 
         report.add(check_length(urls_field, &member.urls, URLS_MAX));
     }
-}
-
-/// Checks that each replica has a host name or an IP address of its own, if members run elsewhere.
-pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    let Some(spec) = view.spec() else { return };
-    let list = &spec.externally_managed_member_addresses;
-    let listed = list.get().map_or(0, Vec::len);
-    if listed == 0 {
-        return;
-    }
-    if settings.operator() == Operator::Warden {
-        let problem = "only etcd-druid supports this: the controller would start other members";
-        report.add(forbidden(EXTERNAL_ADDRESSES).because(problem).fix(removal("remove the field")));
-        return;
-    }
-
-    let mut seen = HashSet::default();
-    for (index, text) in items(list) {
-        let field = format_args!("{EXTERNAL_ADDRESSES}[{index}]");
-        let Some(host) = read_host(text) else {
-            report.add(
-                invalid(field, text)
-                    .because("etcd-druid makes URLs of it")
-                    .fix("write a host name or an IP address, without a scheme and a port"),
-            );
-            continue;
-        };
-
-        if !seen.insert(host) {
-            let draft =
-                duplicate(field, text).because("etcd-druid would give two members this address");
-            report.add(draft.fix("write the address of this member"));
-        }
-    }
-
-    if let Some(replicas) =
-        view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed))
-    {
-        let draft = invalid_number(REPLICAS, replicas).because(phrase!(
-            "etcd-druid requires the length of {}, which is {}",
-            EXTERNAL_ADDRESSES,
-            listed
-        ));
-        report.add(draft.fix("list one address for each replica"));
-    }
-}
-
-/// Parses a host name or an IP address, without brackets and a port.
-fn read_host(text: &str) -> Option<Address> {
-    if text.starts_with('[') {
-        return None;
-    }
-    let url = if text.parse::<Ipv6Addr>().is_ok() {
-        format!("http://[{text}]")
-    } else {
-        format!("http://{text}")
-    };
-    Address::read(&url).ok().filter(|address| address.port.is_none())
 }

@@ -10,6 +10,7 @@ mod compaction;
 mod druid;
 mod env;
 mod etcd_settings;
+mod external;
 mod ineffective;
 mod labels;
 mod maintenance;
@@ -37,7 +38,7 @@ pub(crate) use bare::bare_keys;
 pub(crate) use druid::overlapping_prefix;
 pub(crate) use namespaces::no_controller;
 
-use super::row::Check::{Created, Field, Object};
+use super::row::Check::{Created, Field, Frozen, Object};
 use super::row::{Group, Rule, WarningCheck as On, WarningRule, only_under, rule, warning};
 use crate::etcd::Effect;
 use crate::rules::common::effects::announce;
@@ -218,8 +219,9 @@ pub(super) const RULES: &[Rule] = &[
     .beyond_crd("the CRD doesn't describe these types of Kubernetes"),
     rule!(
         "external-members",
-        &[Object(advertised::external_members)],
-        "Members outside of pods need etcd-druid, and one host name or IP address each.",
+        &[Object(external::external_members), Frozen(external::external_members_frozen)],
+        "Members outside of pods need etcd-druid, and one host name or IP address each. Only a new \
+         Etcd can get them.",
     )
     .beyond_crd("only etcd-druid acts on the field, and has its own CRD"),
     rule!(

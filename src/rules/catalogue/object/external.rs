@@ -1,0 +1,182 @@
+//! Members that run outside of pods, in either of etcd-druid's fields.
+
+use std::net::Ipv6Addr;
+
+use crate::base::text::phrase::{phrase, removal, string};
+use crate::etcd::checks::Duration;
+use crate::etcd::druid::crd::EXTERNAL_ADDRESSES;
+use crate::etcd::{Address, ExternalMembers, Field, LEAVE_FINALIZER, Operator, Text};
+use crate::rules::common::lists::is_empty;
+use crate::rules::finding::{
+    Finding, Report, duplicate, forbidden, invalid, invalid_number, required,
+};
+use crate::rules::input::hash::HashSet;
+use crate::rules::input::replicas::REPLICAS;
+use crate::rules::input::{Change, Settings, View, items};
+
+const DEPRECATED_ADDRESSES: &str = EXTERNAL_ADDRESSES.path;
+const MEMBERS: &str = "spec.etcd.externallyManagedMembers";
+const ADDRESSES: &str = EXTERNAL_ADDRESSES.successor;
+const FILE: &str = "spec.etcd.externallyManagedMembers.endpointsDiscovery.endpointsFilePath";
+const REFRESH: &str = "spec.etcd.externallyManagedMembers.endpointsDiscovery.refreshEnabled";
+const INTERVAL: &str = "spec.etcd.externallyManagedMembers.endpointsDiscovery.refreshInterval";
+
+const LIST_ADDRESSES_FIX: &str = "list one address for each replica";
+
+/// Checks that each replica has a host name or an IP address of its own, if members run elsewhere.
+pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    let Some(spec) = view.spec() else { return };
+    let deprecated = &spec.externally_managed_member_addresses;
+    let members = view.external_members();
+    if settings.operator() == Operator::Warden {
+        report.add(forbid_for_controller(DEPRECATED_ADDRESSES, deprecated));
+        report.add(members.and_then(|members| forbid_for_controller(MEMBERS, &members.addresses)));
+        return;
+    }
+
+    check_addresses(view, report);
+
+    let Some(members) = members else { return };
+    if deprecated.is_set() {
+        let problem = phrase!("can't be set next to its successor, {}", MEMBERS);
+        let draft = forbidden(DEPRECATED_ADDRESSES).because(problem);
+        report.add(draft.fix(removal("remove the field")));
+    }
+    check_discovery(members, report);
+}
+
+fn forbid_for_controller<T>(field: &str, addresses: &Field<Vec<T>>) -> Option<Finding> {
+    if addresses.get().is_none_or(Vec::is_empty) {
+        return None;
+    }
+    let problem = "only etcd-druid supports this: the controller would start other members";
+    Some(forbidden(field).because(problem).fix(removal("remove the field")))
+}
+
+fn check_addresses(view: &View<'_>, report: &mut Report) {
+    let Some(list) = view.external_addresses_list() else { return };
+    let Some(listed) = list.get().map(Vec::len) else { return };
+    let path = view.external_addresses_field();
+
+    let mut seen = HashSet::default();
+    for (index, text) in items(list) {
+        let field = format_args!("{path}[{index}]");
+        let Some(host) = read_host(text) else {
+            report.add(
+                invalid(field, text)
+                    .because("etcd-druid makes URLs of it")
+                    .fix("write a host name or an IP address, without a scheme and a port"),
+            );
+            continue;
+        };
+
+        if !seen.insert(host) {
+            let draft =
+                duplicate(field, text).because("etcd-druid would give two members this address");
+            report.add(draft.fix("write the address of this member"));
+        }
+    }
+
+    if let Some(replicas) = view.replicas()
+        && usize::try_from(replicas) != Ok(listed)
+    {
+        let problem = phrase!("etcd-druid requires the length of {}, which is {}", path, listed);
+        let fix = if listed == 0 {
+            let remove = removal("remove that field for members in pods").at(path);
+            phrase!("{}, or {}", LIST_ADDRESSES_FIX, remove)
+        } else {
+            LIST_ADDRESSES_FIX.into()
+        };
+        report.add(invalid_number(REPLICAS, replicas).because(problem).fix(fix));
+    }
+}
+
+/// Parses a host name or an IP address, without brackets and a port.
+fn read_host(text: &str) -> Option<Address> {
+    if text.starts_with('[') {
+        return None;
+    }
+    let url = if text.parse::<Ipv6Addr>().is_ok() {
+        format!("http://[{text}]")
+    } else {
+        format!("http://{text}")
+    };
+    Address::read(&url).ok().filter(|address| address.port.is_none())
+}
+
+fn check_discovery(members: &ExternalMembers<'_>, report: &mut Report) {
+    const WRITE_FILE_FIX: &str = "write the path that the file has on each node";
+
+    let Some(discovery) = members.endpoints_discovery.get() else { return };
+    let file = &discovery.endpoints_file_path;
+    if file.text() == Some("") {
+        report.add(invalid(FILE, "").because("names no file").fix(WRITE_FILE_FIX));
+    }
+    if file.is_set() && is_empty(&members.addresses) {
+        let draft = required(ADDRESSES).because("endpointsFilePath is only for such members");
+        report.add(draft.fix(LIST_ADDRESSES_FIX));
+    }
+
+    if !discovery.refresh_enabled.is_true() {
+        return;
+    }
+    if file.is_absent() {
+        let fix =
+            phrase!("{}, or {}", WRITE_FILE_FIX, removal("remove refreshEnabled").at(REFRESH));
+        report.add(required(FILE).because("refreshEnabled updates this file").fix(fix));
+    }
+    if let Some(text) = discovery.refresh_interval.text()
+        && Duration::read(text).is_some_and(|interval| interval.whole_seconds() == 0)
+    {
+        let draft = invalid(INTERVAL, text).because("must be at least 1s with refreshEnabled");
+        report.add(draft.fix(phrase!("write a longer time, such as {}", string("30s"))));
+    }
+}
+
+/// Rejects adding or removing a field that etcd-druid's CRD allows only when the Etcd is created.
+pub(super) fn external_members_frozen(change: &Change<'_>, report: &mut Report) {
+    if change.settings.operator() != Operator::Druid || change.old.has_finalizer(LEAVE_FINALIZER) {
+        return;
+    }
+
+    let Some(old) = change.old.spec() else { return };
+    let Some(new) = change.new.spec() else { return };
+    report.add(check_presence(
+        DEPRECATED_ADDRESSES,
+        &old.externally_managed_member_addresses,
+        &new.externally_managed_member_addresses,
+    ));
+
+    let Some(old) = change.old.config() else { return };
+    let Some(new) = change.new.config() else { return };
+    let old = &old.externally_managed_members;
+    let new = &new.externally_managed_members;
+    report.add(check_presence(MEMBERS, old, new));
+
+    let Some(old) = old.get() else { return };
+    let Some(new) = new.get() else { return };
+    report.add(check_presence(ADDRESSES, &old.addresses, &new.addresses));
+
+    let Some(old) = endpoints_file(old) else { return };
+    let Some(new) = endpoints_file(new) else { return };
+    report.add(check_presence(FILE, old, new));
+}
+
+/// Returns `endpointsFilePath`, or `None` if its block has the wrong type.
+fn endpoints_file<'m, 'a>(members: &'m ExternalMembers<'a>) -> Option<&'m Field<Text<'a>>> {
+    match &members.endpoints_discovery {
+        Field::Set(discovery) => Some(&discovery.endpoints_file_path),
+        Field::Absent => Some(&Field::Absent),
+        Field::Wrong(_) => None,
+    }
+}
+
+fn check_presence<T>(field: &str, old: &Field<T>, new: &Field<T>) -> Option<Finding> {
+    let (edit, fix) = match (old, new) {
+        (Field::Absent, Field::Set(_)) => ("added", removal("remove the field again")),
+        (Field::Set(_), Field::Absent) => ("removed", "put the field back".into()),
+        _ => return None,
+    };
+    let problem = phrase!("under etcd-druid, it can't be {} after the Etcd was created", edit);
+    Some(forbidden(field).because(problem).fix(fix))
+}
