@@ -319,7 +319,7 @@ fn druid_backup_fields() -> Vec<OptionalField> {
             &[json!("Exponential"), json!("LimitBased")],
         ),
         perhaps("/spec/backup/maxBackupsLimitBasedGC", &[json!(1)]),
-        perhaps("/spec/backup/garbageCollectionPeriod", &[json!("12h"), json!("0s")]),
+        perhaps("/spec/backup/garbageCollectionPeriod", &[json!("12h"), json!("301s")]),
         perhaps("/spec/backup/deltaSnapshotPeriod", &[json!("300s"), json!("0h0m")]),
         perhaps("/spec/backup/deltaSnapshotRetentionPeriod", &[json!("0s"), json!("24h")]),
         perhaps("/spec/backup/deltaSnapshotMemoryLimit", &[json!("100Mi")]),

@@ -2,9 +2,13 @@
 
 use std::fmt::{Debug, Display};
 
-use crate::base::text::phrase::{Mistake, phrase};
-use crate::etcd::Field;
+use crate::base::text::phrase::{Mistake, phrase, plain};
+use crate::etcd::druid::crd::LIMITED_LISTS;
+use crate::etcd::raw::items_of;
+use crate::etcd::{Field, Operator};
 use crate::rules::finding::{Finding, too_many};
+use crate::rules::input::Settings;
+use crate::rules::input::node::JsonNode;
 
 /// Maximum number of URLs of one member.
 pub(crate) const URLS_MAX: usize = 5;
@@ -33,6 +37,26 @@ pub(crate) fn check_length<T: Debug>(
 ) -> Option<Finding> {
     let entries = longer_than(list, most)?;
     Some(too_many(field, entries).explain(remove_excess(entries.len(), most)))
+}
+
+/// Finds a list that is too long only for etcd-druid's CRD.
+pub(crate) fn check_length_for_druid(
+    list: &JsonNode<'_, '_>,
+    settings: &Settings,
+) -> Option<Finding> {
+    if settings.operator() != Operator::Druid || list.len() == 0 {
+        return None;
+    }
+
+    let path = list.path.to_string();
+    let limit = LIMITED_LISTS.iter().find(|limit| limit.path == path)?;
+    if list.len() <= limit.entries_max {
+        return None;
+    }
+
+    let Mistake { problem, fix } = remove_excess(list.len(), limit.entries_max);
+    let problem = phrase!("{} for etcd-druid {} and later", problem, plain(limit.since));
+    Some(too_many(path, items_of(list.value)).because(problem).fix(fix))
 }
 
 fn remove_excess(length: usize, most: usize) -> Mistake {

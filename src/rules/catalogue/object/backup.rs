@@ -2,7 +2,7 @@
 
 use crate::base::text::phrase::{bare, phrase, quote, removal, string, value};
 use crate::etcd::checks::Duration;
-use crate::etcd::{Field, StoreType, Text};
+use crate::etcd::{Field, Operator, StoreType, Text};
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid, required};
 use crate::rules::input::{STORE, STORE_PREFIX, Settings, View};
 
@@ -10,24 +10,32 @@ const DELTA_PERIOD: &str = "spec.backup.deltaSnapshotPeriod";
 const GARBAGE_PERIOD: &str = "spec.backup.garbageCollectionPeriod";
 
 /// Checks that delta snapshots are taken more often than old snapshots are removed.
-pub(super) fn backup_periods(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn backup_periods(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let Some(backup) = view.backup() else { return };
     let Some(delta_text) = backup.delta_snapshot_period.text() else { return };
     let Some(garbage_text) = backup.garbage_collection_period.text() else { return };
     let Some(delta) = Duration::read(delta_text) else { return };
     let Some(garbage) = Duration::read(garbage_text) else { return };
-    if delta.is_zero() || garbage.is_zero() || delta < garbage {
-        return;
-    }
 
-    let problem = phrase!(
-        "must be longer than {} ({}), or snapshots would be deleted too early",
-        DELTA_PERIOD,
-        quote(delta_text)
-    );
-    let draft = invalid(GARBAGE_PERIOD, garbage_text).because(problem);
-    report
-        .add(draft.fix("write a longer period here or a shorter one there").depends_on(delta_text));
+    let is_too_short = !garbage.is_zero() && garbage <= delta;
+    let is_too_short_for_druid = garbage.whole_seconds() <= delta.whole_seconds();
+    let why = if is_too_short {
+        "or snapshots would be deleted too early"
+    } else if is_too_short_for_druid && settings.operator() == Operator::Druid {
+        "in whole seconds, for etcd-druid's CRD"
+    } else {
+        return;
+    };
+
+    let problem = phrase!("must be longer than {} ({}), {}", DELTA_PERIOD, quote(delta_text), why);
+    let fix = if garbage.is_zero() {
+        let remove = removal("remove that field").at(DELTA_PERIOD);
+        phrase!("write a longer period here, or {}", remove)
+    } else {
+        "write a longer period here or a shorter one there".into()
+    };
+    let finding = invalid(GARBAGE_PERIOD, garbage_text).because(problem).fix(fix);
+    report.add(finding.depends_on(delta_text));
 }
 
 /// Checks that the store has a prefix and a container. The store's other fields are checked one by

@@ -6,13 +6,15 @@ use std::sync::LazyLock;
 use k8s_openapi::api::core::v1::EnvVar;
 
 use crate::base::text::phrase::{phrase, quote, removal, string, value};
-use crate::etcd::is_key;
 use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
+use crate::etcd::{Operator, is_key};
 use crate::rules::common::downward;
+use crate::rules::common::lists::check_length_for_druid;
 use crate::rules::common::types::check_shape;
-use crate::rules::finding::{Finding, Report};
+use crate::rules::finding::{Finding, Report, duplicate};
 use crate::rules::input::embedded::{VARIABLES, nodes, parse_go_bytes};
+use crate::rules::input::hash::HashSet;
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
 
@@ -23,6 +25,24 @@ pub(super) fn env(view: &View<'_>, settings: &Settings, report: &mut Report) {
         for variable in list.named_items() {
             check_shape(&variable, &SHAPE, settings, report);
             check_variable(&variable, report);
+        }
+
+        report.add(check_length_for_druid(&list, settings));
+        if settings.operator() == Operator::Druid {
+            check_unique_names(&list, report);
+        }
+    }
+}
+
+/// Checks that no two variables have the same name. A pod may have both, and gets the later one.
+fn check_unique_names(list: &JsonNode<'_, '_>, report: &mut Report) {
+    let mut names = HashSet::default();
+    for variable in list.named_items() {
+        let name = variable.field("name");
+        if !names.insert(name.text()) {
+            let draft = duplicate(name.path, name.text())
+                .because("etcd-druid's CRD rejects two variables with one name");
+            report.add(draft.fix("remove one of the two"));
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::base::text::phrase::{phrase, removal};
 use crate::etcd::is_rfc1123_label;
 use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
+use crate::rules::common::lists::check_length_for_druid;
 use crate::rules::common::types::check_shape;
 use crate::rules::finding::{Report, duplicate};
 use crate::rules::input::embedded::{MOUNTS, nodes, volumes};
@@ -21,6 +22,8 @@ pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut R
 
     let names = check_names(view, report);
     for list in nodes(MOUNTS, view) {
+        report.add(check_length_for_druid(&list, settings));
+
         let mut paths = BTreeSet::new();
         for mount in list.named_items() {
             check_shape(&mount, &SHAPE, settings, report);

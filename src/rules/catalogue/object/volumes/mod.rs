@@ -13,6 +13,7 @@ use crate::base::text::phrase::{phrase, removal, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::schema::Schema as _;
 use crate::etcd::shape::Shape;
+use crate::rules::common::lists::check_length_for_druid;
 use crate::rules::common::types::check_shape;
 use crate::rules::finding::Report;
 use crate::rules::input::node::JsonNode;
@@ -21,7 +22,10 @@ use crate::rules::input::{Settings, View, embedded};
 /// Checks that a pod can have each volume, and that a node can mount the volume.
 pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report) {
     static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&Volume::schema()));
-    for volume in embedded::volumes(view).named_items() {
+    let list = embedded::volumes(view);
+    report.add(check_length_for_druid(&list, settings));
+
+    for volume in list.named_items() {
         check_shape(&volume, &SHAPE, settings, report);
 
         let sources = volume.entries().filter(|(_, source)| source.value.is_object()).count();
