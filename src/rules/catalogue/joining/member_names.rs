@@ -1,15 +1,16 @@
 //! The names of source members: RFC 1123 labels that no other member has.
 
 use crate::base::text::phrase::{bare, phrase, quote, removal};
+use crate::etcd::desired::Port;
 use crate::etcd::source_names::takes_pod_name;
 use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::common::url_syntax::explain_template;
-use crate::rules::finding::{
-    Report, WarningCollector, duplicate, fingerprint, invalid, required, warning,
-};
+use crate::rules::finding::{Report, duplicate, fingerprint, forbidden, invalid, required};
 use crate::rules::input::hash::HashMap;
 use crate::rules::input::replicas::REPLICAS;
-use crate::rules::input::{ADVERTISED, BOOTSTRAP, MEMBER_NAME_PREFIX, NAME, Settings, View};
+use crate::rules::input::{
+    ADDITIONAL_URLS, ADVERTISED, BOOTSTRAP, MEMBER_NAME_PREFIX, NAME, Settings, View, items,
+};
 
 /// The fix for a stored name. After the join, `bootstrap-member-renamed` rejects another name.
 const KEEP_NAME_FIX: &str = "leave it until that member leaves the cluster";
@@ -126,28 +127,50 @@ pub(super) fn bootstrap_member_name_collision(view: &View<'_>, _: &Settings, rep
     }
 }
 
-/// Warns of the members' names that only etcd-druid's CRD rejects.
-pub(super) fn druid_member_name(view: &View<'_>, warnings: &mut WarningCollector) {
+/// Checks the members' names that only etcd-druid's CRD rejects.
+pub(super) fn druid_member_name(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    if settings.operator() != Operator::Druid {
+        return;
+    }
+    check_name_stems(view, report);
+    check_advertised_at_zero(view, report);
+}
+
+fn check_name_stems(view: &View<'_>, report: &mut Report) {
     let Some(own) = view.member_names() else { return };
     let stem = format!("{own}-");
-    for (index, name) in source_names(view) {
-        if name.starts_with(&stem) && own.ordinal(name).is_none() {
+    // Other rules reject an invalid name, and the name of an own member.
+    let names = source_names(view).filter(|(_, name)| is_rfc1123_label(name));
+    for (index, name) in names.filter(|(_, name)| own.ordinal(name).is_none()) {
+        if name.starts_with(&stem) {
             let problem = phrase!(
-                "etcd-druid's CRD rejects the source member {}, since it begins with {}",
-                quote(name),
+                "etcd-druid's CRD rejects a source member that begins with {}",
                 quote(&stem)
             );
-            let finding = warning(name_field(index), problem).fix(other_name_fix(view));
-            warnings.add(finding.reads(&[NAME, MEMBER_NAME_PREFIX]));
+            let finding =
+                invalid(name_field(index), name).because(problem).fix(other_name_fix(view));
+            let finding = finding.if_kept(KEEP_NAME_FIX).depends_on(own);
+            report.add(finding.related_to(MEMBER_NAME_PREFIX).reads(&[NAME, MEMBER_NAME_PREFIX]));
         }
     }
+}
 
-    // Its rule that each ordinal is below `replicas` has no exception for a hibernated Etcd.
-    let advertised = view.config().and_then(|config| config.additional_advertise_peer_urls.get());
-    if view.replicas() == Some(0) && advertised.is_some_and(|entries| !entries.is_empty()) {
-        let problem =
-            "etcd-druid's CRD rejects each memberName in additionalAdvertisePeerURLs at 0 replicas";
-        let fix = phrase!("keep spec.replicas above 0, or {}", removal("remove the field"));
-        warnings.add(warning(ADVERTISED, problem).fix(fix).reads(&[REPLICAS]));
+/// The CRD's rule that each ordinal is below `replicas` has no exception for a hibernated Etcd.
+fn check_advertised_at_zero(view: &View<'_>, report: &mut Report) {
+    let Some(config) = view.config() else { return };
+    if view.replicas() != Some(0) {
+        return;
+    }
+
+    let has_entries = items(&config.additional_advertise_peer_urls).next().is_some();
+    let blocks = Port::ALL.into_iter().filter_map(|port| view.additional_block(port));
+    let has_members = blocks.flat_map(|block| items(&block.members)).next().is_some();
+    for (field, names_members) in [(ADVERTISED, has_entries), (ADDITIONAL_URLS, has_members)] {
+        if names_members {
+            let problem = "etcd-druid's CRD rejects the name of any member here at 0 replicas";
+            let fix = phrase!("keep spec.replicas above 0, or {}", removal("remove the field"));
+            let finding = forbidden(field).because(problem).fix(fix);
+            report.add(finding.related_to(REPLICAS).reads(&[REPLICAS]));
+        }
     }
 }

@@ -9,7 +9,7 @@ mod ports;
 mod urls;
 
 use super::row::Check::{Changed, Frozen, Object};
-use super::row::{Group, Rule, WarningCheck as On, WarningRule, only_under, rule, warning};
+use super::row::{Group, Rule, WarningCheck as On, WarningRule, rule, warning};
 
 const GROUP: Group = Group::Joining;
 
@@ -55,6 +55,12 @@ pub(super) const RULES: &[Rule] = &[
         &[Object(member_names::bootstrap_member_name_collision)],
         "A source member can't have a name that a member of this Etcd may get.",
     ),
+    rule!(
+        "druid-member-name",
+        &[Object(member_names::druid_member_name)],
+        "For etcd-druid, its CRD must accept the name of each member that the spec lists.",
+    )
+    .beyond_crd("CEL doesn't know which controller runs"),
     rule!(
         "bootstrap-peer-urls",
         &[Object(counts::bootstrap_peer_urls)],
@@ -180,11 +186,6 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "own-name-in-other-domain",
         On::Object(urls::own_name_in_other_domain),
         "A URL of the source has this Etcd's own name, in another domain than `cluster.local`.",
-    ),
-    warning!(
-        "druid-member-name",
-        On::Object(only_under!(Druid, member_names::druid_member_name)),
-        "etcd-druid's CRD rejects the name of a member that the spec lists.",
     ),
     warning!(
         "host-underscore",
