@@ -24,7 +24,7 @@ resource! {
         /// Whether the listed members advertise only these URLs, and not their name in the
         /// cluster's DNS.
         #[effect(OfParent)]
-        "overrideDefaultURL" => override_default_url: bool?,
+        "overrideDefaultURL" => override_default_url: bool = false,
         /// The members with more URLs: 1 to 10.
         #[effect(OfParent)]
         "members" => members: [MemberUrls<'a>] as [OwnedMemberUrls],

@@ -148,8 +148,13 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     }
 }
 
-fn additional_peer_urls<'c, 'a>(config: &'c EtcdConfig<'a>) -> Option<&'c UrlsOfMembers<'a>> {
-    config.additional_advertised_urls.get()?.peer_urls.get()
+/// Returns the peers' block of `additionalAdvertisedURLs`, with the CRD's default.
+fn additional_peer_urls<'a>(config: &EtcdConfig<'a>) -> Option<UrlsOfMembers<'a>> {
+    let mut block = config.additional_advertised_urls.get()?.peer_urls.get()?.clone();
+    if block.override_default_url.is_absent() {
+        block.override_default_url = Field::Set(false);
+    }
+    Some(block)
 }
 
 fn check_tls_switch(change: &Change<'_>, port: Port) -> Option<Finding> {
