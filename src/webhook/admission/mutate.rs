@@ -12,7 +12,7 @@ use super::protection::keep_protection;
 use super::stored_urls::{PortRule, StoredList, StoredLists, StoredUrls, Texts};
 use crate::base::text::phrase::{phrase, quote};
 use crate::base::text::shortened;
-use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, canonical};
+use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, UrlsOfMembers, canonical};
 use crate::rules::{CANONICAL_URL, Finding, warning};
 use json_patch::{PatchOperation, RemoveOperation, ReplaceOperation};
 use jsonptr::{Pointer, PointerBuf, Token};
@@ -33,7 +33,7 @@ pub(crate) struct Rewrite {
 }
 
 /// Maximum number of URLs in an object that is mutated. The limit keeps a response from being
-/// longer than its review. The limit is four times what validation allows, so an object with more
+/// longer than its review. The limit is over twice what validation allows, so an object with more
 /// is rejected anyway.
 pub(super) const URLS_MAX: usize = 500;
 /// Maximum length of a URL in a warning, in characters. A warning has room for two.
@@ -65,6 +65,7 @@ pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
             stored.and_then(|old| old.bootstrap_with_existing_cluster.get()),
         );
         mutation.mutate_advertised(config, stored);
+        mutation.mutate_additional(config, stored);
     }
 
     // Last, since another spelling of a URL is no change.
@@ -85,7 +86,14 @@ fn url_count(config: &EtcdConfig<'_>) -> usize {
     let advertised: usize = valid_entries(config.additional_advertise_peer_urls.get())
         .map(|entry| length(&entry.urls))
         .sum();
-    peers + advertised + bootstrap.map_or(0, |bootstrap| length(&bootstrap.client_endpoints))
+    let additional = config.additional_advertised_urls.get().into_iter();
+    let additional: usize = additional
+        .flat_map(|all| [&all.client_urls, &all.peer_urls])
+        .flat_map(|block| valid_entries(block.get().and_then(|block| block.members.get())))
+        .map(|member| length(&member.urls))
+        .sum();
+    let endpoints = bootstrap.map_or(0, |bootstrap| length(&bootstrap.client_endpoints));
+    peers + advertised + additional + endpoints
 }
 
 /// Returns the entries of a list that have the right type.
@@ -137,6 +145,40 @@ impl Rewrite {
             let list = UrlList { tokens: &tokens, is_set: false };
             let stored = stored.of_member(index, entry.member_name.text());
             self.mutate_list(list, &mut entry.urls, &stored);
+        }
+    }
+
+    fn mutate_additional(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&EtcdConfig<'_>>) {
+        let Some(new) = new.additional_advertised_urls.get_mut() else { return };
+        let stored = stored.and_then(|stored| stored.additional_advertised_urls.get());
+
+        let clients = stored.and_then(|stored| stored.client_urls.get());
+        self.mutate_additional_block("clientURLs", &mut new.client_urls, clients);
+        let peers = stored.and_then(|stored| stored.peer_urls.get());
+        self.mutate_additional_block("peerURLs", &mut new.peer_urls, peers);
+    }
+
+    fn mutate_additional_block(
+        &mut self,
+        name: &'static str,
+        new: &mut Field<UrlsOfMembers<'_>>,
+        stored: Option<&UrlsOfMembers<'_>>,
+    ) {
+        const FIELD: &str = "additionalAdvertisedURLs";
+
+        let Some(block) = new.get_mut() else { return };
+        let stored = stored.and_then(|stored| stored.members.get()).into_iter().flatten();
+        let stored = StoredLists::new(stored.map(|member| match member.get() {
+            Some(member) => StoredList { member: member.name.text(), urls: member.urls.get() },
+            None => StoredList::default(),
+        }));
+
+        for (index, member) in block.members.get_mut().into_iter().flatten().enumerate() {
+            let Some(member) = member.get_mut() else { continue };
+            let tokens = [FIELD.into(), name.into(), "members".into(), index.into(), "urls".into()];
+            let list = UrlList { tokens: &tokens, is_set: false };
+            let stored = stored.of_member(index, member.name.text());
+            self.mutate_list(list, &mut member.urls, &stored);
         }
     }
 

@@ -1,8 +1,8 @@
 //! The further URLs of the Etcd's own members.
 
 use crate::base::text::phrase::phrase;
-use crate::etcd::UrlsOfMembers;
 use crate::etcd::desired::Port;
+use crate::etcd::{Operator, UrlsOfMembers};
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty};
 use crate::rules::common::names::check_member_name;
 use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
@@ -46,7 +46,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
 
 /// Checks `additionalAdvertisedURLs` like `additionalAdvertisePeerURLs`. etcd-druid has the field
 /// since 0.39.
-pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn advertised_urls(view: &View<'_>, settings: &Settings, report: &mut Report) {
     for (port, kind) in [(Port::Clients, UrlKind::OwnClients), (Port::Peers, UrlKind::OwnPeers)] {
         let Some(block) = view.additional_block(port) else { continue };
         check_members(view, &members_field(port), block, report);
@@ -55,9 +55,14 @@ pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report
         check_syntax(view, &urls, kind, report);
         check_scheme(view, &urls, kind, view.own_tls(port), report);
         check_host(&urls, kind, report);
-        // Clients may reach several members through one load balancer, so their URLs needn't differ.
         if kind == UrlKind::OwnPeers {
             check_unique(&urls, kind, |one, other| one.member == other.member, report);
+        } else if settings.operator() == Operator::Druid {
+            // Clients may reach several members through one load balancer. etcd-druid's CRD only
+            // takes each member's list for a set.
+            for of_member in urls.chunk_by(|one, other| one.place.member == other.place.member) {
+                check_unique(of_member, kind, |_, _| true, report);
+            }
         }
     }
 }
