@@ -1,12 +1,12 @@
 //! `spec.schedulingConstraints`: the API server must accept a pod with these constraints.
 
-use crate::base::text::phrase::{phrase, removal};
-use crate::etcd::is_rfc1123_label;
+use crate::base::text::phrase::{phrase, removal, string};
+use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::common::nodes::describe_range;
 use crate::rules::common::selectors::{
     check_label_key, check_label_value, check_requirement, check_selector,
 };
-use crate::rules::finding::{Report, duplicate};
+use crate::rules::finding::{Finding, Report, duplicate};
 use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS, TOLERATIONS};
 use crate::rules::input::hash::HashSet;
 use crate::rules::input::node::JsonNode;
@@ -15,7 +15,7 @@ use crate::rules::input::{Settings, View};
 const NODE_OPERATORS: [&str; 6] = ["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"];
 
 /// Checks affinity, spread constraints and tolerations.
-pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn scheduling(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let Some(constraints) = view.spec().and_then(|spec| spec.scheduling_constraints.get()) else {
         return;
     };
@@ -41,7 +41,7 @@ pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
     }
 
     for toleration in JsonNode::new(TOLERATIONS, constraints.tolerations.value()).items() {
-        check_toleration(&toleration, report);
+        check_toleration(&toleration, settings, report);
     }
 }
 
@@ -167,7 +167,7 @@ fn check_spread(constraint: &JsonNode<'_, '_>, report: &mut Report) {
     check_counted_pods(constraint, report);
 }
 
-fn check_toleration(toleration: &JsonNode<'_, '_>, report: &mut Report) {
+fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: &mut Report) {
     let key = toleration.given("key");
     let operator = toleration.given("operator");
     let value = toleration.field("value");
@@ -185,9 +185,15 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, report: &mut Report) {
     }
 
     report.add(check_label_key(&key));
-    report.add(operator.check_word(&["Equal", "Exists"]));
     report.add(effect.check_word(&["NoSchedule", "PreferNoSchedule", "NoExecute"]));
-    report.add(check_label_value(&value));
+    // These two need a feature gate that is off by default. The controller's members must run on
+    // any cluster, whereas etcd-druid's users may have switched it on.
+    if matches!(operator.text(), "Lt" | "Gt") && settings.operator() == Operator::Druid {
+        report.add(check_compared_value(&value));
+    } else {
+        report.add(operator.check_word(&["Equal", "Exists"]));
+        report.add(check_label_value(&value));
+    }
 
     if operator.text() == "Exists" && !value.text().is_empty() {
         report.add(value.forbidden().because("Exists takes no value").fix(removal("remove it")));
@@ -201,4 +207,15 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, report: &mut Report) {
                 .reads(&["../effect"]),
         );
     }
+}
+
+/// Finds a value that `Lt` and `Gt` can't compare with that of a taint.
+fn check_compared_value(value: &JsonNode<'_, '_>) -> Option<Finding> {
+    let is_integer =
+        |text: &str| text.parse::<i64>().is_ok_and(|number| number.to_string() == text);
+    if value.is_set() && !value.fails(is_integer) {
+        return None;
+    }
+    let draft = value.invalid().because("Lt and Gt compare numbers");
+    Some(draft.fix(phrase!("write a whole number in quotes, such as {}", string("5"))))
 }
