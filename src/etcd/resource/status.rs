@@ -105,11 +105,11 @@ resource! {
         /// True, False or Unknown.
         #[audit(ENUM)]
         "status" => status: Text<'a>,
-    }
-    unread {
         /// Reason as one word, for programs.
         #[audit(IDENTIFIER)]
-        "reason" => reason: String,
+        "reason" => reason: Text<'a>,
+    }
+    unread {
         /// Reason as a sentence, for people.
         "message" => message: String,
         /// When the status last changed.
@@ -248,6 +248,13 @@ impl Status<'_> {
     /// Whether a controller that can take members out of a running cluster has written the status.
     pub(crate) fn can_scale_in(&self) -> bool {
         self.conditions_of(SCALE_OPERATION_COMPLETE).next().is_some()
+    }
+
+    /// Whether `ScaleOperationComplete` is `False` for this reason.
+    pub(crate) fn is_scaling_for(&self, reason: Reason) -> bool {
+        self.conditions_of(SCALE_OPERATION_COMPLETE).any(|(_, condition)| {
+            condition.has(ConditionStatus::False) && condition.reason.text() == Some(reason.into())
+        })
     }
 
     /// Whether the cluster is etcd-druid's, or is being taken over from or handed back to

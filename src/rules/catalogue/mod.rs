@@ -25,6 +25,8 @@ pub(crate) const TYPE: &str = "type";
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
 /// The rule that reads the options of a deletion.
 pub(crate) const ORPHAN_DELETE: &str = "orphan-delete";
+/// The rule about edits that etcd-druid's CRD rejects during a scale operation.
+pub(crate) const SCALE_CONFLICT: &str = "scale-conflict";
 /// Id of the warning that mutation gives for each URL whose spelling was changed.
 pub(crate) const CANONICAL_URL: &str = "canonical-url";
 /// Id of the warning about a key without a value, which only kubectl's copy of the manifest may

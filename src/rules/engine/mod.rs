@@ -120,6 +120,7 @@ fn run_catalogue(
             let change = change(old, new);
             let mut found = rules::check_update(&change);
             found.all.extend(warnings::check_update(&change));
+            found.remove_impossible_effects();
             found
         }
         Request::UpdateStatus { old, new } => rules::check_status(&change(old, new), report),

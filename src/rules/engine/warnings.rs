@@ -1,6 +1,6 @@
 //! Runs the warnings that apply to each kind of request, and applies the administrator's levels.
 
-use crate::rules::catalogue::{WARNINGS, WarningCheck};
+use crate::rules::catalogue::{SCALE_CONFLICT, WARNINGS, WarningCheck};
 use crate::rules::finding::{
     EffectiveLevels, Finding, FindingOrigin, Findings, RuleLevel, WarningCollector,
 };
@@ -122,6 +122,14 @@ fn find_check(id: &str) -> Option<WarningCheck> {
 }
 
 impl Findings {
+    /// Removes the warnings about the effects of an update that etcd-druid's CRD rejects, even if
+    /// the webhook only warns.
+    pub(super) fn remove_impossible_effects(&mut self) {
+        if self.all.iter().any(|finding| finding.id == SCALE_CONFLICT) {
+            self.all.retain(|finding| !is_about_effects(finding.id));
+        }
+    }
+
     /// Removes the warnings about the effects of a rejected request, which has no effects.
     pub(crate) fn enforce(&mut self) {
         if !self.rejects() {

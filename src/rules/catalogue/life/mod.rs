@@ -6,6 +6,7 @@ mod image;
 mod immutable;
 mod quorum;
 mod replicas;
+mod scale_conflict;
 mod takeover;
 
 use super::row::Check::{Changed, Deleted, Frozen, Object};
@@ -30,6 +31,12 @@ pub(super) const RULES: &[Rule] = &[
          After that, it must be at least the number of known members.",
     )
     .on_scale_too(),
+    rule!(
+        "scale-conflict",
+        &[Changed(scale_conflict::scale_conflict)],
+        "Under etcd-druid, an edit can't conflict with a running scale operation.",
+    )
+    .beyond_crd("CEL doesn't know which controller runs"),
     rule!(
         "image-minor-jump",
         &[Changed(image::image_minor_jump)],
