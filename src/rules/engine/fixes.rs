@@ -96,6 +96,12 @@ fn advise_stored_value(field: &str, change: &Change<'_>) -> Option<Phrase> {
         .split('.')
         .try_fold(change.old.etcd as &dyn Walk, |parent, name| parent.field(name))?;
     match stored.json() {
+        // `/mutate` can't write `{}` instead: a key that has lost its block arrives as null too.
+        Value::Object(fields) if field != "spec" && !fields.is_empty() => Some(
+            "put the field back, with what it had. If your manifest has it as {}, keep one entry \
+             in it: server-side apply turns a map that it empties into null"
+                .into(),
+        ),
         Value::Object(_) => Some("put the field back, with what it had".into()),
         Value::Number(number) if !change.was_wrong(field) => {
             Some(phrase!("write {} to keep the stored value", value(bare(number))))
