@@ -45,6 +45,7 @@ mod moves;
 pub(crate) mod objects;
 pub(crate) mod own;
 mod removed;
+mod replaced;
 pub(crate) mod request;
 mod review;
 mod select;

@@ -48,6 +48,8 @@ macro_rules! own {
 
 /// Id of findings about unknown fields.
 pub(super) const UNKNOWN_FIELD: &str = "unknown-field";
+/// Id of findings about fields that etcd-druid has replaced.
+pub(super) const REPLACED_FIELD: &str = "replaced-field";
 /// Id of findings about comments that allow nothing.
 pub(super) const ALLOW: &str = "allow";
 /// Id of findings about text that can't be parsed.
@@ -72,6 +74,7 @@ pub const OWN: &[OwnRule] = &[
         Level::Error,
         "A field isn't one of the resource: kubectl rejects it, and other clients lose it."
     ),
+    own!("replaced-field", Level::Warning, "A later release of etcd-druid has replaced a field."),
     own!(
         "duplicate-key",
         Level::Warning,

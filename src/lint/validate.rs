@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::apply::{as_sent, with_unattributed_fields};
 use super::locate::locate;
+use super::replaced::find_replaced;
 use super::select::describe_etcd;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own};
@@ -79,6 +80,10 @@ impl Lint {
             let mut if_kept = validate_with(&self.policy, kept);
             if_kept.all.extend(check_metadata(part));
             advice::qualify(&mut findings, &found, &if_kept, advice::ONLY_IF_REMOVED);
+        }
+        if self.policy.rules.operator() == Operator::Druid {
+            let replaced = find_replaced(part, old.as_ref());
+            findings.extend(replaced.into_iter().map(|finding| finding.about(&object)));
         }
 
         Validated { findings, left_out: found.left_out, is_rejected: false }
