@@ -57,7 +57,7 @@ impl ReplacedField {
     }
 }
 
-/// The further peer URLs of the members. etcd-warden's controller reads the earlier field.
+/// The further peer URLs of the members.
 pub(crate) const ADVERTISED_PEER_URLS: ReplacedField = ReplacedField {
     path: "spec.etcd.additionalAdvertisePeerURLs",
     successor: "spec.etcd.additionalAdvertisedURLs.peerURLs",

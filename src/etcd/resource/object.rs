@@ -286,6 +286,18 @@ mod tests {
     }
 
     #[test]
+    fn external_members_are_found_in_either_field() {
+        for (spec, expected) in [
+            (r#"{"externallyManagedMemberAddresses": ["a"]}"#, true),
+            (r#"{"etcd": {"externallyManagedMembers": {"addresses": ["a"]}}}"#, true),
+            (r#"{"etcd": {"externallyManagedMembers": {"endpointsDiscovery": {}}}}"#, false),
+        ] {
+            let read: OwnedSpec = serde_json::from_str(spec).unwrap();
+            assert_eq!(read.has_external_members(), expected, "{spec}");
+        }
+    }
+
+    #[test]
     fn list_is_wrong_and_null_is_absent() {
         assert!(Etcd::read("[]").unwrap().is_wrong());
         assert!(Etcd::read("null").unwrap().is_absent());

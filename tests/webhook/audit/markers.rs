@@ -29,6 +29,7 @@ fn keeps_any_scalar(path: &[String], schema: &Value) -> bool {
         "Schedule",
         "Period",
         "Timeout",
+        "refreshInterval",
         "Duration",
         "Lifetime",
         "Retention",

@@ -7,9 +7,9 @@ use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty}
 use crate::rules::common::names::check_member_name;
 use crate::rules::common::urls::{UrlKind, check_host, check_scheme, check_syntax, check_unique};
 use crate::rules::finding::{Report, duplicate, required};
-use crate::rules::input::additional_urls::members_field;
+use crate::rules::input::additional_urls::{AdditionalUrlPlace, members_field};
 use crate::rules::input::hash::{HashMap, HashSet};
-use crate::rules::input::{ADVERTISED, Settings, View, items};
+use crate::rules::input::{ADVERTISED, Settings, UrlAt, View, items};
 
 /// Checks `additionalAdvertisePeerURLs`: the number of entries, their member names and their URLs.
 pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -58,11 +58,20 @@ pub(super) fn advertised_urls(view: &View<'_>, settings: &Settings, report: &mut
         if kind == UrlKind::OwnPeers {
             check_unique(&urls, kind, |one, other| one.member == other.member, report);
         } else if settings.operator() == Operator::Druid {
-            // Clients may reach several members through one load balancer. etcd-druid's CRD only
-            // takes each member's list for a set.
-            for of_member in urls.chunk_by(|one, other| one.place.member == other.place.member) {
-                check_unique(of_member, kind, |_, _| true, report);
-            }
+            check_unique_in_member(&urls, report);
+        }
+    }
+}
+
+/// Checks that no member has a URL twice. Clients may reach several members through one load
+/// balancer, so the URLs of different members needn't differ.
+fn check_unique_in_member(urls: &[UrlAt<'_, AdditionalUrlPlace>], report: &mut Report) {
+    let mut seen = HashSet::default();
+    for url in urls {
+        if !seen.insert((url.place.member, url.text)) {
+            let draft = duplicate(&url.place, url.text)
+                .because("etcd-druid's CRD rejects a URL that one member has twice");
+            report.add(draft.fix("remove one of the two"));
         }
     }
 }

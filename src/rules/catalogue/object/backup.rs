@@ -29,7 +29,7 @@ pub(super) fn backup_periods(view: &View<'_>, settings: &Settings, report: &mut 
 
     let problem = phrase!("must be longer than {} ({}), {}", DELTA_PERIOD, quote(delta_text), why);
     let fix = if garbage.is_zero() {
-        let remove = removal("remove that field").at(DELTA_PERIOD);
+        let remove = removal("remove deltaSnapshotPeriod").at(DELTA_PERIOD);
         phrase!("write a longer period here, or {}", remove)
     } else {
         "write a longer period here or a shorter one there".into()

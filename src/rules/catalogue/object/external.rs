@@ -38,9 +38,10 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
 
     let Some(members) = members else { return };
     if deprecated.is_set() {
-        let problem = phrase!("can't be set next to its successor, {}", MEMBERS);
+        let problem = phrase!("etcd-druid doesn't allow it next to its successor, {}", MEMBERS);
         let draft = forbidden(DEPRECATED_ADDRESSES).because(problem);
-        report.add(draft.fix(removal("remove the field")));
+        let finding = draft.fix(removal("remove the field"));
+        report.add(finding.if_kept("leave it, since no update can remove it"));
     }
     check_discovery(members, report);
 }
@@ -82,7 +83,7 @@ fn check_addresses(view: &View<'_>, report: &mut Report) {
     {
         let problem = phrase!("etcd-druid requires the length of {}, which is {}", path, listed);
         let fix = if listed == 0 {
-            let remove = removal("remove that field for members in pods").at(path);
+            let remove = removal("create the Etcd without that field").at(path);
             phrase!("{}, or {}", LIST_ADDRESSES_FIX, remove)
         } else {
             LIST_ADDRESSES_FIX.into()
@@ -110,10 +111,10 @@ fn check_discovery(members: &ExternalMembers<'_>, report: &mut Report) {
     let Some(discovery) = members.endpoints_discovery.get() else { return };
     let file = &discovery.endpoints_file_path;
     if file.text() == Some("") {
-        report.add(invalid(FILE, "").because("names no file").fix(WRITE_FILE_FIX));
+        report.add(invalid(FILE, "").because("etcd-druid needs a file").fix(WRITE_FILE_FIX));
     }
     if file.is_set() && is_empty(&members.addresses) {
-        let draft = required(ADDRESSES).because("endpointsFilePath is only for such members");
+        let draft = required(ADDRESSES).because("etcd-druid needs them for endpointsFilePath");
         report.add(draft.fix(LIST_ADDRESSES_FIX));
     }
 
@@ -123,12 +124,13 @@ fn check_discovery(members: &ExternalMembers<'_>, report: &mut Report) {
     if file.is_absent() {
         let fix =
             phrase!("{}, or {}", WRITE_FILE_FIX, removal("remove refreshEnabled").at(REFRESH));
-        report.add(required(FILE).because("refreshEnabled updates this file").fix(fix));
+        report.add(required(FILE).because("etcd-druid needs it for refreshEnabled").fix(fix));
     }
     if let Some(text) = discovery.refresh_interval.text()
         && Duration::read(text).is_some_and(|interval| interval.whole_seconds() == 0)
     {
-        let draft = invalid(INTERVAL, text).because("must be at least 1s with refreshEnabled");
+        let draft =
+            invalid(INTERVAL, text).because("etcd-druid needs at least 1s for refreshEnabled");
         report.add(draft.fix(phrase!("write a longer time, such as {}", string("30s"))));
     }
 }

@@ -1,18 +1,20 @@
 //! `spec.schedulingConstraints`: the API server must accept a pod with these constraints.
 
-use crate::base::text::phrase::{phrase, removal, string};
+use crate::base::text::phrase::{choices, phrase, removal, string};
 use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::common::nodes::describe_range;
 use crate::rules::common::selectors::{
     check_label_key, check_label_value, check_requirement, check_selector,
 };
-use crate::rules::finding::{Finding, Report, duplicate};
+use crate::rules::finding::{Finding, Report, duplicate, unsupported};
 use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS, TOLERATIONS};
 use crate::rules::input::hash::HashSet;
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::{Settings, View};
 
 const NODE_OPERATORS: [&str; 6] = ["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"];
+/// The operators of a toleration that need no feature gate.
+const TOLERATION_OPERATORS: [&str; 2] = ["Equal", "Exists"];
 
 /// Checks affinity, spread constraints and tolerations.
 pub(super) fn scheduling(view: &View<'_>, settings: &Settings, report: &mut Report) {
@@ -186,13 +188,15 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: 
 
     report.add(check_label_key(&key));
     report.add(effect.check_word(&["NoSchedule", "PreferNoSchedule", "NoExecute"]));
-    // These two need a feature gate that is off by default. The controller's members must run on
-    // any cluster, whereas etcd-druid's users may have switched it on.
-    if matches!(operator.text(), "Lt" | "Gt") && settings.operator() == Operator::Druid {
+    if !matches!(operator.text(), "Lt" | "Gt") {
+        report.add(operator.check_word(&TOLERATION_OPERATORS));
+        report.add(check_label_value(&value));
+    } else if settings.operator() == Operator::Druid {
         report.add(check_compared_value(&value));
     } else {
-        report.add(operator.check_word(&["Equal", "Exists"]));
-        report.add(check_label_value(&value));
+        let draft = unsupported(operator.path, operator.text())
+            .because("needs a feature gate of Kubernetes, on which the controller doesn't rely");
+        report.add(draft.fix(phrase!("write one of {}", choices(&TOLERATION_OPERATORS))));
     }
 
     if operator.text() == "Exists" && !value.text().is_empty() {
@@ -216,6 +220,6 @@ fn check_compared_value(value: &JsonNode<'_, '_>) -> Option<Finding> {
     if value.is_set() && !value.fails(is_integer) {
         return None;
     }
-    let draft = value.invalid().because("Lt and Gt compare numbers");
+    let draft = value.invalid().because("Lt and Gt compare numbers in etcd-druid's pods");
     Some(draft.fix(phrase!("write a whole number in quotes, such as {}", string("5"))))
 }
