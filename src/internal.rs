@@ -39,6 +39,10 @@ pub mod crd {
     };
 }
 
+pub mod druid {
+    pub use crate::etcd::druid::crd::{LIMITED_LISTS, LimitedList, REPLACED_FIELDS, ReplacedField};
+}
+
 pub mod etcd {
     pub use crate::etcd::annotations::ANNOTATIONS;
     pub use crate::etcd::backup_place::BackupPlace;

@@ -17,7 +17,7 @@ artifacts   | nightly | release  | Linux root go         |                     |
 essentials  | change  |          | Linux root go         | cluster             | a sample of model, smoke, scenarios and druid
 smoke       | full    | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
 scenarios   | nightly | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
-druid       | full    |          | Linux root go data    | cluster backup      | etcd-druid's own CRD and examples
+druid       | full    |          | Linux root go data    | cluster backup      | etcd-druid's own CRDs and examples
 rollouts    | nightly | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
 apps        | nightly | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
 trials      | nightly | extras   | Linux root go         |                     | the safety promises under random actions, on real Kubernetes
@@ -176,8 +176,14 @@ tier_essentials() {
     scenarios::quick_start::demo_shows_a_join_and_leaves_nothing
     scenarios::ways_to_write::every_way_to_write_meets_the_rules_of_the_installed_server
   )
-  [ -z "${ETCD_WARDEN_DRUID_DATA:-}" ] ||
-    chosen_tests+=(druid::druids_examples_are_accepted_unchanged druid::differences_from_druids_definition_are_documented)
+  [ -z "${ETCD_WARDEN_DRUID_DATA:-}" ] || chosen_tests+=(
+    druid::differences::what_only_our_crd_has_is_documented
+    druid::examples::druids_examples_are_accepted_unchanged
+    druid::knowledge::every_fact_of_each_crd_is_known
+    druid::knowledge::limits_and_replaced_fields_have_their_releases
+    druid::knowledge::our_crds_prune_no_field_of_any_release
+    druid::knowledge::webhook_and_lint_decide_each_case_like_the_crd
+  )
   if ((${#words[@]})); then
     run_tests 2 prepare_beds helm
     return
