@@ -1,7 +1,6 @@
 //! With the shipped registration, a mistake gets etcd-warden's answer instead of the CRD's, and one
 //! record for each attempt.
 
-use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -193,9 +192,9 @@ fn mistake_gets_our_answer_and_one_record() {
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn mistake_gets_our_answer_before_druids_crd() {
-    for (minor, file) in [("1.30", "crd-etcds.yaml"), ("1.36", "crd-etcds_without_cel.yaml")] {
-        check_answers(minor, &fs::read_to_string(druid::data().join(file)).unwrap());
-    }
+    let [oldest, newest] = druid::oldest_and_newest();
+    check_answers("1.30", &oldest.crd_text());
+    check_answers("1.36", &newest.crd_text());
 }
 
 /// A server of 0.7.0 that gets the last call leaves the answer to the CRD, and records `found`.

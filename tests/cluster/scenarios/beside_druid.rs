@@ -18,23 +18,26 @@ const FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn etcd_druid_s_examples_are_accepted_and_its_controller_is_let_write() {
-    let druid = druid::data();
     let bed = with_image(&Options::default());
     let installed = Installed::on(bed, &manifests("next-to-druid"));
-    let bed = &installed.bed;
-    let file = |name: &str| druid.join(name).to_str().unwrap().to_owned();
-    // Too large for the annotation that client-side apply writes.
-    bed.kubectl(&["apply", "--server-side", "--filename", &file("crd-etcds.yaml")]).ok();
-    installed.apply_again();
-    installed.validates();
+    for release in druid::oldest_and_newest() {
+        // Too large for the annotation that client-side apply writes.
+        let apply = ["apply", "--server-side", "--filename=-"];
+        installed.bed.kubectl_with(&apply, &release.crd_text()).ok();
+        installed.apply_again();
+        installed.validates();
+        run_examples(&installed);
+    }
+}
 
+fn run_examples(installed: &Installed) {
+    let examples = druid::examples();
     let shop = installed.namespace();
-    let applied = shop.kubectl(&["apply", "--filename", &file("examples")]).ok();
-    let examples = fs::read_dir(druid.join("examples")).unwrap().count();
-    assert_eq!(applied.lines().count(), examples, "{applied}");
+    let applied = shop.kubectl(&["apply", "--filename", examples.to_str().unwrap()]).ok();
+    assert_eq!(applied.lines().count(), fs::read_dir(examples).unwrap().count(), "{applied}");
     let stored: Value =
         serde_json::from_str(&shop.kubectl(&["get", "etcds", "--output=json"]).ok()).unwrap();
-    let api = bed.api();
+    let api = installed.bed.api();
     for etcd in stored["items"].as_array().unwrap() {
         let path = format!(
             "{ETCDS}/v1alpha1/namespaces/{}/etcds/{}",

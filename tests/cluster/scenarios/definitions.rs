@@ -45,49 +45,64 @@ fn serves_defaults(api: &Api, path: &str) {
     });
 }
 
+/// Creates an Etcd as soon as the API server serves Etcds. Returns its path.
+fn create(api: &Api, name: &str, config: &Value) -> String {
+    let collection = format!("{ETCDS}/v1alpha1/namespaces/default/etcds");
+    let etcd = json!({
+        "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": name},
+        "spec": {"replicas": 1, "labels": {}, "etcd": config, "backup": {}},
+    });
+    eventually(Duration::from_secs(20), "etcd-druid's definition is served", || {
+        let answer = api.post(&collection, &etcd);
+        answer.is_ok().then_some(()).ok_or_else(|| answer.message().to_owned())
+    });
+    format!("{collection}/{name}")
+}
+
 /// Checks that an Etcd which was stored under etcd-druid's definition keeps working under the new
 /// one, at either strength, and under the old one again.
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn what_is_stored_lives_on_under_a_newer_definition() {
-    let druid = druid::data();
-    let file = druid.join("crd-etcds_without_cel.yaml");
     let bed = Bed::control_plane("1.36");
     let api = bed.api();
-    let old = fs::read_to_string(file).unwrap();
-    install(&bed, &old);
-
-    let collection = format!("{ETCDS}/v1alpha1/namespaces/default/etcds");
-    let bare: Value = json!({
-        "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "bare"},
-        "spec": {"replicas": 1, "labels": {}, "etcd": {}, "backup": {}},
+    let [oldest, newest] = druid::oldest_and_newest();
+    let external = json!({
+        "addresses": ["10.0.0.1"],
+        "endpointsDiscovery": {"endpointsFilePath": "/etc/endpoints", "refreshEnabled": true},
     });
-    eventually(Duration::from_secs(20), "etcd-druid's definition is served", || {
-        let answer = api.post(&collection, &bare);
-        answer.is_ok().then_some(()).ok_or_else(|| answer.message().to_owned())
-    });
+    install(&bed, &newest.crd_text());
+    let with_external = create(&api, "external", &json!({"externallyManagedMembers": external}));
 
-    let path = format!("{collection}/bare");
-    for strength in ["structural", "full"] {
-        install(&bed, &definition(strength));
-        serves_defaults(&api, &path);
-        is_alive(&api, &path);
+    for (name, release) in [("newest", newest), ("oldest", oldest)] {
+        let old = release.crd_text();
+        install(&bed, &old);
+        let path = create(&api, name, &json!({}));
+        for strength in ["structural", "full"] {
+            install(&bed, &definition(strength));
+            serves_defaults(&api, &path);
+            is_alive(&api, &path);
+
+            // A write stores the object without the fields that the definition lacks.
+            let status = json!({"status": {"ready": strength == "full"}});
+            let written = api.merge(&format!("{with_external}/status"), &status).ok();
+            assert_eq!(written["spec"]["etcd"]["externallyManagedMembers"], external);
+        }
+
+        // A rollback loses nothing that etcd-druid's definition knows.
+        install(&bed, &old);
+        eventually(Duration::from_secs(20), "the old definition is served", || {
+            api.merge(&path, &json!({"spec": {"etcd": {"metrics": "extensive"}}})).is_ok()
+        });
+        assert_eq!(api.get(&path).ok()["spec"]["etcd"]["metrics"], "extensive");
     }
-
-    // A rollback loses nothing that etcd-druid's definition knows.
-    install(&bed, &old);
-    eventually(Duration::from_secs(20), "the old definition is served", || {
-        api.merge(&path, &json!({"spec": {"etcd": {"metrics": "extensive"}}})).is_ok()
-    });
-    assert_eq!(api.get(&path).ok()["spec"]["etcd"]["metrics"], "extensive");
 }
 
 /// Applies etcd-druid's own examples under the full definition.
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn etcd_druids_examples_apply_unchanged() {
-    let druid = druid::data();
-    let examples = druid.join("examples");
+    let examples = druid::examples();
     let bed = Bed::control_plane("1.36");
     install(&bed, &definition("full"));
 

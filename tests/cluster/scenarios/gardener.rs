@@ -80,10 +80,10 @@ impl Gardenlet<'_> {
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn life_of_a_shoot_and_its_seed_passes_quietly() {
-    for minor in ["1.30", "1.36"] {
+    let [oldest, newest] = druid::oldest_and_newest();
+    for (minor, release) in [("1.30", oldest), ("1.36", newest)] {
         let bed = Bed::control_plane(minor);
-        let definition = druid::data().join("crd-etcds.yaml");
-        bed.kubectl(&["apply", "--server-side", "--filename", definition.to_str().unwrap()]).ok();
+        bed.kubectl_with(&["apply", "--server-side", "--filename=-"], &release.crd_text()).ok();
         let webhooks =
             Webhooks::install(&bed, [PROGRAM; 2], &["--deletion-protection"], AFTER_OURS);
         let shoot = bed.namespace();

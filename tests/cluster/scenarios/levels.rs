@@ -217,16 +217,25 @@ fn rejects_the_same_field(case: &Case, answer: &Answer) -> bool {
             .any(|one| theirs.iter().any(|other| one.starts_with(other) || other.starts_with(one)))
 }
 
-/// Checks that the server names exactly the rules of which a CRD without a webhook rejects a
-/// fixture.
-fn assert_names_what_is_enforced(definition: &Value, crd: &str, flags: &[&str]) {
+/// Checks that the server names exactly the rules of which one of the CRDs rejects a fixture
+/// without a webhook.
+fn assert_names_what_is_enforced(definitions: &[Value], crd: &str, flags: &[&str]) {
     let bed = Bed::control_plane("1.36");
-    let wall = Wall::of(&bed, definition.clone());
-    let is_enforced = |case: &Case| {
-        wall.validate(case).is_some_and(|answer| rejects_the_same_field(case, &answer))
-    };
-    let cases = Case::all().into_iter().filter(|case| !case.accepted && case.operation != "DELETE");
-    let enforced: BTreeSet<String> = cases.filter(is_enforced).map(|case| case.folder).collect();
+    let mut cases = Case::all();
+    cases.retain(|case| !case.accepted && case.operation != "DELETE");
+
+    let mut enforced = BTreeSet::new();
+    for definition in definitions {
+        let wall = Wall::replace(&bed, definition.clone());
+        for case in &cases {
+            if !enforced.contains(&case.folder)
+                && wall.validate(case).is_some_and(|answer| rejects_the_same_field(case, &answer))
+            {
+                enforced.insert(case.folder.clone());
+            }
+        }
+    }
+
     let named = read_enforcers(flags);
     let named = [crd, "the API server"].into_iter().filter_map(|by| named.get(by)).flatten();
     assert_eq!(named.cloned().collect::<BTreeSet<_>>(), enforced);
@@ -237,7 +246,7 @@ fn assert_names_what_is_enforced(definition: &Value, crd: &str, flags: &[&str]) 
 fn start_names_the_lowered_rules_that_our_crd_enforces() {
     let definition = crd::definition(Strength::Structural, true).unwrap();
     assert_names_what_is_enforced(
-        &definition,
+        &[definition],
         "etcd-warden's CRD",
         &["--controller-user=controller"],
     );
@@ -246,10 +255,6 @@ fn start_names_the_lowered_rules_that_our_crd_enforces() {
 #[test]
 #[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn start_names_the_lowered_rules_that_etcd_druid_enforces() {
-    let definition = fs::read_to_string(druid::data().join("crd-etcds.yaml")).unwrap();
-    assert_names_what_is_enforced(
-        &serde_saphyr::from_str(&definition).unwrap(),
-        "etcd-druid's CRD",
-        &[],
-    );
+    let definitions = druid::oldest_and_newest().map(|release| release.crd());
+    assert_names_what_is_enforced(&definitions, "etcd-druid's CRD", &[]);
 }

@@ -28,6 +28,7 @@ mod definitions;
 mod departing;
 mod discovery;
 mod downgrade;
+mod druid_crd;
 mod emergencies;
 mod evidence;
 mod faults;

@@ -140,11 +140,11 @@ fn quick_start_works_next_to_etcd_druid() {
     ])
     .ok();
 
-    let file = |name: &str| druid::data().join(name).to_str().unwrap().to_owned();
-    bed.kubectl(&["apply", "--server-side", "--filename", &file("crd-etcds.yaml")]).ok();
-    let example = file("examples/druid_v1alpha1_etcd.yaml");
+    let [_, newest] = druid::oldest_and_newest();
+    bed.kubectl_with(&["apply", "--server-side", "--filename=-"], &newest.crd_text()).ok();
+    let example = druid::examples().join("druid_v1alpha1_etcd.yaml");
     eventually(Duration::from_secs(30), "an Etcd is stored", || {
-        bed.kubectl(&["apply", "--filename", &example]).attempt()
+        bed.kubectl(&["apply", "--filename", example.to_str().unwrap()]).attempt()
     });
     let programs = format!("{}:/usr/bin:/bin", part("helm").display());
     follow(&bed, include_str!("../../../docs/start-druid.md"), &programs);

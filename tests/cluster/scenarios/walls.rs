@@ -48,6 +48,12 @@ impl Wall {
         Self::of(bed, definition(schema))
     }
 
+    /// Deletes the installed definition first, so that no later request can still meet it.
+    pub(super) fn replace(bed: &Bed, definition: Value) -> Self {
+        bed.kubectl(&["delete", "crd/etcds.druid.gardener.cloud", "--ignore-not-found"]).ok();
+        Self::of(bed, definition)
+    }
+
     /// Installs a definition, with a second version that has no schema.
     pub(super) fn of(bed: &Bed, mut definition: Value) -> Self {
         let wall = Self { api: bed.api(), namespaces: RefCell::default() };

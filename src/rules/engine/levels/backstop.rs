@@ -11,9 +11,10 @@ use crate::etcd::Operator;
 use crate::etcd::crd::Enforcement;
 use crate::rules::{RULES, Settings};
 
-/// The rules that etcd-druid's CRD enforces, at least in part.
+/// The rules that the CRD of a release of etcd-druid enforces, at least in part.
 const IN_DRUIDS_CRD: &[&str] = &[
     "advertise-peer-urls",
+    "advertised-urls",
     "backup-periods",
     "backup-store",
     "bootstrap-client-endpoint-scheme",
@@ -33,8 +34,11 @@ const IN_DRUIDS_CRD: &[&str] = &[
     "bootstrap-peer-urls",
     "bootstrap-replicas-frozen",
     "bootstrap-settings-frozen",
+    "druid-member-name",
     "durations",
     "enums",
+    "env",
+    "external-members",
     "labels",
     "member-name-prefix",
     "member-name-prefix-immutable",
@@ -42,11 +46,14 @@ const IN_DRUIDS_CRD: &[&str] = &[
     "replicas-no-shrink",
     "replicas-range",
     "required",
+    "scale-conflict",
     "schedules",
     "storage-class-immutable",
     "tls-secret-refs",
     "type",
     "volume-claim-template-immutable",
+    "volume-mounts",
+    "volumes",
 ];
 
 /// The rules that the schema of etcd-warden's structural CRD enforces without CEL, at least in
