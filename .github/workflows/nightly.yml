@@ -24,6 +24,7 @@ jobs:
       # etcd-druid's repository lacks the backup that the skipped test reads.
       commands: '["tests/run druid -- --skip etcdbrctl"]'
       druid: true
+      newest-druid: true
   # The README's command, without root.
   platforms:
     strategy:

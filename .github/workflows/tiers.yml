@@ -11,6 +11,10 @@ on:
         description: Whether to download etcd-druid's CRDs and examples
         type: boolean
         default: false
+      newest-druid:
+        description: Whether to add the CRD of etcd-druid's newest release
+        type: boolean
+        default: false
       seed:
         description: Seed of random cases, instead of the commit's own
         type: string
@@ -48,13 +52,22 @@ jobs:
     - name: Download etcd-druid's CRDs and examples
       if: inputs.druid
       working-directory: ${{ runner.temp }}
+      env:
+        WITH_NEWEST: ${{ inputs.newest-druid }}
       run: |
-        git clone --filter=blob:none https://github.com/gardener/etcd-druid
-        git -C etcd-druid checkout 5b90b4a7
-        mkdir -p druid/examples
-        cp etcd-druid/examples/etcd/druid_v1alpha1_etcd{,_azurite,_fakegcs,_localstack}.yaml druid/examples
-        for name in etcds etcds_without_cel; do
-          cp "etcd-druid/api/core/v1alpha1/crds/druid.gardener.cloud_$name.yaml" "druid/crd-$name.yaml"
+        git clone --filter=blob:none --no-checkout https://github.com/gardener/etcd-druid
+        tags=(v0.38.2 v0.39.2 v0.40.1)
+        if [ "$WITH_NEWEST" = true ]; then
+          tags+=("$(git -C etcd-druid tag | grep -Ex 'v[0-9]+\.[0-9]+\.[0-9]+' | sort -V | tail -1)")
+        fi
+        for tag in "${tags[@]}"; do
+          mkdir -p "druid/${tag#v}"
+          git -C etcd-druid show "$tag:api/core/v1alpha1/crds/druid.gardener.cloud_etcds.yaml" \
+            >"druid/${tag#v}/crd-etcds.yaml"
+        done
+        mkdir druid/0.40.1/examples
+        for name in druid_v1alpha1_etcd{,_azurite,_fakegcs,_localstack}.yaml; do
+          git -C etcd-druid show "v0.40.1:examples/etcd/$name" >"druid/0.40.1/examples/$name"
         done
         echo "ETCD_WARDEN_DRUID_DATA=$PWD/druid" >>"$GITHUB_ENV"
     - uses: actions/setup-go@v6
