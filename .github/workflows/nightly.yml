@@ -21,9 +21,10 @@ jobs:
   druid:
     uses: ./.github/workflows/tiers.yml
     with:
-      # etcd-druid's repository lacks the backup that the skipped test reads.
-      commands: '["tests/run druid -- --skip etcdbrctl"]'
+      # etcd-druid's repository lacks the backup and the recording that the skipped tests read.
+      commands: '["tests/run druid -- --skip etcdbrctl --skip whole_recording"]'
       druid: true
+      newest-druid: true
   # The README's command, without root.
   platforms:
     strategy:

@@ -48,7 +48,7 @@ impl<'a> Desired<'a> {
         }
 
         if let Some(block) = self.urls_block(port) {
-            let overrides = block.override_default_url == Some(true);
+            let overrides = block.override_default_url;
             for entry in &block.members {
                 let further = FurtherUrls { urls: &entry.urls, overrides };
                 all.entry(entry.name.as_str()).or_insert(further);

@@ -3,6 +3,7 @@
 //! The release that runs a cluster isn't known, so a message names the release if the supported
 //! ones differ. Messages take their statements from here.
 
+pub(crate) mod crd;
 pub(crate) mod defaults;
 
 use std::fmt;

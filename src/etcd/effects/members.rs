@@ -83,5 +83,5 @@ fn advertised_urls(
 /// such a list.
 fn overrides_for_same_members(desired: Desired<'_>, port: Port) -> bool {
     let block = desired.urls_block(port);
-    block.is_some_and(|block| block.members.is_empty() && block.override_default_url == Some(true))
+    block.is_some_and(|block| block.members.is_empty() && block.override_default_url)
 }

@@ -228,6 +228,13 @@ impl OwnedSpec {
             .as_ref()
             .filter(|source| !source.members.is_empty())
     }
+
+    /// Whether either of etcd-druid's fields lists members that run outside of pods.
+    pub(crate) fn has_external_members(&self) -> bool {
+        let members = self.etcd.externally_managed_members.as_ref();
+        members.is_some_and(|members| !members.addresses.is_empty())
+            || !self.externally_managed_member_addresses.is_empty()
+    }
 }
 
 impl<'a> Etcd<'a> {
@@ -275,6 +282,18 @@ mod tests {
                 "spec.replicas: \"3\" is a string",
             ]
         );
+    }
+
+    #[test]
+    fn external_members_are_found_in_either_field() {
+        for (spec, expected) in [
+            (r#"{"externallyManagedMemberAddresses": ["a"]}"#, true),
+            (r#"{"etcd": {"externallyManagedMembers": {"addresses": ["a"]}}}"#, true),
+            (r#"{"etcd": {"externallyManagedMembers": {"endpointsDiscovery": {}}}}"#, false),
+        ] {
+            let read: OwnedSpec = serde_json::from_str(spec).unwrap();
+            assert_eq!(read.has_external_members(), expected, "{spec}");
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ pub(crate) fn removing_field(change: &Change<'_>) -> Option<&'static str> {
     } else if scales_in(change.old, change.new) {
         Some(REPLICAS)
     } else if !change.dropped_addresses().is_empty() {
-        Some("spec.externallyManagedMemberAddresses")
+        Some(change.new.external_addresses_field())
     } else if !change.effects().leaving_sources.is_empty() {
         Some(BOOTSTRAP)
     } else {

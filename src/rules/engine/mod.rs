@@ -117,6 +117,7 @@ fn run_catalogue(
             let change = change(old, new);
             let mut found = rules::check_update(&change);
             found.all.extend(warnings::check_update(&change));
+            found.remove_impossible_effects();
             if !found.rejects() {
                 found.all.extend(named_as_source(old, Some(&change)));
             }

@@ -31,7 +31,7 @@ const CHANGED: [(&[u64], &str); 9] = [
     (&[387], "an address leaves the list"),
     (&[54, 69, 88, 429], "source members leave only after the reconcile annotation"),
     (&[224, 297, 350], "a scale-in begins only after the reconcile annotation"),
-    (&[94], "etcd-druid's CRD rejected this change during a scale operation"),
+    (&[94, 95], "etcd-druid's CRD rejects this change during a scale operation"),
 ];
 
 fn own_file(name: &str) -> PathBuf {

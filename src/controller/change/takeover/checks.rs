@@ -30,7 +30,7 @@ fn fault_unless(holds: bool, fault: &str) -> Option<String> {
 /// Returns a failed check if the members run outside of pods. The advice of every other check would
 /// be wrong then.
 pub(crate) fn check_external_members(etcd: &Etcd) -> Option<TakeoverCheck> {
-    if etcd.spec.externally_managed_member_addresses.is_empty() {
+    if !etcd.spec.has_external_members() {
         return None;
     }
     let fault = "externally managed members can't be taken over: move the cluster by a join \

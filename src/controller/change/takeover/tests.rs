@@ -115,7 +115,7 @@ fn decide(change: Change) -> Option<Next> {
 #[test]
 fn failed_check_changes_nothing() {
     assert_eq!(decide(|_, _| {}).unwrap().state, TakeoverState::InProgress);
-    let cases: [(Change, &str); 16] = [
+    let cases: [(Change, &str); 17] = [
         (
             |etcd, all| {
                 etcd.spec.externally_managed_member_addresses = vec!["10.0.0.1".into()];
