@@ -5,7 +5,9 @@ use crate::etcd::desired::Port;
 use crate::etcd::source_names::takes_pod_name;
 use crate::etcd::{Operator, is_rfc1123_label};
 use crate::rules::common::url_syntax::explain_template;
-use crate::rules::finding::{Report, duplicate, fingerprint, forbidden, invalid, required};
+use crate::rules::finding::{
+    Report, WarningCollector, duplicate, fingerprint, forbidden, invalid, required, warning,
+};
 use crate::rules::input::hash::HashMap;
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{
