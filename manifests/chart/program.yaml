@@ -80,9 +80,9 @@ ids:
 - bootstrap-no-removal
 - bootstrap-members
 - bootstrap-member-name
-- bootstrap-member-name-default
 - bootstrap-member-name-unique
 - bootstrap-member-name-collision
+- druid-member-name
 - bootstrap-peer-urls
 - bootstrap-peer-url-syntax
 - bootstrap-peer-url-scheme
@@ -100,11 +100,13 @@ ids:
 - bootstrap-member-renamed
 - replicas-range
 - replicas-no-shrink
+- scale-conflict
 - image-minor-jump
 - image-unusable
 - image-allowed
 - leave-finalizer-held
 - joined-hibernate
+- joined-scale-in
 - joined-delete
 - deletion-protected
 - orphan-delete
@@ -157,7 +159,7 @@ ids:
 - url-peer-and-client
 - swapped-port
 - own-name-in-other-domain
-- druid-member-name
+- bootstrap-member-name-default
 - host-underscore
 - endpoint-without-port
 - edit-after-join

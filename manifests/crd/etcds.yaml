@@ -167,10 +167,7 @@ spec:
                       Changing it can restart members.
                     type: string
                   deltaSnapshotRetentionPeriod:
-                    description: >-
-                      How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s"
-                      means not longer than necessary. The controller's default is "48h". Changing it
-                      can restart members or delete backups.
+                    description: "How long to keep the WAL, or etcd-druid's delta snapshots, such as \"24h\". \"0s\" means not longer than necessary. Default: \"48h\", or \"0s\" under etcd-druid. Changing it can restart members or delete backups."
                     type: string
                   enableProfiling:
                     description: Lets the backup process offer profiles of itself.
@@ -194,7 +191,7 @@ spec:
                     description: "Longest time for one snapshot. Default: \"15m\"."
                     type: string
                   fullSnapshotSchedule:
-                    description: "When to take full snapshots: a cron expression with five fields, such as \"0 */24 * * *\". Changing it can restart members."
+                    description: "When to take full snapshots: a cron expression with five fields. Default: every 24 hours, or \"0 */1 * * *\" under etcd-druid. Changing it can restart members."
                     type: string
                   garbageCollectionPeriod:
                     description: >-
@@ -476,10 +473,13 @@ spec:
                     maxItems: 10
                     type: array
                   additionalAdvertisedURLs:
-                    description: More client and peer URLs of this Etcd's members, for etcd-druid 0.39 and later.
+                    description: >-
+                      More client and peer URLs of this Etcd's members, also under etcd-druid since
+                      0.39. A member's entry in additionalAdvertisePeerURLs takes precedence. Changing
+                      it can have no effect on existing members.
                     properties:
                       clientURLs:
-                        description: More URLs for clients. With https if clientUrlTls is set, otherwise with http.
+                        description: More URLs for clients. With https if clients use TLS, otherwise with http.
                         properties:
                           members:
                             description: "The members with more URLs: 1 to 10."
@@ -496,13 +496,12 @@ spec:
                               type: object
                             type: array
                           overrideDefaultURL:
-                            description: >-
-                              Whether the listed members advertise only these URLs, and not their name in the
-                              cluster's DNS.
+                            default: false
+                            description: "Whether the listed members advertise only these URLs, and not their name in the cluster's DNS. The pods must then reach these URLs. Default: false."
                             type: boolean
                         type: object
                       peerURLs:
-                        description: More URLs for peers. With https if peerUrlTls is set, otherwise with http.
+                        description: More URLs for peers. With https if peers use TLS, otherwise with http.
                         properties:
                           members:
                             description: "The members with more URLs: 1 to 10."
@@ -523,9 +522,8 @@ spec:
                             maxItems: 10
                             type: array
                           overrideDefaultURL:
-                            description: >-
-                              Whether the listed members advertise only these URLs, and not their name in the
-                              cluster's DNS.
+                            default: false
+                            description: "Whether the listed members advertise only these URLs, and not their name in the cluster's DNS. The pods must then reach these URLs. Default: false."
                             type: boolean
                         type: object
                     type: object
@@ -575,9 +573,7 @@ spec:
                         items:
                           properties:
                             name:
-                              description: >-
-                                Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and
-                                not "default".
+                              description: Name of the member, as "etcdctl member list" shows it. An RFC 1123 label.
                               maxLength: 253
                               type: string
                             peerUrls:
@@ -667,7 +663,7 @@ spec:
                         x-kubernetes-map-type: atomic
                     type: object
                   defragmentationSchedule:
-                    description: "When to defragment the database: a cron expression in UTC, such as \"0 */24 * * *\"."
+                    description: "When to defragment the database: a cron expression in UTC. Default: never, or \"0 0 */3 * *\" under etcd-druid."
                     type: string
                   enableGRPCGateway:
                     default: false
@@ -691,6 +687,28 @@ spec:
                     default: 15m
                     description: "Longest time for one defragmentation, such as \"10m\". Default: \"15m\"."
                     type: string
+                  externallyManagedMembers:
+                    description: Members that run outside of the Etcd's pods, for etcd-druid 0.40 and later.
+                    properties:
+                      addresses:
+                        description: Host names or IP addresses, one for each replica.
+                        items:
+                          type: string
+                        type: array
+                      endpointsDiscovery:
+                        description: Lets the backup container read the members' addresses from a file.
+                        properties:
+                          endpointsFilePath:
+                            description: Path of the file on each node.
+                            type: string
+                          refreshEnabled:
+                            description: Keeps the file up to date.
+                            type: boolean
+                          refreshInterval:
+                            description: Time between two updates, such as "30s".
+                            type: string
+                        type: object
+                    type: object
                   heartbeatDuration:
                     default: 10s
                     description: "How often a member reports that it is alive, such as \"30s\". Default: \"10s\"."
@@ -2114,10 +2132,7 @@ spec:
                     description: "\"periodic\" (the default) keeps old revisions for some time, \"revision\" keeps a number of them. Changing it can restart members."
                     type: string
                   autoCompactionRetention:
-                    description: >-
-                      How much to keep. In mode periodic, a duration such as "30m" (the default) or a
-                      number of hours such as "1". In mode revision, a number of revisions such as
-                      "1000". "0" switches compaction off. Changing it can restart members.
+                    description: "How much to keep. In mode periodic, a duration or a number of hours such as \"1\". In mode revision, a number of revisions such as \"1000\". \"0\" switches compaction off. Default: \"30m\", or \"15m\" under etcd-druid since 0.39. Changing it can restart members."
                     type: string
                 type: object
               storageCapacity:
@@ -2126,9 +2141,9 @@ spec:
                 - type: string
                 description: >-
                   Size of each member's volume, such as 32Gi. Choose three times the quota, so
-                  that there is room for a restore. Without it, a new Etcd gets 24Gi, and existing
-                  volumes keep their size. Changing it can delete PVCs or have no effect on existing
-                  members.
+                  that there is room for a restore. Without it, a new Etcd gets 24Gi (16Gi under
+                  etcd-druid), and existing volumes keep their size. Changing it can delete PVCs or
+                  have no effect on existing members.
                 x-kubernetes-int-or-string: true
               storageClass:
                 description: >-
@@ -2263,9 +2278,7 @@ spec:
                     items:
                       properties:
                         name:
-                          description: >-
-                            Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and
-                            not "default".
+                          description: Name of the member, as "etcdctl member list" shows it. An RFC 1123 label.
                           type: string
                         peerUrls:
                           description: "All peer URLs of the member, as \"etcdctl member list\" shows them, such as \"https://10.0.0.1:2380\": 1 to 5. With https if peers use TLS, otherwise with http."

@@ -293,5 +293,6 @@ async fn warning_of_mutate_is_no_answer_of_validate() {
 
 #[tokio::test]
 async fn warnings_that_are_off_are_named_as_a_cause() {
-    Cluster::healthy().with_levels("*=off").check(&[], 1, &[MUTATES, "rule levels"]).await;
+    let levels = "large-quota=off,compaction-off=off,even-replicas=off,swapped-port=off";
+    Cluster::healthy().with_levels(levels).check(&[], 1, &[MUTATES, "rule levels"]).await;
 }

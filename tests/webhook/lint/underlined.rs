@@ -39,7 +39,7 @@ fn violations() -> Vec<Violation> {
             json!("http://127.0.0.1:2380"),
             "advertise-peer-urls",
         ),
-        in_join(&["members", "0", "name"], "default", "bootstrap-member-name-default"),
+        in_join(&["members", "0", "name"], "Upper", "bootstrap-member-name"),
         in_join(&["members", "1", "name"], "日本", "bootstrap-member-name"),
         in_join(
             &["members", "1", "peerUrls", "0"],
