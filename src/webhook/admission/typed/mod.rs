@@ -8,7 +8,7 @@ use super::case::{Case, UpdatePair};
 use super::context::ReviewContext;
 use crate::base::text::phrase::{phrase, plain};
 use crate::etcd::fields::Walk as _;
-use crate::etcd::{Etcd, Path};
+use crate::etcd::{BOOTSTRAPPED, Etcd, Path};
 use crate::rules::{Finding, REVIEW_INCOMPLETE, REVIEW_TYPO, View, warning};
 
 /// Returns the warnings about a review. Each warning's field is a path in the review, not in the
@@ -91,10 +91,10 @@ fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
         .is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
     // etcd-druid drops the condition after the source has left the spec and the record.
     let old = View::new(&change.old, "");
-    lacks_record
-        && old.bootstrap().is_some()
-        && old.is_complete()
-        && !View::new(&change.new, "").is_complete()
+    let new = View::new(&change.new, "");
+    let is_dropped = new.status().is_some_and(|it| it.conditions_of(BOOTSTRAPPED).next().is_none());
+    let has_ended = is_dropped && old.bootstrap().is_none();
+    lacks_record && old.is_complete() && !new.is_complete() && !has_ended
 }
 
 /// Finds the first value of a wrong type, such as `true` for `"True"`. No rule reports such a
