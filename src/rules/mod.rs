@@ -54,6 +54,6 @@ pub(crate) use common::types::wrong_type;
 pub(crate) use engine::{Setting, find, find_overrides, list_enforcers, still_enforced};
 pub(crate) use finding::{Finding, Findings, Override, RuleLevel, warning};
 pub(crate) use input::Joiner;
-pub(crate) use input::joins::PeerUrls;
-pub(crate) use input::replicas::{REPLICAS, hibernated_size, is_asleep, known_size};
+pub(crate) use input::joins::{PeerUrls, source_peers};
+pub(crate) use input::replicas::{REPLICAS, hibernated_size, is_asleep, present_size};
 pub(crate) use input::{BOOTSTRAP, NAMESPACE};

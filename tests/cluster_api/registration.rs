@@ -9,8 +9,6 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use etcd_warden::Stage;
 use etcd_warden::admission::{Enforcement, Policy, review};
 use serde_json::{Value, json};
@@ -103,17 +101,21 @@ impl Cluster {
         self.ask(Other::Quota, etcd)
     }
 
+    fn respond(&self, stage: Stage, etcd: &Value) -> Value {
+        let body = reviews::create(etcd).to_string();
+        let outcome = review(stage, body.as_bytes(), &self.policy).unwrap();
+        serde_json::from_slice::<Value>(&outcome.body).unwrap()["response"].take()
+    }
+
     fn call(&mut self, stage: Stage, name: &str, etcd: &mut Value) -> Result<(), Rejection> {
         if self.dead == Some(stage) && self.dead_for > 0 {
             return Ok(());
         }
 
-        let body = reviews::create(etcd).to_string();
-        let outcome = review(stage, body.as_bytes(), &self.policy).unwrap();
-        let answer: Value = serde_json::from_slice(&outcome.body).unwrap();
-        let response = &answer["response"];
-        for warning in response["warnings"].as_array().into_iter().flatten() {
-            let warning = warning.as_str().unwrap();
+        let response = &self.respond(stage, etcd);
+        for warning in
+            response["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str)
+        {
             if !(self.hides_respelling && warning.ends_with("[canonical-url]")) {
                 self.warnings.push(warning.to_owned());
             }
@@ -123,11 +125,7 @@ impl Cluster {
             let webhook = format!("admission webhook \"{name}.etcd-warden.dev\"");
             return Err((422, format!("{webhook} denied the request: {message}")));
         }
-        if let Some(patch) = response["patch"].as_str() {
-            let patch = STANDARD.decode(patch).unwrap();
-            let patch: json_patch::Patch = serde_json::from_slice(&patch).unwrap();
-            json_patch::patch(etcd, &patch).unwrap();
-        }
+        reviews::apply_patch(etcd, response);
         Ok(())
     }
 

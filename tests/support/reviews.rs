@@ -1,6 +1,16 @@
 //! Creates reviews and objects for tests.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+
+/// Applies the patch of `/mutate`'s response, if it has one.
+pub(crate) fn apply_patch(object: &mut Value, response: &Value) {
+    let Some(patch) = response["patch"].as_str() else { return };
+    let patch: json_patch::Patch =
+        serde_json::from_slice(&STANDARD.decode(patch).unwrap()).unwrap();
+    json_patch::patch(object, &patch).unwrap();
+}
 
 /// Returns a small Etcd that breaks no rule.
 pub(crate) fn etcd() -> Value {

@@ -37,6 +37,14 @@ impl Stored for Known {
             }
         }
     }
+
+    fn is_hibernated(&self, namespace: &str, name: &str) -> bool {
+        self.0.iter().any(|etcd| {
+            etcd["metadata"]["namespace"] == namespace
+                && etcd["metadata"]["name"] == name
+                && etcd["spec"]["replicas"] == 0
+        })
+    }
 }
 
 impl Known {

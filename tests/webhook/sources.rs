@@ -1,14 +1,13 @@
 //! The source of a join under etcd-druid, and the sizes that its status doesn't show. The objects
 //! follow those of `recording/selection.jsonl`.
 
-use base64::Engine as _;
 use etcd_warden::Stage;
 use etcd_warden::admission::{Audited, Policy};
 use etcd_warden::internal::admission::review_with_stored;
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 
-use crate::support::reviews::{delete, update};
+use crate::support::reviews::{apply_patch, delete, update};
 use crate::support::stored::Known;
 
 const ALLOW_LOSS: &str = "etcd-warden.dev/allow-quorum-loss";
@@ -177,7 +176,7 @@ fn source_is_free_once_the_joiner_says_so_or_goes() {
 }
 
 #[test]
-fn source_is_recognised_by_all_urls_of_a_member() {
+fn source_is_recognised_by_its_peer_urls() {
     const POD: &str = "http://old-0.old-peer.shop.svc:2380";
     const OUTSIDE: &str = "http://192.0.2.7:32380";
 
@@ -200,9 +199,10 @@ fn source_is_recognised_by_all_urls_of_a_member() {
         (&plain, "shop", &["http://old-0.old-peer.blog.svc:2380"], "free"),
         (&plain, "shop", &["http://old-0.old-peer.shop.svc.clusterset.local:2380"], "free"),
         (&plain, "shop", &[OUTSIDE], "free"),
-        (&plain, "shop", &[POD, OUTSIDE], "warned"),
+        (&plain, "shop", &[POD, OUTSIDE], "joined-delete"),
         (&advertising, "shop", &[POD, OUTSIDE], "joined-delete"),
         (&advertising, "blog", &[OUTSIDE], "joined-delete"),
+        (&advertising, "blog", &["http://old-0.old-peer.blog.svc:2380", OUTSIDE], "free"),
         (&external, "blog", &["http://192.0.2.7:2380"], "joined-delete"),
         (&external, "blog", &["http://[::2]:2380"], "joined-delete"),
         (&external, "blog", &[OUTSIDE], "free"),
@@ -215,7 +215,9 @@ fn source_is_recognised_by_all_urls_of_a_member() {
 #[test]
 fn namespace_with_the_whole_cluster_can_be_deleted() {
     let old = running("shop", "old", 1);
-    let inside = joined("shop", "new", 1, &old_members(1));
+    let mut members = old_members(1);
+    members[0]["peerUrls"].as_array_mut().unwrap().push(json!("http://192.0.2.7:2380"));
+    let inside = joined("shop", "new", 1, &members);
     for etcd in [&old, &inside] {
         assert_eq!(verdict(&delete_with_namespace(etcd), &[&old, &inside]), "free");
         assert_eq!(verdict(&delete(etcd), &[&old, &inside]), "joined-delete");
@@ -225,6 +227,94 @@ fn namespace_with_the_whole_cluster_can_be_deleted() {
     for etcd in [&old, &outside] {
         let review = delete_with_namespace(etcd);
         assert_eq!(verdict(&review, &[&old, &inside, &outside]), "joined-delete");
+    }
+}
+
+#[test]
+fn members_in_two_records_count_once() {
+    let member = |n| {
+        let url = format!("http://new-{n}.new-peer.shop.svc:2380");
+        json!({"name": format!("new-{n}"), "peerUrls": [url]})
+    };
+    let new = joined("shop", "new", 3, &old_members(3));
+    let old = joined("shop", "old", 3, &(0..3).map(member).collect());
+    for etcd in [&old, &new] {
+        assert_eq!(verdict(&delete(etcd), &[&old, &new]), "joined-delete");
+    }
+}
+
+#[test]
+fn members_of_a_hibernated_source_are_no_quorum() {
+    let awake = running("shop", "old", 1);
+    let asleep = running("shop", "old", 0);
+    let new = joined("shop", "new", 1, &old_members(1));
+    let members = json!([
+        old_members(1)[0],
+        {"name": "new-0", "peerUrls": ["http://new-0.new-peer.shop.svc:2380"]},
+    ]);
+    let third = joined("shop", "third", 1, &members);
+    for etcd in [&new, &third] {
+        assert_eq!(verdict(&scale(etcd, 0), &[&awake, &new, &third]), "free");
+        assert_eq!(verdict(&scale(etcd, 0), &[&asleep, &new, &third]), "joined-hibernate");
+    }
+}
+
+#[test]
+fn edit_after_the_join_cant_name_another_source() {
+    let new = joined("blog", "new", 1, &old_members(1));
+    let replace = |url: &str| {
+        let source = json!({"members": [{"name": "main-0", "peerUrls": [url]}]});
+        with(&new, &json!({"spec": {"etcd": {"bootstrapWithExistingCluster": source}}}))
+    };
+    let foreign = replace("http://main-0.main-peer.bank.svc:2380");
+    assert_eq!(verdict(&update(&new, &foreign), &[]), "bootstrap-member-renamed");
+    assert_eq!(
+        verdict(&update(&new, &replace("http://old-7.old-peer.shop.svc:2380")), &[]),
+        "free"
+    );
+
+    let pruned = with(&foreign, &json!({"status": {"bootstrapWithExistingCluster": null}}));
+    assert_eq!(verdict(&delete(&running("bank", "main", 1)), &[&pruned]), "warned");
+}
+
+#[test]
+fn source_may_undo_a_scale_out_that_wasnt_applied() {
+    let raised = scale_unreconciled(&running("shop", "old", 3), &[5]).unwrap();
+    let new = joined("shop", "new", 2, &old_members(3));
+    assert_eq!(verdict(&scale(&raised, 3), &[&new]), "free");
+    assert_eq!(verdict(&scale(&raised, 2), &[&new]), "joined-scale-in");
+
+    let asleep = scale_unreconciled(&raised, &[3, 0]).unwrap();
+    assert_eq!(asleep["metadata"]["annotations"][NOTED_SIZE], "3");
+}
+
+#[test]
+fn reconciliation_that_removes_joiners_gets_a_warning() {
+    let plain = running("shop", "old", 3);
+    let shrunk = scale_unreconciled(&plain, &[2]).unwrap();
+    let addresses = json!({"externallyManagedMemberAddresses": ["192.0.2.7"]});
+    let external = with(&running("shop", "old", 1), &json!({"spec": addresses}));
+    let at_address = json!([{"name": "old-0", "peerUrls": ["http://192.0.2.7:2380"]}]);
+
+    let request = json!({"metadata": {"annotations": {"gardener.cloud/operation": "reconcile"}}});
+    for (old, members, is_warned) in [
+        (plain, old_members(3), false),
+        (shrunk, old_members(3), true),
+        (external, at_address, true),
+    ] {
+        let new = joined("shop", "new", 2, &members);
+        let answer = call(Stage::Validate, &update(&old, &with(&old, &request)), &[&new]);
+        assert_eq!(answer["warnings"].to_string().contains("shop/new"), is_warned, "{answer}");
+    }
+}
+
+#[test]
+fn outdated_note_gets_a_warning_at_the_hibernation() {
+    for (noted, is_warned) in [("1", true), ("3", false), ("5", true)] {
+        let note = json!({"metadata": {"annotations": {NOTED_SIZE: noted}}});
+        let answer =
+            call(Stage::Validate, &scale(&with(&running("shop", "nap", 3), &note), 0), &[]);
+        assert_eq!(answer["warnings"].to_string().contains("[druid-hibernation]"), is_warned);
     }
 }
 
@@ -255,11 +345,8 @@ fn scale_unreconciled(etcd: &Value, numbers: &[usize]) -> Result<Value, String> 
     let mut etcd = etcd.clone();
     for &replicas in numbers {
         let mut review = scale(&etcd, replicas);
-        if let Some(patch) = call(Stage::Mutate, &review, &[])["patch"].as_str() {
-            let patch = base64::engine::general_purpose::STANDARD.decode(patch).unwrap();
-            let patch: json_patch::Patch = serde_json::from_slice(&patch).unwrap();
-            json_patch::patch(&mut review["request"]["object"], &patch).unwrap();
-        }
+        let response = call(Stage::Mutate, &review, &[]);
+        apply_patch(&mut review["request"]["object"], &response);
         let verdict = verdict(&review, &[]);
         if verdict != "free" {
             return Err(verdict);
@@ -273,10 +360,10 @@ fn scale_unreconciled(etcd: &Value, numbers: &[usize]) -> Result<Value, String> 
     Ok(etcd)
 }
 
+/// The number of pods stays, as it does in the first status after a reconciliation.
 fn reconcile(etcd: &Value) -> Value {
     let status = json!({
         "observedGeneration": etcd["metadata"]["generation"],
-        "currentReplicas": etcd["spec"]["replicas"],
     });
     with(etcd, &json!({"status": status}))
 }
@@ -300,6 +387,7 @@ fn size_is_kept_until_etcd_druid_has_applied_the_spec() {
 #[test]
 fn applied_scale_in_lowers_the_size() {
     let one = reconcile(&scale_unreconciled(&running("shop", "nap", 3), &[1]).unwrap());
+    let one = with(&one, &json!({"status": {"currentReplicas": 1}}));
     let asleep = reconcile(&scale_unreconciled(&one, &[0]).unwrap());
     assert_eq!(asleep["metadata"]["annotations"][NOTED_SIZE], "1");
 

@@ -153,7 +153,7 @@ fn lacks_permission(status: &Status) -> bool {
     status.code == 403 && status.message.contains(&format!("cannot create resource {RESOURCE:?}"))
 }
 
-/// Whether an error is the verdict of a webhook or a ValidatingAdmissionPolicy on the Etcd.
+/// Whether an error is the verdict of a webhook or an admission policy on the Etcd.
 pub(super) fn is_denial(message: &str) -> bool {
     message.contains("\" denied the request") || message.contains("' denied request")
 }

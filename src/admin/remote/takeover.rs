@@ -166,7 +166,7 @@ mod tests {
     fn advice_about_peer_urls_drops_none() {
         let own = "http://main-0.main-peer.shop.svc:2380";
         let outside = "http://a.example:2380";
-        let advise = |config: &Config, urls: &[&str]| {
+        let check = |config: &Config, urls: &[&str]| {
             let peer_urls = urls.iter().map(|url| (*url).to_owned()).collect();
             let member = Member { id: 10, name: "main-0".into(), peer_urls, ..Member::default() };
             why_unlisted(&[member], config, 0).unwrap_or_default()
@@ -174,13 +174,13 @@ mod tests {
 
         let mut config = config(1, &[]);
         for urls in [&[own, outside][..], &[outside]] {
-            let advice = advise(&config, urls);
+            let advice = check(&config, urls);
             assert!(advice.ends_with("additionalAdvertisedURLs.peerURLs"), "{advice}");
         }
 
         config.endpoints.additional_peer_urls.insert("main-0".into(), vec![outside.into()]);
-        assert_eq!(advise(&config, &[outside, own]), "");
-        let advice = advise(&config, &[outside]);
+        assert_eq!(check(&config, &[outside, own]), "");
+        let advice = check(&config, &[outside]);
         assert!(advice.ends_with(&format!("update a --peer-urls={own},{outside}")), "{advice}");
     }
 }

@@ -81,6 +81,9 @@ pub(crate) const REMOVES_SOURCE_MEMBERS: Fact =
 /// Whenever it removes a member, it removes all that this Etcd's spec doesn't name.
 pub(crate) const REMOVES_JOINED_MEMBERS: Fact =
     since(39, "etcd-druid also removes the members that have joined this Etcd");
+/// Once it has pruned the whole record, it copies the spec's list into a new one.
+pub(crate) const RECORDS_AGAIN: Fact =
+    since(39, "etcd-druid would record a join that never happened");
 /// It does so at every reconciliation, for as long as the quorum holds.
 pub(crate) const REMOVES_EXTERNAL_MEMBERS: Fact =
     since(39, "etcd-druid removes a member whose address isn't listed, even if it runs");

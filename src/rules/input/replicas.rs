@@ -50,15 +50,24 @@ fn count_pods(view: &View<'_>) -> i64 {
     status.current_replicas.number().max(status.ready_replicas.number()).unwrap_or(0)
 }
 
-/// Whether the members are stopped: the Etcd is hibernated, or etcd-druid hasn't woken it yet.
-pub(crate) fn is_asleep(view: &View<'_>) -> bool {
-    let has_started = count_pods(view) > 0 || view.status().is_some_and(|it| it.member_count() > 0);
-    view.replicas() == Some(0) || (view.awaits_druid() && hibernated_size(view) > 0 && !has_started)
+/// Returns the number of members before an update. A number of replicas that etcd-druid hasn't
+/// applied counts only if nothing else is known.
+pub(crate) fn present_size(view: &View<'_>) -> i64 {
+    let known = known_size(view).members;
+    if view.awaits_druid() && known > 0 { known } else { known.max(view.replicas().unwrap_or(0)) }
 }
 
-/// Whether an update lowers `replicas`, but not to 0.
+/// Whether the members are stopped: the Etcd is hibernated, or etcd-druid hasn't woken it yet. The
+/// number of pods doesn't tell, since the status keeps it for a while after a hibernation.
+pub(crate) fn is_asleep(view: &View<'_>) -> bool {
+    let has_members = view.status().is_some_and(|status| status.member_count() > 0);
+    view.replicas() == Some(0) || (view.awaits_druid() && hibernated_size(view) > 0 && !has_members)
+}
+
+/// Whether an update lowers `replicas` below the number of members, but not to 0.
 pub(crate) fn scales_in(old: &View<'_>, new: &View<'_>) -> bool {
-    new.replicas() > Some(0) && new.replicas() < old.replicas()
+    let Some(replicas) = new.replicas() else { return false };
+    replicas > 0 && Some(replicas) < old.replicas() && replicas < present_size(old)
 }
 
 /// Whether a hibernated cluster wakes with the members that it had.

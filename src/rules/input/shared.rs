@@ -1,9 +1,9 @@
 //! The shared cluster that an Etcd is part of, and how a deletion affects that cluster.
 
-use super::joins::{are_sources_removed, count_sources_in_namespace};
+use super::joins::{are_sources_removed, source_peers};
 use super::replicas::known_size;
 use super::settings::Settings;
-use super::view::{Joiner, View, items};
+use super::view::{View, items};
 use crate::etcd::{
     ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Operator, Snapshot, Status,
     Text,
@@ -14,7 +14,7 @@ use crate::etcd::{
 pub(crate) struct SharedCluster {
     /// Number of members that don't belong to this Etcd, and aren't known to stop.
     pub(crate) sources: usize,
-    /// Number of members of other Etcds that don't run, and still count in the quorum.
+    /// Number of members of hibernated Etcds, which still count in the quorum.
     pub(crate) stopped: usize,
     /// Number of this Etcd's own members.
     pub(crate) targets: usize,
@@ -34,6 +34,8 @@ pub(crate) enum OtherVoters {
     PerhapsRemoved,
     /// The members of other Etcds that have joined this Etcd's cluster.
     Joiners,
+    /// Both the members of a source and those of Etcds that have joined.
+    Both,
 }
 
 impl SharedCluster {
@@ -41,23 +43,40 @@ impl SharedCluster {
     /// complete.
     pub(crate) fn from_view(view: &View<'_>) -> Option<Self> {
         let own_join = Self::from_status(view).or_else(|| Self::while_joining(view));
-        if view.proved_joiners().next().is_none() {
-            return own_join;
-        }
+        let mut shared = if view.proved_joiners().next().is_some() {
+            Self::with_joiners(own_join, view)
+        } else {
+            own_join?
+        };
 
-        let mut shared = own_join.unwrap_or_else(|| Self::new(view, 0, OtherVoters::Joiners));
-        shared.others = OtherVoters::Joiners;
+        let hibernated = if own_join.is_some() { view.hibernated_sources } else { 0 };
+        shared.stopped += hibernated.min(shared.sources);
+        shared.sources = shared.sources.saturating_sub(hibernated);
+        Some(shared)
+    }
+
+    fn with_joiners(own_join: Option<Self>, view: &View<'_>) -> Self {
+        let mut shared = match own_join {
+            Some(own_join) => Self { others: OtherVoters::Both, ..own_join },
+            None => Self::new(view, 0, OtherVoters::Joiners),
+        };
+
+        let own_sources = if own_join.is_some() { source_peers(view) } else { Vec::new() };
         for joiner in view.proved_joiners() {
+            // After a migration there and back, each Etcd may have the other in its record.
+            let etcd = Some((joiner.namespace.as_str(), joiner.name.as_str()));
+            let counted = own_sources.iter().filter(|peer| peer.etcd() == etcd).count();
+            let voters = joiner.voters.saturating_sub(counted);
             if joiner.is_hibernated {
-                shared.stopped += joiner.voters;
+                shared.stopped += voters;
             } else {
-                shared.sources += joiner.voters;
+                shared.sources += voters;
             }
 
             // A member that the joiner doesn't name has left, or was added later.
             shared.is_worst_case |= joiner.named_members < shared.targets;
         }
-        Some(shared)
+        shared
     }
 
     fn new(view: &View<'_>, sources: usize, others: OtherVoters) -> Self {
@@ -124,24 +143,25 @@ impl SharedCluster {
     }
 
     /// Returns the cluster as the deletion of the Etcd's namespace leaves it: the other members in
-    /// that namespace stop too. Returns `None` if the whole cluster is in the namespace.
+    /// that namespace go like its own. Returns `None` if the whole cluster is in the namespace.
     pub(crate) fn without_namespace(self, view: &View<'_>) -> Option<Self> {
         if view.status().is_some_and(|status| status.other_voters.is_set()) {
             return Some(self);
         }
 
-        let count = |is_wanted: fn(&Joiner) -> bool| -> usize {
-            let inside = view.proved_joiners().filter(|it| it.namespace == view.namespace);
-            inside.filter(|joiner| is_wanted(joiner)).map(|joiner| joiner.voters).sum()
-        };
-        let has_sources = Self::from_status(view).or_else(|| Self::while_joining(view)).is_some();
-        let own_sources = if has_sources { count_sources_in_namespace(view) } else { 0 };
-        let stopping = self.sources.min(own_sources + count(|joiner| !joiner.is_hibernated));
+        let mut inside = 0;
+        if self.others != OtherVoters::Joiners {
+            let peers = source_peers(view);
+            let services = peers.iter().filter_map(|peer| peer.service.as_ref());
+            inside += services.filter(|service| service.namespace == view.namespace).count();
+        }
+        let joiners = view.proved_joiners().filter(|joiner| joiner.namespace == view.namespace);
+        inside += joiners.map(|joiner| joiner.voters).sum::<usize>();
 
-        let sources = self.sources - stopping;
-        let stopped_outside = self.stopped - count(|joiner| joiner.is_hibernated);
-        let stopped = self.stopped + stopping;
-        (sources + stopped_outside > 0).then_some(Self { sources, stopped, ..self })
+        let outside = (self.sources + self.stopped).saturating_sub(inside);
+        let sources = self.sources.saturating_sub(inside);
+        let stopped = outside - sources;
+        (outside > 0).then_some(Self { sources, stopped, targets: self.targets + inside, ..self })
     }
 
     pub(crate) fn quorum(self) -> usize {
@@ -153,9 +173,11 @@ impl SharedCluster {
         self.sources + self.targets > self.quorum()
     }
 
-    /// Whether the other members alone would be fewer than the quorum of the shared cluster.
+    /// Whether the other members alone would be fewer than the quorum of the shared cluster. If all
+    /// of them are hibernated, they need that quorum to wake.
     pub(crate) fn loses_quorum(self) -> bool {
-        self.targets > 0 && self.sources < self.quorum()
+        let others = if self.sources > 0 { self.sources } else { self.stopped };
+        self.targets > 0 && others < self.quorum()
     }
 }
 

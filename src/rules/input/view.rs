@@ -43,6 +43,9 @@ pub struct View<'a> {
     /// The stored Etcds that name members of this Etcd as their source, if the caller has looked for
     /// such Etcds.
     pub(crate) joiners: Vec<Joiner>,
+    /// Number of source members that belong to a hibernated Etcd, if the caller has looked for such
+    /// Etcds.
+    pub(crate) hibernated_sources: usize,
 }
 
 /// A stored Etcd that names members of another Etcd as its source.
@@ -55,6 +58,8 @@ pub(crate) struct Joiner {
     pub(crate) is_hibernated: bool,
     /// Whether its status shows the join. Anyone can write a spec that names another's Etcd.
     pub(crate) is_proved: bool,
+    /// Whether etcd-warden's controller runs it.
+    pub(crate) is_run_by_controller: bool,
     /// Number of the other Etcd's members that it names.
     pub(crate) named_members: usize,
 }
@@ -142,6 +147,7 @@ impl<'a> View<'a> {
             backup_place_of: None,
             is_orphaning: false,
             joiners: Vec::new(),
+            hibernated_sources: 0,
         };
 
         if let Some(bootstrap) = view.bootstrap() {
@@ -158,6 +164,7 @@ impl<'a> View<'a> {
             backup_place_of: self.backup_place_of.clone(),
             is_orphaning: self.is_orphaning,
             joiners: self.joiners.clone(),
+            hibernated_sources: self.hibernated_sources,
             ..View::new(etcd, self.namespace)
         }
     }

@@ -6,7 +6,7 @@ use json_patch::PatchOperation;
 use super::annotate::annotate;
 use crate::etcd::Etcd;
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
-use crate::rules::{View, hibernated_size, is_asleep, known_size};
+use crate::rules::{View, hibernated_size, is_asleep, present_size};
 
 /// What becomes of the annotation.
 enum Note {
@@ -33,7 +33,7 @@ fn choose_note(new: &View<'_>, old: &View<'_>) -> Option<Note> {
 
     // `kubectl scale` can't annotate, so any later update makes up for it.
     let old_replicas = old.replicas()?;
-    let size = old_replicas.max(known_size(old).members);
+    let size = present_size(old);
     let is_pending = replicas < old_replicas || old.awaits_druid();
     let is_needed = replicas == 0 || is_asleep(old) || (is_pending && replicas < size);
     if !is_needed {
@@ -42,7 +42,6 @@ fn choose_note(new: &View<'_>, old: &View<'_>) -> Option<Note> {
 
     // A person may correct the number.
     let is_by_person = replicas == old_replicas && new.annotation(HIBERNATED_REPLICAS).is_some();
-    let size = if is_asleep(old) { known_size(old).members } else { size };
     if is_by_person || size <= 0 || size == hibernated_size(new) {
         return Some(Note::Keep);
     }

@@ -9,10 +9,11 @@ use super::answer::Rejection;
 use super::case::UpdatePair;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
-use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
+use crate::etcd::{BackupPlace, Etcd, Field, Int32, LEAVE_FINALIZER, Spec};
 use crate::rules::input::Join;
 use crate::rules::{
-    Findings, Joiner, PeerUrls, REPLICAS, Request, RuleLevel, SCALE_UNCHECKED, View, warning,
+    Findings, Joiner, PeerUrls, REPLICAS, Request, RuleLevel, SCALE_UNCHECKED, View, source_peers,
+    warning,
 };
 
 /// Provides the stored Etcds that this process knows.
@@ -32,18 +33,30 @@ pub trait Stored: Debug + Send + Sync {
 
     /// Calls `visit` with the join of each Etcd that names a source.
     fn visit_joins(&self, _visit: &mut dyn FnMut(&Join)) {}
+
+    /// Whether an Etcd is stored with 0 replicas.
+    fn is_hibernated(&self, _namespace: &str, _name: &str) -> bool {
+        false
+    }
 }
 
-/// Prepares a stored Etcd for the rules, with the Etcds that name it as their source.
-pub(super) fn with_joiners<'a>(mut view: View<'a>, stored: Option<&dyn Stored>) -> View<'a> {
+/// Prepares a stored Etcd for the rules, with what the other Etcds of its cluster say.
+pub(super) fn with_others<'a>(mut view: View<'a>, stored: Option<&dyn Stored>) -> View<'a> {
     let Some(stored) = stored else { return view };
-    // Most clusters have no join, and so need no URLs.
+    // etcd-warden's controller reads the cluster's own member list, and reports it in the status.
+    if view.has_finalizer(LEAVE_FINALIZER) {
+        return view;
+    }
+
+    // Most Kubernetes clusters have no join, and so need no URLs.
     let urls = LazyCell::new(|| PeerUrls::from_view(&view));
     let mut joiners: Vec<Joiner> = Vec::new();
-    stored.visit_joins(&mut |join| {
-        joiners.extend(urls.as_ref().and_then(|urls| join.as_joiner_of(urls)));
-    });
+    stored.visit_joins(&mut |join| joiners.extend(join.as_joiner_of(&urls)));
 
+    let sources = source_peers(&view);
+    let owners = sources.iter().filter_map(|peer| peer.etcd());
+    view.hibernated_sources =
+        owners.filter(|(namespace, name)| stored.is_hibernated(namespace, name)).count();
     view.joiners = joiners;
     view
 }
@@ -92,7 +105,7 @@ pub(super) fn validate_scale(
 
     let old = with_replicas(etcd.clone(), old);
     let new = with_replicas(etcd, new);
-    let old = with_joiners(View::new(&old, namespace), others);
+    let old = with_others(View::new(&old, namespace), others);
     let new = View::new(&new, namespace);
 
     let mut found = validate(&Request::Update { old: &old, new: &new });

@@ -10,7 +10,7 @@ use super::ownership::move_ownership;
 use super::policy::{Audited, Enforcement, Policy};
 use super::prepare::{is_conflict, prepare};
 use super::review::{Body, NoReview, Request};
-use super::stored::{Stored, look_up, validate_scale, with_joiners};
+use super::stored::{Stored, look_up, validate_scale, with_others};
 use super::typed;
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use crate::rules::{self, Finding, Findings, View};
@@ -104,7 +104,7 @@ fn run_rules(
     Ok(match case {
         Case::Create(new) => check_write(view(new), None, context, policy, stored),
         Case::Update(UpdatePair { old, new }) => {
-            let old = with_joiners(view(old), stored);
+            let old = with_others(view(old), stored);
             check_write(view(new), Some(&old), context, policy, stored)
         }
         Case::UpdateStatus(UpdatePair { old, new }) => {
@@ -116,7 +116,7 @@ fn run_rules(
         }
         Case::Delete(old) => {
             let old = View { is_orphaning: context.is_orphaning, ..view(old) };
-            check_request(&rules::Request::Delete(&with_joiners(old, stored)))
+            check_request(&rules::Request::Delete(&with_others(old, stored)))
         }
     })
 }

@@ -150,6 +150,7 @@ struct CachedEtcd {
     backups: Option<BackupPlace>,
     /// The source that the Etcd names.
     join: Option<Join>,
+    is_hibernated: bool,
     /// The rules that the Etcd breaks regardless of other Etcds, or `None` if the Etcd wasn't
     /// checked.
     broken: Option<BrokenRules>,
@@ -212,12 +213,14 @@ impl Etcds {
 
     fn build_entry(&self, watched: &WatchedEtcd) -> CachedEtcd {
         let json = Some(watched.json()).filter(|json| json.len() <= self.bounds.object_bytes);
+        let (etcd, namespace) = watched.parse().unwrap_or_default();
         CachedEtcd {
             uid: watched.uid().to_owned(),
             version: watched.version().to_owned(),
             json: json.map(Arc::from),
-            backups: watched.backup_place(),
-            join: watched.join(),
+            backups: BackupPlace::of(&etcd, namespace),
+            join: Join::from_etcd(&etcd, namespace),
+            is_hibernated: etcd.spec.get().is_some_and(|spec| spec.replicas.number() == Some(0)),
             broken: json.and_then(|json| self.find_broken_rules(watched, json)),
         }
     }
@@ -483,6 +486,10 @@ impl Stored for Etcds {
     fn visit_joins(&self, visit: &mut dyn FnMut(&Join)) {
         let kept = &self.read().kept;
         kept.joiners.iter().filter_map(|key| kept.entries.get(key)?.join.as_ref()).for_each(visit);
+    }
+
+    fn is_hibernated(&self, namespace: &str, name: &str) -> bool {
+        self.read().kept.entries.get(&key(namespace, name)).is_some_and(|it| it.is_hibernated)
     }
 }
 

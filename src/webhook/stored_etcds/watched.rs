@@ -13,7 +13,6 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::base::util::raw_json::RawJson;
 use crate::etcd::{self, BackupPlace, Etcd, Metadata, Spec, Status};
-use crate::rules::input::Join;
 
 /// An object from a watch.
 #[derive(Clone, Debug, Default)]
@@ -59,14 +58,15 @@ impl WatchedEtcd {
         &self.json
     }
 
-    /// Returns what the Etcd says about the cluster that it joins.
-    pub(super) fn join(&self) -> Option<Join> {
-        Join::from_etcd(&Etcd::parse(&self.json)?, self.metadata.namespace.as_deref()?)
+    /// Returns the object, and its namespace.
+    pub(super) fn parse(&self) -> Option<(Etcd<'_>, &str)> {
+        Some((Etcd::parse(&self.json)?, self.metadata.namespace.as_deref()?))
     }
 
     /// Returns where the Etcd's backups are.
     pub(crate) fn backup_place(&self) -> Option<BackupPlace> {
-        BackupPlace::of(&Etcd::parse(&self.json)?, self.metadata.namespace.as_deref()?)
+        let (etcd, namespace) = self.parse()?;
+        BackupPlace::of(&etcd, namespace)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Replays the AdmissionReviews that etcd-druid 0.40.1 and kubectl caused on a real cluster, in
+//! Replays the reviews that etcd-druid 0.40.1 and kubectl caused on a real cluster, in
 //! their order. The server knows the Etcds that were stored at each moment.
 //!
 //! Each review has the answer of etcd-warden 0.8.0. An answer may only differ from it for a reason
@@ -11,19 +11,20 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use base64::Engine as _;
 use etcd_warden::Stage;
 use etcd_warden::admission::Policy;
 use etcd_warden::internal::admission::review_with_stored;
 use serde_json::{Value, json};
 
+use crate::support::reviews::apply_patch;
 use crate::support::stored::Known;
 
 const NOTED_SIZE: &str = "etcd-warden.dev/hibernated-replicas";
 
 /// The lines whose answers differ from those of 0.8.0, and why.
-const CHANGED: [(&[u64], &str); 9] = [
+const CHANGED: [(&[u64], &str); 10] = [
     (&[65, 66, 67, 181, 184], "the source of a join is protected"),
+    (&[185], "this annotation made etcd-druid remove the joined member"),
     (&[300, 362], "a member list that etcd-druid hasn't reconciled proves nothing"),
     (&[46, 51, 303], "an edit of the source restarts the pods"),
     (&[124, 442], "etcd-druid drops the condition after the record"),
@@ -63,10 +64,9 @@ impl Cluster {
             }
         }
 
-        if is_update && let Some(patch) = self.call(Stage::Mutate, &review)["patch"].as_str() {
-            let patch = base64::engine::general_purpose::STANDARD.decode(patch).unwrap();
-            let patch: json_patch::Patch = serde_json::from_slice(&patch).unwrap();
-            json_patch::patch(&mut review["request"]["object"], &patch).unwrap();
+        if is_update {
+            let response = self.call(Stage::Mutate, &review);
+            apply_patch(&mut review["request"]["object"], &response);
         }
         let answer = self.call(Stage::Validate, &review);
 

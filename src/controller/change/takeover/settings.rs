@@ -63,7 +63,8 @@ struct DruidConfig {
     quota_backend_bytes: u64,
     snapshot_count: u64,
     metrics: String,
-    enable_grpc_gateway: bool,
+    /// Absent in releases that have no field for it.
+    enable_grpc_gateway: Option<bool>,
     /// Absent without the feature gate `UpgradeEtcdVersion`.
     backend_bbolt_freelist_type: Option<String>,
     initial_advertise_peer_urls: BTreeMap<String, Vec<String>>,
@@ -102,8 +103,8 @@ impl<'a> Takeover<'a> {
     pub(super) fn changed_setting(self) -> Option<String> {
         if self.druid_config().is_none() {
             return Some(format!(
-                "the ConfigMap {} has no readable {DRUID_CONFIG}: let etcd-druid 0.38 or later \
-                 reconcile the Etcd first",
+                "the ConfigMap {} has no readable {DRUID_CONFIG}: let etcd-druid reconcile \
+                 the Etcd first",
                 Config::name(&self.etcd.name)
             ));
         }

@@ -3,11 +3,12 @@
 use crate::base::text::phrase::{Phrase, bare, phrase, quote, value};
 use crate::etcd::druid;
 use crate::rules::common::reconciliation::announce_wait_for_druid;
-use crate::rules::finding::{Report, WarningCollector, invalid, warning};
+use crate::rules::finding::{Report, WarningCollector, forbidden, invalid, warning};
 use crate::rules::input::hash::{HashMap, HashSet};
+use crate::rules::input::joins::SourcePeer;
 use crate::rules::input::shared::{SharedCluster, are_sources_gone};
 use crate::rules::input::source_edits::{describe_endpoints_edit, describe_members_edit};
-use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address};
+use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address, items};
 
 /// Rejects another name for a source member that keeps a peer URL: the member would be removed from
 /// the cluster.
@@ -48,6 +49,39 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
         );
         let draft = invalid(format_args!("{BOOTSTRAP}.members[{index}].name"), name);
         report.add(draft.because(problem).fix(fix).reads(&["../../[*].name"]));
+    }
+}
+
+/// Rejects a list that has only members of another namespace's Etcd in place of the recorded ones.
+/// The new record would keep the owner of that Etcd from deleting it.
+pub(super) fn source_replaced(change: &Change<'_>, report: &mut Report) {
+    if !change.is_run_by_druid() || change.old.bootstrap() == change.new.bootstrap() {
+        return;
+    }
+    let record = change.old.status().and_then(|it| it.bootstrap_with_existing_cluster.get());
+    let Some(record) = record else { return };
+
+    let recorded: Vec<_> = items(&record.members).map(|(_, member)| member).collect();
+    let is_recorded = |name| recorded.iter().any(|member| member.name.text() == name);
+    if change.new.members.iter().any(|(_, member)| is_recorded(member.name.text())) {
+        return;
+    }
+
+    let namespace = change.new.namespace;
+    let joined: Vec<_> = recorded.iter().map(|it| SourcePeer::read(it, namespace)).collect();
+    for (index, member) in &change.new.members {
+        let peer = SourcePeer::read(member, namespace);
+        let Some((other, name)) = peer.etcd() else { continue };
+        if other == namespace || joined.iter().any(|it| it.etcd() == peer.etcd()) {
+            continue;
+        }
+
+        let problem =
+            phrase!("names {}/{} as the source: {}", bare(other), bare(name), druid::RECORDS_AGAIN);
+        let field = format_args!("{BOOTSTRAP}.members[{index}]");
+        let fix = "restore the stored members, or remove bootstrapWithExistingCluster";
+        report.add(forbidden(field).because(problem).fix(fix));
+        return;
     }
 }
 

@@ -139,8 +139,9 @@ pub(super) const RULES: &[Rule] = &[
     ),
     rule!(
         "bootstrap-member-renamed",
-        &[Changed(after_join::bootstrap_member_renamed)],
-        "After the join, a source member's peer URL can't get another name.",
+        &[Changed(after_join::bootstrap_member_renamed), Changed(after_join::source_replaced)],
+        "After the join, a source member's peer URL can't get another name, and an Etcd of another \
+         namespace can't replace the source.",
     )
     .beyond_crd("comparing all stored URLs with all new ones would exceed CEL's cost limit"),
 ];

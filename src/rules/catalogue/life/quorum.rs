@@ -3,7 +3,7 @@
 use crate::base::text::counted;
 use crate::base::text::phrase::{Phrase, bare, phrase, plain, string};
 use crate::etcd::annotations::SOURCES_REMOVED;
-use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator, druid};
+use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator, SOURCES_LEFT, druid};
 use crate::rules::common::joiners::{list_joiners, removing_field};
 use crate::rules::finding::{Report, forbidden};
 use crate::rules::input::joins::are_sources_removed;
@@ -56,7 +56,7 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
         }
         Operator::Druid => phrase!(
             "remove the members first (etcdctl member remove), and then {}",
-            advise_allowing_loss()
+            advise_allowing_loss(change.old)
         ),
     };
     report.add(
@@ -89,7 +89,7 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
         shared,
         "keep it running until the source members have left the cluster".into(),
     );
-    let fix = phrase!("{}, or {} if the cluster may stop", first, advise_allowing_loss());
+    let fix = phrase!("{}, or {} if the cluster may stop", first, advise_allowing_loss(change.old));
     let finding = forbidden(REPLICAS).because(problem).fix(fix);
     report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
 }
@@ -107,7 +107,7 @@ pub(super) fn joined_scale_in(change: &Change<'_>, report: &mut Report) {
     let fix = phrase!(
         "restore the stored value until the migration has ended, or {} if those members may be \
          lost",
-        advise_allowing_loss()
+        advise_allowing_loss(change.old)
     );
     report.add(forbidden(field).because(problem).fix(fix).reads(&[ALLOW_QUORUM_LOSS_FIELD]));
 }
@@ -138,17 +138,17 @@ pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, re
     // then.
     let remove = phrase!(
         "remove this Etcd's members from the cluster (etcdctl member remove), and then {}",
-        advise_allowing_loss()
+        advise_allowing_loss(view)
     );
     let fix = match shared.others {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => {
             advise_first_step(view, shared, remove)
         }
-        OtherVoters::Joiners => {
+        OtherVoters::Joiners | OtherVoters::Both => {
             phrase!(
                 "{}, or {} if the cluster may be lost",
                 advise_ending_join(view),
-                advise_allowing_loss()
+                advise_allowing_loss(view)
             )
         }
     };
@@ -159,11 +159,12 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
     let others = match shared.others {
         OtherVoters::Joined | OtherVoters::PerhapsRemoved => "source",
         OtherVoters::Joiners => "joined",
+        OtherVoters::Both => "other",
     };
     let remaining = match (shared.sources, shared.stopped) {
-        (1, 0) => phrase!("the {} member alone is less", others),
-        (_, 0) => phrase!("the {} members alone are fewer", others),
-        (running, _) => phrase!("{} of them would run, fewer", running),
+        (1, 0) | (0, 1) => phrase!("the {} member alone is less", others),
+        (_, 0) | (0, _) => phrase!("the {} members alone are fewer", others),
+        (running, _) => phrase!("the {} that would run are fewer", running),
     };
     phrase!(
         "the cluster of this Etcd {} {} {} and {}, and {} than its quorum of {}",
@@ -183,15 +184,22 @@ fn advise_ending_join(view: &View<'_>) -> Phrase {
                 (status.otherVoters)"
             .into();
     };
+    if joiner.is_run_by_controller {
+        return phrase!(
+            "end the migration first: remove bootstrapWithExistingCluster from {}, and wait until \
+             its condition {} is True",
+            bare(joiner),
+            SOURCES_LEFT
+        );
+    }
+
     phrase!(
-        "end the migration first: remove bootstrapWithExistingCluster from {}, give it the \
-         annotation {}: reconcile, and wait until its status no longer lists this Etcd's members \
-         (before etcd-druid {}, remove them with etcdctl, and give {} the annotation {}: \
-         \"true\")",
+        "end the migration first: {} needs a spec without bootstrapWithExistingCluster and the \
+         annotation {}: reconcile (before etcd-druid {}: etcdctl member remove, and the annotation \
+         {}: \"true\"). Wait until this Etcd's members have left",
         bare(joiner),
         druid::OPERATION,
         plain(druid::REMOVES_SOURCE_MEMBERS.since),
-        bare(joiner),
         SOURCES_REMOVED
     )
 }
@@ -206,13 +214,16 @@ fn advise_first_step(view: &View<'_>, shared: SharedCluster, if_joined: Phrase) 
             string("true").at(SOURCES_REMOVED_FIELD),
             if_joined
         ),
-        OtherVoters::Joiners => advise_ending_join(view),
+        OtherVoters::Joiners | OtherVoters::Both => advise_ending_join(view),
     }
 }
 
-fn advise_allowing_loss() -> Phrase {
+fn advise_allowing_loss(view: &View<'_>) -> Phrase {
+    // The rest of the fix may name another Etcd.
+    let this = if view.joiners.is_empty() { "the" } else { "this" };
     phrase!(
-        "annotate the Etcd {}: {}",
+        "annotate {} Etcd {}: {}",
+        this,
         ALLOW_QUORUM_LOSS,
         string("true").at(ALLOW_QUORUM_LOSS_FIELD)
     )

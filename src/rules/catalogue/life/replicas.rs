@@ -5,12 +5,14 @@ use std::ops::Range;
 use crate::base::text::phrase::{Phrase, bare, phrase, value};
 use crate::etcd::{Field, Operator, REPLICAS_MAX, Status, druid};
 use crate::rules::common::joiners::{list_joiners, removing_field};
-use crate::rules::common::reconciliation::announce_wait_for_druid;
+use crate::rules::common::reconciliation::{
+    announce_wait_for_druid, is_reconcile_requested, is_suspended,
+};
 use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
 };
 use crate::rules::input::replicas::{
-    KnownSize, REPLICAS, is_asleep, is_size_frozen, known_size, replicas_changed,
+    KnownSize, REPLICAS, is_asleep, is_size_frozen, known_size, present_size, replicas_changed,
 };
 use crate::rules::input::shared::SharedCluster;
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View, items};
@@ -104,6 +106,7 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
         return;
     }
 
+    announce_loss_of_joiners(change, warnings);
     let leaving = if change.old.has_external_members() {
         describe_dropped_addresses(change)
     } else {
@@ -112,14 +115,28 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
     let Some(leaving) = leaving else { return };
     let field = removing_field(change).unwrap_or(REPLICAS);
     warnings.announce(warning(field, leaving));
-
-    if change.is_run_by_druid()
-        && let Some(joiners) = list_joiners(change.old.proved_joiners())
-    {
-        let effect = phrase!("{}, those of {}", druid::REMOVES_JOINED_MEMBERS, joiners);
-        warnings.announce(warning(field, effect));
-    }
     announce_wait_for_druid(change, field, warnings);
+}
+
+/// Warns if etcd-druid removes the members of other Etcds when it applies this update.
+fn announce_loss_of_joiners(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let Some(joiners) = list_joiners(change.old.proved_joiners()) else { return };
+    if !change.is_run_by_druid() || change.new.is_terminating() || is_suspended(change.new) {
+        return;
+    }
+
+    // With external members, every reconciliation removes them. So does one of an earlier scale-in.
+    let replicas = change.new.replicas().unwrap_or(0);
+    let is_due = change.old.has_external_members()
+        || (change.old.awaits_druid() && replicas > 0 && replicas < present_size(change.old));
+    let begins = is_suspended(change.old)
+        || (is_reconcile_requested(change.new) && !is_reconcile_requested(change.old))
+        || change.old.spec() != change.new.spec();
+    if removing_field(change).is_some() || (is_due && begins) {
+        let effect = phrase!("{}, those of {}", druid::REMOVES_JOINED_MEMBERS, joiners);
+        let fix = phrase!("to keep them, annotate this Etcd {}", druid::SUSPEND);
+        warnings.announce_with_advice(warning(REPLICAS, effect).fix(fix));
+    }
 }
 
 fn describe_dropped_addresses(change: &Change<'_>) -> Option<Phrase> {

@@ -6,7 +6,7 @@ use crate::etcd::druid::{self, WITHOUT_RUNTIME};
 use crate::etcd::{Minor, Operator, RESTORE, RESTORE_PREFIX};
 use crate::rules::catalogue::DRUID_PREFIX;
 use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
-use crate::rules::input::replicas::{REPLICAS, hibernated_size, known_size};
+use crate::rules::input::replicas::{REPLICAS, hibernated_size, present_size};
 use crate::rules::input::security::SECURITY;
 use crate::rules::input::sizes::{CAPACITY, capacity};
 use crate::rules::input::{CLIENT_TLS, Change, IMAGE, RESTORE_FIELD, STORE_PREFIX, View};
@@ -65,8 +65,11 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
     // A join can't be hibernated, and the first generation has never had more replicas.
     let generation = change.old.etcd.metadata.get().and_then(|it| it.generation.number());
     let has_run = !change.old.is_joining() && generation != Some(1);
-    let members = old.max(known_size(change.old).members);
-    if old > 0 && new == 0 && members > 1 && hibernated_size(change.new) < members {
+    let members = present_size(change.old);
+
+    // After `kubectl scale`, the annotation may still have an earlier size.
+    let is_noted = hibernated_size(change.new).max(1) == members;
+    if old > 0 && new == 0 && !is_noted {
         let problem = phrase!(
             "{} {} members, and it has no quorum if it wakes with fewer",
             druid::FORGETS_SIZE,

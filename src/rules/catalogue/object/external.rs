@@ -28,7 +28,8 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
     let Some(spec) = view.spec() else { return };
     let deprecated = &spec.externally_managed_member_addresses;
     let members = view.external_members();
-    if settings.operator() == Operator::Warden {
+    // The controller leaves such an Etcd of etcd-druid alone, and no takeover accepts it.
+    if settings.operator() == Operator::Warden && !view.is_run_by_druid() {
         report.add(forbid_for_controller(DEPRECATED_ADDRESSES, deprecated));
         report.add(members.and_then(|members| forbid_for_controller(MEMBERS, &members.addresses)));
         return;
@@ -65,8 +66,8 @@ fn check_addresses(view: &View<'_>, report: &mut Report) {
         let Some(host) = read_host(text) else {
             report.add(
                 invalid(field, text)
-                    .because("etcd-druid makes URLs of it")
-                    .fix("write a host name or an IP address, without a scheme and a port"),
+                    .because("is no host name or IP address, and etcd-druid makes URLs of it")
+                    .fix("write the address of the member, without a scheme and a port"),
             );
             continue;
         };
@@ -137,7 +138,8 @@ fn check_discovery(members: &ExternalMembers<'_>, report: &mut Report) {
 
 /// Rejects adding or removing a field that etcd-druid's CRD allows only when the Etcd is created.
 pub(super) fn external_members_frozen(change: &Change<'_>, report: &mut Report) {
-    if change.settings.operator() != Operator::Druid || change.old.has_finalizer(LEAVE_FINALIZER) {
+    let is_druids = change.settings.operator() == Operator::Druid || change.old.is_run_by_druid();
+    if !is_druids || change.old.has_finalizer(LEAVE_FINALIZER) {
         return;
     }
 
