@@ -342,6 +342,8 @@ fn source_members_that_may_have_left_are_no_quorum() {
 /// Applies new numbers of replicas, and lets etcd-druid write its status after each without
 /// reconciling. Returns the Etcd, or the rules that reject a number.
 fn scale_unreconciled(etcd: &Value, numbers: &[usize]) -> Result<Value, String> {
+    let noted = etcd["metadata"]["annotations"][NOTED_SIZE].as_str().and_then(|it| it.parse().ok());
+    let size = noted.unwrap_or(0).max(etcd["status"]["members"].as_array().map_or(0, Vec::len));
     let mut etcd = etcd.clone();
     for &replicas in numbers {
         let mut review = scale(&etcd, replicas);
@@ -355,7 +357,9 @@ fn scale_unreconciled(etcd: &Value, numbers: &[usize]) -> Result<Value, String> 
         etcd = review["request"]["object"].take();
         etcd["metadata"]["generation"] =
             json!(etcd["metadata"]["generation"].as_i64().unwrap() + 1);
-        etcd["status"]["members"].as_array_mut().unwrap().truncate(replicas);
+        // The Leases outlast a hibernation.
+        etcd["status"]["members"] =
+            running("shop", "nap", replicas.min(size))["status"]["members"].take();
     }
     Ok(etcd)
 }
@@ -381,6 +385,7 @@ fn size_is_kept_until_etcd_druid_has_applied_the_spec() {
             assert_eq!(result.unwrap_err(), "replicas-no-shrink", "{numbers:?}");
         }
         assert!(scale_unreconciled(&asleep, &[5, 3]).is_ok());
+        assert!(scale_unreconciled(&etcd, &[1, 3, 2]).is_ok());
     }
 }
 

@@ -57,11 +57,13 @@ pub(crate) fn present_size(view: &View<'_>) -> i64 {
     if view.awaits_druid() && known > 0 { known } else { known.max(view.replicas().unwrap_or(0)) }
 }
 
-/// Whether the members are stopped: the Etcd is hibernated, or etcd-druid hasn't woken it yet. The
-/// number of pods doesn't tell, since the status keeps it for a while after a hibernation.
+/// Whether the members are stopped: the Etcd is hibernated, or etcd-druid hasn't woken it yet.
+///
+/// The status doesn't tell, since it lists the Leases of stopped members too. But the annotation
+/// stays next to as many replicas only during a wake-up.
 pub(crate) fn is_asleep(view: &View<'_>) -> bool {
-    let has_members = view.status().is_some_and(|status| status.member_count() > 0);
-    view.replicas() == Some(0) || (view.awaits_druid() && hibernated_size(view) > 0 && !has_members)
+    let Some(replicas) = view.replicas() else { return false };
+    replicas == 0 || (view.awaits_druid() && (1..=replicas).contains(&hibernated_size(view)))
 }
 
 /// Whether an update lowers `replicas` below the number of members, but not to 0.

@@ -164,7 +164,7 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
     let remaining = match (shared.sources, shared.stopped) {
         (1, 0) | (0, 1) => phrase!("the {} member alone is less", others),
         (_, 0) | (0, _) => phrase!("the {} members alone are fewer", others),
-        (running, _) => phrase!("the {} that would run are fewer", running),
+        (running, _) => phrase!("the running ones, {}, are fewer", running),
     };
     phrase!(
         "the cluster of this Etcd {} {} {} and {}, and {} than its quorum of {}",
