@@ -6,7 +6,7 @@
 //! A rotation can fail, for example if the file is append-only or mounted by itself. No file is
 //! deleted then, and each record tries the rotation again. The open file grows to the size that all
 //! files may have together, and beyond that behaves like a full disk. The rotated files may
-//! meanwhile have the next higher numbers.
+//! meanwhile have the next higher numbers, and the oldest one the name `<log>.deleting`.
 
 mod rotation;
 
@@ -200,14 +200,14 @@ impl<D: RotationSteps> LogFile<D> {
     /// Rotates the file, or continues a rotation that has failed.
     fn rotate(&mut self) -> io::Result<()> {
         if !self.is_rotating {
-            rotation::shift(&mut self.directory, &self.path)?;
+            rotation::shift(&mut self.directory, &self.path, self.rotation.max_files)?;
             self.is_rotating = true;
         }
         if !self.is_in_place(&self.file.metadata()?) {
             self.reopen()?;
         }
 
-        rotation::delete_surplus(&mut self.directory, &self.path, self.rotation.max_files)?;
+        rotation::delete_expired(&mut self.directory, &self.path)?;
         self.is_rotating = false;
         tracing::info!(file = %self.path.display(), "audit log rotated");
         Ok(())

@@ -77,15 +77,35 @@ fn link_stays_and_its_target_is_rotated() {
 }
 
 #[test]
-fn lower_limit_deletes_the_oldest_files() {
+fn files_above_the_limit_stay_untouched() {
     let (_directory, path) = in_directory();
-    for number in 0..=8 {
-        fs::write(rotation::numbered(&path, number), format!("{number}aaaaaa\n")).unwrap();
+    let others = [3, 4, 7, 20_270_108].map(|number| rotation::numbered(&path, number));
+    for other in &others {
+        fs::write(other, "archived\n").unwrap();
     }
-    append(&mut open(&path, ROTATION).unwrap(), "newest\n");
 
-    let kept: String = (0..=9).map(|number| text(&rotation::numbered(&path, number))).collect();
-    assert_eq!(kept, "newest\n0aaaaaa\n1aaaaaa\n");
+    let mut log = open(&path, ROTATION).unwrap();
+    for _ in 0..6 {
+        append(&mut log, "1aaaaaa\n");
+    }
+
+    assert_eq!(others.map(|other| text(&other)), ["archived\n"; 4]);
+    assert!(!rotation::expired(&path).exists());
+}
+
+#[test]
+fn log_of_another_server_is_skipped() {
+    let (_directory, path) = in_directory();
+    let mut other = open(&rotation::numbered(&path, 1), ROTATION).unwrap();
+    append(&mut other, "other\n");
+
+    let mut log = open(&path, ROTATION).unwrap();
+    for line in ["1aaaaaa\n", "2aaaaaa\n", "3aaaaaa\n"] {
+        append(&mut log, line);
+    }
+
+    let texts = [0, 1, 2].map(|number| text(&rotation::numbered(&path, number)));
+    assert_eq!(texts, ["3aaaaaa\n", "other\n", "2aaaaaa\n"]);
 }
 
 #[test]
@@ -145,7 +165,7 @@ const STEPS: [&str; 6] = [
     "rename audit.log.1",
     "rename audit.log",
     "create audit.log",
-    "delete audit.log.4",
+    "delete audit.log.deleting",
 ];
 
 impl Full {
@@ -178,7 +198,9 @@ impl Full {
     /// Returns the numbers of the stored lines, from the oldest file to the newest.
     fn stored(&self) -> Vec<usize> {
         let files = (0..9).rev().map(|number| text(&rotation::numbered(&self.path, number)));
-        files.collect::<String>().lines().map(|line| line.parse().unwrap()).collect()
+        let all: String =
+            std::iter::once(text(&rotation::expired(&self.path))).chain(files).collect();
+        all.lines().map(|line| line.parse().unwrap()).collect()
     }
 }
 
@@ -199,7 +221,7 @@ fn repeated_fault_at_any_step_loses_no_line() {
         full.append(1);
         assert_eq!(full.stored(), (4..27).collect::<Vec<_>>(), "{step}: the oldest file goes");
         assert_eq!(full.counters.rotation_failure(), None);
-        assert!(!rotation::numbered(&full.path, 4).exists(), "{step}");
+        assert!(!rotation::expired(&full.path).exists(), "{step}");
     }
 }
 
@@ -230,11 +252,11 @@ fn unrotated_file_grows_to_the_size_of_all_files() {
 #[test]
 fn directory_in_the_way_is_named_and_stays() {
     let mut full = Full::new();
-    fs::create_dir(rotation::numbered(&full.path, 4)).unwrap();
+    fs::create_dir(rotation::expired(&full.path)).unwrap();
     full.append(10);
 
     assert_eq!(full.stored(), (0..26).collect::<Vec<_>>());
-    assert!(full.counters.rotation_failure().unwrap().ends_with("audit.log.4 is a directory"));
+    assert!(full.counters.rotation_failure().unwrap().ends_with(".deleting is a directory"));
 }
 
 #[test]
