@@ -1,11 +1,14 @@
 //! Parses flag values that need more than `FromStr`.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::LazyLock;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use rustls_pki_types::DnsName;
 use url::Url;
 
+use crate::base::util::time::parse_any;
 use crate::etcd::checks::{Quantity, go_duration};
 use crate::etcd::image::{ImageError, check_image};
 
@@ -64,6 +67,17 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "write a duration with its unit, such as 500ms, 10s or 1m30s".to_owned())
 }
 
+/// Parses a time: a date, a time of day, or how long ago.
+pub(super) fn time(text: &str) -> Result<Timestamp, &'static str> {
+    // All flags use the same current time: in `--since 2h --until 2h`, both times are equal.
+    static NOW: LazyLock<Timestamp> = LazyLock::new(Timestamp::now);
+    parse_any(text, *NOW).ok_or(
+        "write a time of day (14:05 or 14:05:30), a date (2026-11-29 or 2026-11-29T16:00, up to \
+         9999-12-30), or how long ago (90s, 2h, 7d); times are UTC unless they have an offset, \
+         such as +01:00",
+    )
+}
+
 /// Parses whole seconds, up to a limit.
 pub(super) fn duration_up_to<const SECONDS: u64>(text: &str) -> Result<Duration, String> {
     let fits = |time: &Duration| time.subsec_nanos() == 0 && time.as_secs() <= SECONDS;
@@ -113,6 +127,15 @@ mod tests {
             assert_eq!(image(text).is_ok(), is_image, "{text:?}");
             assert_eq!(image_or_empty(text).is_ok(), is_image_or_empty, "{text:?}");
         }
+    }
+
+    #[test]
+    fn time_with_colons_is_a_time_of_day() {
+        for text in ["14:05", "14:05:00"] {
+            assert!(time(text).unwrap().to_string().ends_with("T14:05:00Z"), "{text}");
+        }
+        assert_eq!(time("2026-11-28").unwrap().to_string(), "2026-11-28T00:00:00Z");
+        assert!(time("14:65:00").unwrap_err().contains("2h"));
     }
 
     #[test]

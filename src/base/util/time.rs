@@ -7,7 +7,6 @@ use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 
 /// Parses every form: a date with or without a time, a time of day, `now`, or how long ago.
 pub(crate) fn parse_any(text: &str, now: Timestamp) -> Option<Timestamp> {
-    // A duration comes last, since 16:00:01 is also a valid duration.
     parse_date(text).or_else(|| parse_time_of_day(text, now)).or_else(|| parse_ago(text, now))
 }
 
@@ -18,16 +17,21 @@ pub(crate) fn parse_date_and_time(text: &str) -> Option<Timestamp> {
 }
 
 /// Parses a date. The time defaults to midnight.
-pub(crate) fn parse_date(text: &str) -> Option<Timestamp> {
+fn parse_date(text: &str) -> Option<Timestamp> {
     let (date, time, offset) = parse_pieces(text)?;
     offset.to_timestamp(date.to_datetime(time.unwrap_or_default())).ok()
 }
 
 /// Parses how long ago: `now`, `1h30m` or `10 minutes ago`.
-pub(crate) fn parse_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
+fn parse_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
     let text = text.trim();
     if text == "now" {
         return Some(now);
+    }
+
+    // jiff reads 14:65:00 as a duration, but it is a mistyped time of day.
+    if text.contains(':') {
+        return None;
     }
 
     let span: Span = text.strip_suffix(" ago").unwrap_or(text).parse().ok()?;
@@ -125,6 +129,9 @@ mod tests {
             ("04:00+02:00", "2026-12-25T02:00:00Z"),
             ("18:00-08:00", "2026-12-25T02:00:00Z"),
             ("now", "2026-12-25T02:46:00Z"),
+            ("7d", "2026-12-18T02:46:00Z"),
+            ("2w", "2026-12-11T02:46:00Z"),
+            ("1h30m", "2026-12-25T01:16:00Z"),
             ("2h", "2026-12-25T00:46:00Z"),
             ("10 minutes ago", "2026-12-25T02:36:00Z"),
         ] {
@@ -144,6 +151,11 @@ mod tests {
             "10",
             "200230",
             "25:00",
+            "14:65:00",
+            "41:05:00",
+            "1d 14:05:00",
+            "1mo",
+            "999999999h",
             "9:05 pm",
             "14:05 CET",
             "14:05[Europe/Berlin]",

@@ -2,16 +2,16 @@
 
 use std::cmp::Ordering;
 use std::fmt::Write;
-use std::sync::LazyLock;
 
 use clap::ValueEnum;
 use jiff::Timestamp;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
 
-use crate::admin::audit::query::{Filter, Pattern, Selector, moment};
+use crate::admin::audit::query::{Filter, Pattern, Selector};
 use crate::cli::Failure;
 use crate::cli::ids::TextParser;
+use crate::cli::values;
 use crate::lint::{OWN, find, without_brackets};
 use crate::rules::{RULES, WARNINGS};
 use crate::webhook::audit::Decision;
@@ -27,11 +27,11 @@ const SELECTION_HEADING: &str = "Which records (several values: a,b or the flag 
 #[derive(Debug, Default, clap::Args)]
 #[command(next_help_heading = SELECTION_HEADING)]
 pub(super) struct RecordSelection {
-    /// Not older than 2h or 7d, or than a time: 2026-11-29T16:00:00Z, 2026-11-29 (UTC)
+    /// Not older than 2h or 7d, or than a time: 14:05, 2026-11-29T16:00:00Z, 2026-11-29 (UTC)
     #[arg(
         long,
         value_name = "TIME",
-        value_parser = parse_time,
+        value_parser = values::time,
         allow_hyphen_values = true
     )]
     since: Option<Timestamp>,
@@ -39,7 +39,7 @@ pub(super) struct RecordSelection {
     #[arg(
         long,
         value_name = "TIME",
-        value_parser = parse_time,
+        value_parser = values::time,
         allow_hyphen_values = true
     )]
     until: Option<Timestamp>,
@@ -96,15 +96,6 @@ impl From<Decided> for Decision {
             Decided::Allowed => Self::Allowed,
         }
     }
-}
-
-fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
-    // All flags use the same current time: in `--since 2h --until 2h`, both times are equal.
-    static NOW: LazyLock<Timestamp> = LazyLock::new(Timestamp::now);
-    moment(text, *NOW).ok_or(
-        "write how long ago (90s, 2h, 7d), or a time (2026-11-29T16:00:00Z, 2026-11-29T16:00 or \
-         2026-11-29, which are UTC; up to 9999-12-30)",
-    )
 }
 
 impl RecordSelection {
@@ -279,12 +270,6 @@ mod tests {
             "--decision rejected,warned --since 2026-11-29T16:00:00Z --namespace shop --user \
              'system:*' --user \"it's\""
         );
-    }
-
-    #[test]
-    fn invalid_time_error_shows_how_to_write_one() {
-        assert!(parse_time("2h").is_ok());
-        assert!(parse_time("yesterday").unwrap_err().contains("2h"));
     }
 
     #[test]

@@ -21,7 +21,6 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::Subcommand;
-use jiff::Timestamp;
 
 pub(super) use self::moment::MomentArgs;
 use self::moment::{MOMENT, TimelineArgs};
@@ -29,6 +28,7 @@ pub(super) use self::process::intercept;
 use self::process::{until_signal, until_signal_with};
 pub(super) use self::recover::describe_plan;
 use super::progress::{end_progress, show_progress};
+use super::values::time;
 use super::which::ClusterAccess;
 use super::{Failure, failed, run_until_done};
 use crate::admin::remote::Named;
@@ -301,13 +301,6 @@ impl StoreAccess {
     }
 }
 
-fn time(text: &str) -> Result<Timestamp, &'static str> {
-    crate::base::util::time::parse_any(text, Timestamp::now()).ok_or(
-        "write a time of day (14:05 or 14:05:30), a date and time (2026-11-29T16:00), or how long \
-         ago (90s, 2h, 7d); times are UTC unless they have an offset, such as +01:00",
-    )
-}
-
 /// Formats the id of a timeline. Omits the number of the first timeline, since most clusters have
 /// no other.
 fn shown_timeline(id: TimelineId) -> String {
@@ -338,7 +331,7 @@ mod tests {
 
     #[test]
     fn printed_time_is_parsed_as_itself() {
-        let printed: Timestamp = "2020-11-29T16:00:07Z".parse().unwrap();
+        let printed: jiff::Timestamp = "2020-11-29T16:00:07Z".parse().unwrap();
         assert_eq!(time(&shown(printed).to_string()), Ok(printed));
     }
 }

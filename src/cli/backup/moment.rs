@@ -1,7 +1,5 @@
 //! The flags that choose one or two moments. Every flag accepts every notation of a moment.
 
-use jiff::Timestamp;
-
 use super::{STORE, time};
 use crate::base::member::ClusterId;
 use crate::base::util::moment::{Moment, TIMELINES_MAX, Target, TimelineId};
@@ -115,13 +113,12 @@ fn merge_cluster_ids(
 }
 
 fn moment(text: &str) -> Result<Moment, String> {
-    Moment::parse_with(text, |text| crate::base::util::time::parse_any(text, Timestamp::now()))
-        .ok_or_else(|| {
-            format!(
-                "{}. Or write before:INDEX, revision:NUMBER or latest",
-                time(text).err().unwrap_or_default()
-            )
-        })
+    Moment::parse_with(text, |text| time(text).ok()).ok_or_else(|| {
+        format!(
+            "{}. Or write before:INDEX, revision:NUMBER or latest",
+            time(text).err().unwrap_or_default()
+        )
+    })
 }
 
 fn earlier(text: &str) -> Result<Moment, String> {

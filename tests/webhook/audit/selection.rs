@@ -102,11 +102,7 @@ fn invalid_time_is_rejected_with_a_remedy() {
         for time in ["5x", "-2h", "-n", "tomorrow"] {
             let run = log.audit(&["list", flag, time, "audit.log"]);
             assert_eq!(run.status, 2);
-            assert!(
-                run.err.contains("write how long ago (90s, 2h, 7d)"),
-                "{flag} {time}: {}",
-                run.err
-            );
+            assert!(run.err.contains("how long ago (90s, 2h, 7d)"), "{flag} {time}: {}", run.err);
         }
     }
 }
