@@ -20,7 +20,6 @@ use crate::base::{kubernetes, lease, telemetry};
 use crate::controller;
 use crate::controller::{Controller, render};
 use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
-use crate::etcd::checks::Quantity;
 use crate::etcd::is_rfc1123_label;
 use crate::etcd::namespaces::Namespaces;
 use crate::webhook::admission::{Policy, Stored};
@@ -163,7 +162,7 @@ pub(super) struct ControllerArgs {
         env = "ETCD_WARDEN_INIT_RESOURCES",
         value_name = "SIZES",
         value_delimiter = ',',
-        value_parser = parse_resource
+        value_parser = super::values::resource
     )]
     init_resources: Vec<(String, String)>,
     /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
@@ -565,15 +564,4 @@ async fn connect(args: &ClusterArgs) -> Result<Option<Cluster>, ConnectError> {
 
 fn serve_leaf(held: &CertificateHandle, leaf: &Leaf) {
     held.serve(leaf.certificate.clone().into_bytes(), Zeroizing::new(leaf.key.as_bytes().to_vec()));
-}
-
-fn parse_resource(text: &str) -> Result<(String, String), String> {
-    match text.trim().split_once('=') {
-        Some((name @ ("cpu" | "memory"), size))
-            if Quantity::read(size).is_some_and(Quantity::is_positive) =>
-        {
-            Ok((name.to_owned(), size.to_owned()))
-        }
-        _ => Err("write cpu or memory with a quantity, such as cpu=100m,memory=64Mi".to_owned()),
-    }
 }

@@ -316,8 +316,6 @@ enum FlagConflict {
          off; what becomes of standard output is not known here"
     )]
     RequiredWithoutFile,
-    #[error("--audit-max-size 0 leaves no room for a record: give a size such as 100Mi")]
-    NoRoom,
     #[error(
         "--listen and --probes-listen are both {0}: give two ports, HTTPS and plain HTTP don't \
          share one"
@@ -472,7 +470,6 @@ fn check_flags(args: &Args) -> Result<(), FlagConflict> {
             args.stored_etcds.is_some() && args.cluster.is_available(),
             FlagConflict::StoredWithCluster,
         ),
-        (auditing.audit_max_size == 0, FlagConflict::NoRoom),
         (names_nothing(&tls.client_names), NamesNothing("--client-names").into()),
         (
             share_a_port(listening.listen, listening.probes_listen),

@@ -16,6 +16,16 @@ use crate::etcd::image::{ImageError, check_image};
 /// 256 characters.
 const WEBSITE_MAX: usize = 120;
 
+/// Minimum size of a log file in bytes: about one ordinary record.
+const LOG_BYTES_MIN: u64 = 2000;
+
+/// A smaller number without a unit was probably meant as megabytes.
+const MEGABYTE: u64 = 1_000_000;
+
+/// Maximum CPUs of the init container. A greater number was probably meant as thousandths, and
+/// would keep the pods from being scheduled.
+const INIT_CPUS_MAX: Quantity = Quantity::units(8);
+
 /// Parses an IP address with a port, such as `127.0.0.1:9443` or `[::]:9443`.
 pub(super) fn address(text: &str) -> Result<SocketAddr, &'static str> {
     text.parse().map_err(|_| {
@@ -86,11 +96,41 @@ pub(super) fn duration_up_to<const SECONDS: u64>(text: &str) -> Result<Duration,
         .ok_or_else(|| format!("write whole seconds from 0s to {SECONDS}s"))
 }
 
-/// Parses a number of bytes, such as `1048576`, `512Ki`, `100Mi` or `2Gi`.
+/// Parses the size of a log file, such as `1048576`, `512Ki`, `100Mi` or `2Gi`.
 pub(super) fn bytes(text: &str) -> Result<u64, String> {
     let whole = Quantity::read(text).and_then(Quantity::whole);
-    let bytes = whole.and_then(|bytes| u64::try_from(bytes).ok());
-    bytes.ok_or_else(|| "write a number of bytes, such as 1048576, 512Ki or 100Mi".to_owned())
+    let Some(bytes) = whole.and_then(|bytes| u64::try_from(bytes).ok()) else {
+        return Err("write a size such as 100Mi, 512Ki or 1048576".to_owned());
+    };
+
+    if bytes < LOG_BYTES_MIN {
+        return Err(format!(
+            "{bytes} bytes leave no room for a record: write a size such as 100Mi"
+        ));
+    }
+    if bytes < MEGABYTE && !text.ends_with(char::is_alphabetic) {
+        return Err("a number without a unit means bytes: add the unit, such as 100Mi".to_owned());
+    }
+    Ok(bytes)
+}
+
+/// Parses a resource of the init container, such as `cpu=100m` or `memory=64Mi`.
+pub(super) fn resource(text: &str) -> Result<(String, String), &'static str> {
+    const SYNTAX: &str = "write cpu or memory with a quantity, such as cpu=100m,memory=64Mi";
+
+    let (name, size) = text.trim().split_once('=').ok_or(SYNTAX)?;
+    let quantity = Quantity::read(size).filter(|quantity| quantity.is_positive()).ok_or(SYNTAX)?;
+    match name {
+        "cpu" if quantity > INIT_CPUS_MAX => {
+            Err("that is more than 8 CPUs: write thousandths with m, such as cpu=100m")
+        }
+        "memory" if quantity < Quantity::units(MEGABYTE.into()) => {
+            Err("that is less than a megabyte, and m is a thousandth: write a size such as \
+                 memory=64Mi")
+        }
+        "cpu" | "memory" => Ok((name.to_owned(), size.to_owned())),
+        _ => Err(SYNTAX),
+    }
 }
 
 /// Parses a limit on simultaneous items: at least one, and no more than a mistyped unit would give.
@@ -153,17 +193,31 @@ mod tests {
     }
 
     #[test]
+    fn resources_with_a_mistaken_unit_are_rejected() {
+        for text in ["cpu=100m", "cpu=0.5", "cpu=8", " memory=64Mi", "memory=67108864"] {
+            assert!(resource(text).is_ok(), "{text}");
+        }
+        for text in ["cpu=100", "cpu=64Mi", "cpu=0", "memory=64m", "memory=64", "gpu=1", "cpu"] {
+            assert!(resource(text).unwrap_err().contains("such as"), "{text}");
+        }
+    }
+
+    #[test]
     fn sizes_are_whole_quantities() {
         for (text, expected) in [
-            ("0", Some(0)),
+            ("0", None),
+            ("100", None),
+            ("4096", None),
+            ("1Ki", None),
+            ("2k", Some(2000)),
             ("1048576", Some(1024 * 1024)),
             ("512Ki", Some(512 * 1024)),
             ("100Mi", Some(100 * 1024 * 1024)),
             ("2Gi", Some(2 * 1024 * 1024 * 1024)),
-            ("+5", Some(5)),
+            ("+5M", Some(5_000_000)),
             ("18446744073709551615", Some(u64::MAX)),
             ("1G", Some(1_000_000_000)),
-            ("1.5Ki", Some(1536)),
+            ("2.5Ki", Some(2560)),
             ("100m", None),
             ("", None),
             ("Mi", None),

@@ -134,8 +134,8 @@ Collects the flags of a process, the server or the controller. A process is a ma
 {{- $forms := dict
   "SWITCH" (list `(?i)^(true|false|yes|no|on|off|[tfyn01])$` "true or false")
   "NUMBER" (list `^\d{1,9}$` "a whole number")
-  "SIZE" (list `^0*[1-9]\d*(Ki|Mi|Gi)?$` "a number of bytes above 0, such as 1048576, 512Ki or 100Mi")
-  "SIZES" (list `^(\s*(cpu|memory)=[\d.]*[1-9][\d.]*\w*\s*(,|$))+$` "cpu or memory with a quantity, such as cpu=100m,memory=64Mi")
+  "SIZE" (list `^0*([1-9]\d{6,}|([2-9]|[1-9]\d+)Ki|[1-9]\d*(Mi|Gi))$` "a size of at least 2Ki with its unit, such as 512Ki or 100Mi")
+  "SIZES" (list `^(\s*(cpu=([\d.]*[1-9][\d.]*m|0?\.\d*[1-9]\d*|[1-7](\.\d+)?|8)|memory=([\d.]*[1-9][\d.]*[MG]i?|[1-9]\d{3,}(k|Ki)|[1-9]\d{6,}))\s*(,|$))+$` "cpu or memory with a quantity, such as cpu=100m,memory=64Mi")
   "URL" (list `^https?://[^?#\s]{1,112}$` "the address of a website, such as https://docs.example/etcd-warden")
   "ADDRESS" (list `^(\[::\]|0\.0\.0\.0):[1-9]\d{0,4}$` "[::]:PORT, or 0.0.0.0:PORT on nodes without IPv6")
 -}}

@@ -78,6 +78,8 @@ rejected:
 - ['server: {flags: {max-connections: 1000001}}', [server.flags.max-connections, up to 1000000]]
 - ['server: {flags: {drain-time: 10}}', [server.flags.drain-time, with its unit]]
 - ['controller: {flags: {member-drain-time: 1m}}', [controller.flags.member-drain-time, seconds up to 30]]
+- ['controller: {flags: {init-resources: memory=64m}}', [controller.flags.init-resources, memory=64Mi]]
+- ['server: {flags: {audit-log: /a/log, audit-max-size: 100}}', [server.flags.audit-max-size, 100Mi]]
 - ['controller: {flags: {init-resources: gpu=1}}', [controller.flags.init-resources, cpu or memory]]
 - ['docsUrl: "https://docs.example/?a"', [docsUrl, address of a website]]
 

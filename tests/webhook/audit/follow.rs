@@ -52,8 +52,7 @@ impl Drop for Following {
 async fn no_record_is_missed_or_seen_twice_over_rotations() {
     let directory = tempfile::tempdir().unwrap();
     // The log rotates every few records, so it rotates several times between two reads.
-    let flags =
-        ["--audit-log", "audit.log", "--audit-max-size", "3000", "--audit-max-files", "200"];
+    let flags = ["--audit-log", "audit.log", "--audit-max-size", "3k", "--audit-max-files", "200"];
     let server = spawn(directory.path(), &flags);
     let mut client = connect(server.https, &server.ca).await;
     client.post("/validate", &review_of(-1, "first", "")).await.unwrap();

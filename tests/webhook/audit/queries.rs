@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::logs::{Logged, said};
 use crate::support::reviews::{create, etcd, update};
 
-const ROTATED: [&str; 4] = ["--audit-max-size", "2000", "--audit-max-files", "100"];
+const ROTATED: [&str; 4] = ["--audit-max-size", "2k", "--audit-max-files", "100"];
 
 /// Creates a log with twenty rejected creations, two by each of ten users, and a rejected update.
 /// The log has several files.

@@ -180,7 +180,7 @@ async fn the_log_is_rotated_under_load() {
     let certificates = tempfile::tempdir().unwrap();
     let certs_dir = certificates.path().to_str().unwrap();
     let mut server =
-        serve(&["--audit-max-size=20000", "--audit-max-files=100", "--certs-dir", certs_dir]);
+        serve(&["--audit-max-size=20k", "--audit-max-files=100", "--certs-dir", certs_dir]);
     server.ca = certificates.path().join("ca.crt");
 
     let mut client = connect(server.addresses.https, &server.ca).await;
