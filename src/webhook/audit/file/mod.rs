@@ -66,6 +66,13 @@ pub enum OpenError {
         /// The operating system's error.
         cause: io::Error,
     },
+    /// The audit log isn't UTF-8, so records that are appended to it couldn't be read.
+    #[error("the audit log {path} isn't UTF-8: convert it, move it away, or give another with \
+             --audit-log", path = .path.display())]
+    Encoding {
+        /// The audit log.
+        path: PathBuf,
+    },
     /// Another server has locked the audit log.
     #[error("the audit log {path} is in use by another server (lock file {lock}): give each its \
              own with --audit-log", path = .path.display(), lock = .lock.display())]
@@ -110,7 +117,10 @@ fn open(
 
     let file = directory.open(path).map_err(unusable)?;
     let lock = lock(path)?;
-    end_last_line(path, &file).map_err(unusable)?;
+    end_last_line(path, &file).map_err(|cause| match cause.kind() {
+        io::ErrorKind::InvalidData => OpenError::Encoding { path: path.to_owned() },
+        _ => unusable(cause),
+    })?;
 
     // A link may lead to another volume, where the rotated files belong too.
     let target = if path.is_symlink() { path.canonicalize() } else { Ok(path.to_owned()) };
@@ -134,9 +144,27 @@ fn lock(path: &Path) -> Result<LogLock, OpenError> {
     })
 }
 
+/// Fails if a file begins like UTF-16, UTF-32 or compressed data.
+fn check_encoding(file: &File) -> io::Result<()> {
+    let mut buffer = [0; 4];
+    let length = file.read_at(&mut buffer, 0)?;
+    let start = buffer.get(..length).unwrap_or_default();
+
+    // Only zeros are no encoding: a power failure can leave them.
+    let is_wide = start.contains(&0) && start.iter().any(|byte| *byte != 0);
+    let is_invalid = str::from_utf8(start).is_err_and(|error| error.error_len().is_some());
+    if is_wide || is_invalid {
+        let why = "the file isn't UTF-8: convert it, or move it away";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+    }
+    Ok(())
+}
+
 /// Ends a last line without a newline. If it is the beginning of a record, it is removed: the server
 /// stopped in the middle of that line, so no client got that answer.
 fn end_last_line(path: &Path, mut file: &File) -> io::Result<()> {
+    check_encoding(file)?;
+
     let length = file.metadata()?.len();
     let whole = after_last_newline(file, length)?;
     if whole == length {
@@ -248,11 +276,14 @@ impl<D: RotationSteps> Medium for LogFile<D> {
             self.reopen()?;
         } else if self.is_rotating || !fits(&open, bytes, self.rotation.max_bytes) {
             if let Err(error) = self.rotate() {
+                check_encoding(&self.file)?;
                 return self.append_despite(&error, bytes).map(|()| false);
             }
             is_rotated = true;
         }
 
+        // An editor may have saved the open file in another encoding.
+        check_encoding(&self.file)?;
         self.counters.set_rotation_failure(None);
         Ok(is_rotated)
     }

@@ -51,6 +51,28 @@ fn open_removes_torn_last_line() {
 }
 
 #[test]
+fn log_in_another_encoding_stays_untouched() {
+    for found in [&b"\xff\xfe{\0}\0"[..], b"\xfe\xff\0{\0}", b"{\0}\0\n\0", b"\x1f\x8b\x08\x08"] {
+        let (_directory, path) = in_directory();
+        fs::write(&path, found).unwrap();
+        assert!(matches!(open(&path, ROTATION), Err(OpenError::Encoding { .. })), "{found:?}");
+        assert_eq!(fs::read(&path).unwrap(), found);
+    }
+}
+
+#[test]
+fn open_log_takes_records_only_while_it_is_utf8() {
+    let (_directory, path) = in_directory();
+    let mut log = open(&path, Rotation { max_bytes: 100, ..ROTATION }).unwrap();
+    fs::write(&path, b"\xff\xfe{\0}\0").unwrap();
+    assert!(log.prepare(2).unwrap_err().to_string().contains("isn't UTF-8"));
+
+    fs::write(&path, "\u{feff}ä\n").unwrap();
+    append(&mut log, "b\n");
+    assert_eq!(text(&path), "\u{feff}ä\nb\n");
+}
+
+#[test]
 fn full_file_is_rotated_and_oldest_deleted() {
     let (_directory, path) = in_directory();
     let mut log = open(&path, ROTATION).unwrap();
