@@ -153,7 +153,7 @@ struct ListenArgs {
         value_parser = duration
     )]
     drain_time: Option<Duration>,
-    /// At shutdown, after that: how long to wait for requests that are being answered
+    /// At shutdown, after that: how long to wait for open requests and their audit records
     #[arg(
         long,
         env = "ETCD_WARDEN_SHUTDOWN_GRACE",

@@ -2,9 +2,9 @@
 //!
 //! After the shutdown signal the server isn't ready. It keeps serving for `--drain-time`, and
 //! closes each connection after its next answer. Then it stops accepting connections, waits up to
-//! 20 s for handshakes and first requests, answers the remaining requests, and waits 1 s for the
-//! audit log. The exit status is 1 if those requests take longer than `--shutdown-grace`, or if
-//! records are lost.
+//! 20 s for handshakes and first requests, and answers the remaining requests. It waits for the
+//! audit log until `--shutdown-grace` ends, and at least 1 s. The exit status is 1 if those
+//! requests take longer than `--shutdown-grace`, or if records are lost.
 
 use std::io;
 use std::pin::pin;
@@ -82,13 +82,26 @@ impl Server {
             limits: self.config.limits,
         };
 
+        let allowed = drain.closing_time.saturating_add(drain.grace);
+        let mut began = None;
+        let drained = async {
+            drain.draining.cancelled().await;
+            began = Some(tokio::time::Instant::now());
+            drain.run().await
+        };
+
         let watched = spawn_attached(std::mem::take(&mut self.attached), shutdown.clone());
         let mut tasks = self.spawn(handle);
-        let ended = supervise(&mut tasks, shutdown.draining(), drain.run()).await;
+        let ended = supervise(&mut tasks, shutdown.draining(), drained).await;
         shutdown.drain();
 
         let attached = finish_attached(watched).await;
-        let written = finish_audit(&mut tasks, audit_log.as_deref()).await;
+        // A slow reader of the audit log gets the time that the requests have left over.
+        let left = match began {
+            Some(began) if ended.is_ok() => allowed.saturating_sub(began.elapsed()),
+            _ => Duration::ZERO,
+        };
+        let written = finish_audit(&mut tasks, audit_log.as_deref(), left.max(AUDIT_WAIT)).await;
         if let Err(error) = &written
             && (ended.is_err() || attached.is_err())
         {
@@ -322,8 +335,12 @@ async fn wait_for_thread(thread: oneshot::Receiver<()>) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits briefly for the last audit records, then gives up: the responses were sent long ago.
-async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) -> Result<(), RunError> {
+/// Waits up to `wait` for the last audit records. An exit in the middle of a write tears one.
+async fn finish_audit(
+    tasks: &mut Tasks,
+    audit_log: Option<&AuditLog>,
+    wait: Duration,
+) -> Result<(), RunError> {
     let Some(audit_log) = audit_log else { return Ok(()) };
     audit_log.close();
     let written = async {
@@ -334,7 +351,7 @@ async fn finish_audit(tasks: &mut Tasks, audit_log: Option<&AuditLog>) -> Result
         }
     };
 
-    if timeout(AUDIT_WAIT, written).await.is_err() {
+    if timeout(wait, written).await.is_err() {
         tracing::error!("the audit log did not take its last records in time");
     }
     match audit_log.unwritten() {

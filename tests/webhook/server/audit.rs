@@ -246,10 +246,7 @@ async fn records_and_log_lines_stay_whole_in_one_slow_pipe() {
     let server = Process { child, https, probes: https, ca: directory.path().join("certs/ca.crt") };
     let reading = std::thread::spawn(move || lines.collect::<Vec<_>>());
 
-    let mut object = crate::support::reviews::etcd();
-    object["spec"]["replicas"] = serde_json::json!(-1);
-    object["spec"]["labels"] = (0..2000).map(|key| (format!("{key:040}"), "value")).collect();
-    let review = crate::support::reviews::create(&object).to_string();
+    let review = long_rejection();
     let send = |_| post(server.https, &server.ca, "/validate", &review);
     futures_util::future::join_all((0..REVIEWS).map(send)).await;
     server.signal(rustix::process::Signal::TERM);
@@ -259,6 +256,54 @@ async fn records_and_log_lines_stay_whole_in_one_slow_pipe() {
     let (whole, others): (Vec<_>, Vec<_>) = lines.iter().partition(is_json);
     assert_eq!(others.iter().filter(|line| line.contains("value")).count(), 0);
     assert_eq!(whole.iter().filter(|line| line.starts_with(r#"{"time":"#)).count(), REVIEWS);
+}
+
+/// Starts a server whose audit log is `stdout`. Returns it with its log up to "listening", and the
+/// rest of that log.
+fn spawn_with_stdout(
+    directory: &std::path::Path,
+    stdout: impl Into<std::process::Stdio>,
+) -> (Process, String, impl Iterator<Item = String>) {
+    let (reader, writer) = std::io::pipe().unwrap();
+    let child = command(directory)
+        .args(["--listen=127.0.0.1:0", "--probes-listen=127.0.0.1:0", "--log-format=json"])
+        .stdout(stdout)
+        .stderr(writer)
+        .spawn()
+        .unwrap();
+
+    let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
+    let mut log = String::new();
+    let listening = lines.find(|line| {
+        log.push_str(line);
+        line.contains(r#""listening""#)
+    });
+    let https = records(&listening.unwrap())[0]["https"].as_str().unwrap().parse().unwrap();
+    (Process { child, https, probes: https, ca: directory.join("certs/ca.crt") }, log, lines)
+}
+
+/// Returns a rejected review whose record is longer than a pipe's 64 KiB.
+fn long_rejection() -> String {
+    let mut object = crate::support::reviews::etcd();
+    object["spec"]["replicas"] = serde_json::json!(-1);
+    object["spec"]["labels"] = (0..2000).map(|key| (format!("{key:040}"), "value")).collect();
+    crate::support::reviews::create(&object).to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn exit_waits_for_a_late_reader_of_the_records() {
+    let directory = tempfile::tempdir().unwrap();
+    let (reader, writer) = std::io::pipe().unwrap();
+    let (mut server, _, _log) = spawn_with_stdout(directory.path(), writer);
+    let mut client = connect(server.https, &server.ca).await;
+    client.post("/validate", &long_rejection()).await.unwrap();
+    drop(client);
+    server.signal(rustix::process::Signal::TERM);
+
+    // The reader is late on purpose: by more than the second for which a response waits.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(records(&std::io::read_to_string(reader).unwrap()).len(), 1);
+    assert!(server.status().success());
 }
 
 /// Pauses before each read.
