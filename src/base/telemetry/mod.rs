@@ -16,7 +16,7 @@ use tracing_subscriber::{EnvFilter, fmt};
 
 use queue::Queue;
 use shared::StandardError;
-pub(crate) use shared::{is_standard_error, write_undivided};
+pub(crate) use shared::{is_standard_error, write_blocking, write_undivided};
 
 /// How long the process waits for unwritten lines before exiting.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

@@ -19,8 +19,14 @@ pub(crate) fn is_standard_error(file: &File) -> bool {
 
 /// Writes to the file behind standard error, without another thread's write in between. Writes only
 /// a part of the bytes if the file fails.
-pub(crate) fn write_undivided(mut file: &File, bytes: &[u8]) -> io::Result<usize> {
+pub(crate) fn write_undivided(file: &File, bytes: &[u8]) -> io::Result<usize> {
     let _writing = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
+    write_blocking(file, bytes)
+}
+
+/// Writes to a file, and waits for room even if the file is non-blocking. Writes only a part of the
+/// bytes if the file fails.
+pub(crate) fn write_blocking(mut file: &File, bytes: &[u8]) -> io::Result<usize> {
     let mut written = 0;
     while let Some(rest @ [_, ..]) = bytes.get(written..) {
         match file.write(rest) {

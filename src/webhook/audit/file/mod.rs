@@ -321,7 +321,7 @@ impl Medium for AppendOnly {
         if self.is_shared {
             return telemetry::write_undivided(&self.file, bytes);
         }
-        self.file.write(bytes)
+        telemetry::write_blocking(&self.file, bytes)
     }
 
     fn take_back(&mut self, _: usize) -> io::Result<bool> {

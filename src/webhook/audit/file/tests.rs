@@ -294,6 +294,19 @@ fn moved_or_deleted_file_is_reopened() {
 }
 
 #[test]
+fn non_blocking_pipe_gets_a_long_line_whole() {
+    let (reader, writer) = io::pipe().unwrap();
+    rustix::io::ioctl_fionbio(&writer, true).unwrap();
+    let reading = std::thread::spawn(move || io::read_to_string(reader).unwrap());
+
+    let line = "x".repeat(1 << 20);
+    let mut pipe = AppendOnly::new(File::from(std::os::fd::OwnedFd::from(writer)));
+    assert_eq!(pipe.write(line.as_bytes()).unwrap(), line.len());
+    drop(pipe);
+    assert_eq!(reading.join().unwrap().len(), line.len());
+}
+
+#[test]
 fn open_of_locked_file_fails() {
     let (_directory, path) = in_directory();
     let _first = open(&path, ROTATION).unwrap();
