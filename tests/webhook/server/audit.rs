@@ -306,6 +306,13 @@ async fn exit_waits_for_a_late_reader_of_the_records() {
     assert!(server.status().success());
 }
 
+#[test]
+fn discarded_standard_output_is_warned_of() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_server, log, _) = spawn_with_stdout(directory.path(), std::process::Stdio::null());
+    assert!(log.contains("audit records are lost"), "{log}");
+}
+
 /// Pauses before each read.
 struct Slow<R>(R);
 

@@ -99,7 +99,18 @@ impl Target {
 fn open_stdout() -> Result<Box<dyn Medium>, OpenError> {
     let unusable = |cause| OpenError::Unusable { path: "-".into(), cause };
     let stdout = io::stdout().as_fd().try_clone_to_owned().map_err(unusable)?;
-    Ok(Box::new(AppendOnly::new(File::from(stdout))))
+    let stdout = File::from(stdout);
+
+    // Rust's runtime replaces a closed standard output with /dev/null.
+    if let (Ok(open), Ok(null)) = (stdout.metadata(), fs::metadata("/dev/null"))
+        && open.rdev() == null.rdev()
+    {
+        tracing::warn!(
+            "audit records are lost, since standard output is closed or /dev/null: give a file \
+             with --audit-log, or set --audit off"
+        );
+    }
+    Ok(Box::new(AppendOnly::new(stdout)))
 }
 
 fn open(
