@@ -34,6 +34,10 @@ impl Signals {
     /// Listens like [`Self::listen`], and lets the process survive SIGHUP. That signal only counts
     /// if the terminal has closed.
     pub(crate) fn listen_as_daemon() -> io::Result<Self> {
+        // Beyond `ulimit -f`, a write then fails as on a full disk, and doesn't kill the process.
+        // The handler outlives its listener.
+        drop(signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
+
         let hangup = Hangup {
             signal: signal(SignalKind::hangup())?,
             has_terminal: uses_terminal() && has_controlling_terminal(),

@@ -65,6 +65,15 @@ async fn sighup_of_a_log_rotation_is_survived() {
     answers_and_ends(server).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn sigxfsz_of_a_file_size_limit_is_survived() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = File::create(directory.path().join("log")).unwrap();
+    let server = spawn_with_log(directory.path(), log, &["--drain-time", "0s"]);
+    server.signal(Signal::XFSZ);
+    answers_and_ends(server).await;
+}
+
 /// A command that fails has the same exit status if it can't print the reason.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
