@@ -1,4 +1,4 @@
-//! Tests that the manifests, the manual and the test beds name the releases of etcd that stand in
+//! Tests that the manifests, the manual and the test beds name the releases of etcd that are in
 //! `src/etcd/release.rs`.
 
 use std::fs;
