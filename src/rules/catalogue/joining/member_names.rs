@@ -63,7 +63,8 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, settings: &Settings, report
     }
 }
 
-/// Warns of the only source member that is called `default`. Two break `bootstrap-member-name-unique`.
+/// Warns of the only source member that is called `default`. A second one is a duplicate, which
+/// another rule rejects.
 pub(super) fn bootstrap_member_name_default(view: &View<'_>, warnings: &mut WarningCollector) {
     let mut named = source_names(view).filter(|(_, name)| *name == "default");
     let (Some((index, _)), None) = (named.next(), named.next()) else { return };
