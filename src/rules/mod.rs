@@ -47,8 +47,8 @@ pub use verdict::{Verdict, Violation, Warning, validate};
 pub(crate) use catalogue::{
     ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, Block, CANONICAL_URL, Check, DRUID_PREFIX,
     MORE_WARNINGS, NOT_VALIDATED, ORPHAN_DELETE, Page, REVIEW_INCOMPLETE, REVIEW_TYPO, RULES,
-    SCALE_UNCHECKED, Section, TYPE, WARNINGS, WITHOUT_LEVEL, WarningCheck, bare_keys, entries, ids,
-    no_controller, not_allowed, overlapping_prefix,
+    SCALE_UNCHECKED, SHARED_CLUSTER, Section, TYPE, WARNINGS, WITHOUT_LEVEL, WarningCheck,
+    bare_keys, entries, ids, no_controller, not_allowed, overlapping_prefix,
 };
 pub(crate) use common::types::wrong_type;
 pub(crate) use engine::{Setting, find, find_overrides, list_enforcers, still_enforced};

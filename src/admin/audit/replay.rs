@@ -7,8 +7,11 @@ use serde_json::{Value, json};
 
 use crate::admin::audit::query::{Entry, Evidence};
 use crate::base::util::tree::Tree;
+use crate::etcd::Operator;
 use crate::etcd::raw::at;
-use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, ORPHAN_DELETE, RuleLevel};
+use crate::rules::{
+    BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, ORPHAN_DELETE, RuleLevel, SHARED_CLUSTER,
+};
 use crate::webhook::admission::{EtcdRequest, Policy, Unchecked, check_review, rejecting_rules};
 use crate::webhook::audit::{
     Decision, RecordedLevels, Redacted, Stage, is_removed_within, restored,
@@ -131,6 +134,13 @@ pub(crate) fn decide_again(
 
     let may_reject =
         |rule: &str| levels.changed(rule).is_none_or(|level| level == RuleLevel::Reject);
+
+    // Under etcd-druid, only the other stored Etcds show that one of them has joined this one.
+    let needs_others =
+        |&(rule, _): &(&str, &str)| SHARED_CLUSTER.contains(&rule) && may_reject(rule);
+    if policy.rules.operator() == Operator::Druid && then.difference(&now).any(needs_others) {
+        return Ok(Replayed::NotValidated(Missing::OtherEtcd));
+    }
 
     for violated @ &(rule, field) in then.symmetric_difference(&now) {
         let is_undecided = if rule == BARE_KEY {

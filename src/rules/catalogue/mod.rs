@@ -24,6 +24,9 @@ pub(crate) use row::{WarningCheck, WarningRule};
 pub(crate) const TYPE: &str = "type";
 /// Id of the rule about two Etcds.
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
+/// The rules that read the other Etcds of a shared cluster.
+pub(crate) const SHARED_CLUSTER: [&str; 3] =
+    ["joined-delete", "joined-hibernate", "joined-scale-in"];
 /// The rule that reads the options of a deletion.
 pub(crate) const ORPHAN_DELETE: &str = "orphan-delete";
 /// The rule about edits that etcd-druid's CRD rejects during a scale operation.
