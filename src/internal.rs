@@ -23,7 +23,8 @@ pub mod audit {
 
 pub mod backup {
     pub use crate::backup::cipher::{NoKey, Opener};
-    pub use crate::backup::object::{Note, Object, Part};
+    pub use crate::backup::note::Note;
+    pub use crate::backup::object::{Object, Part};
     pub use crate::backup::part::PartContent;
     pub use crate::backup::snapshot::{Check, Metadata};
     pub use crate::backup::tools::Tools;

@@ -8,15 +8,16 @@ use prost::Message as _;
 
 use super::cursor::prefetch;
 use super::error::RecoveryError;
-use super::history::{History, TimelineId};
 use super::object::Part;
 use super::part::PartContent;
 use super::replay::parse_part;
 use super::request::Description;
 use super::store::Store;
+use super::timeline::Timeline;
 use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::walpb::operation::Request as Operation;
 use crate::base::pb::walpb::{Entry, Request};
+use crate::base::util::moment::TimelineId;
 
 /// How much of the WAL one call reads, in stored bytes.
 const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -134,18 +135,18 @@ impl Counter {
     pub(crate) async fn count(
         &mut self,
         store: &Store,
-        histories: &[&History],
+        timelines: &[&Timeline],
         steps: Steps,
     ) -> Result<Activity, RecoveryError> {
         let mut activity = Activity::default();
         let mut budget = READ_BYTES_MAX;
         let until = steps.from + steps.length * steps.count;
-        for history in histories {
+        for timeline in timelines {
             // Two members may have uploaded the same entries.
             let mut last = 0;
             let mut began = i64::MIN;
             let mut parts = Vec::new();
-            for part in &history.timeline.parts {
+            for part in &timeline.parts {
                 if part.last > last
                     && part.first <= part.last
                     && part.until.as_millisecond() >= steps.from
@@ -153,7 +154,7 @@ impl Counter {
                 {
                     parts.push((
                         part,
-                        (format!("{}/{}", store.location(), part.name(history.directory())), last),
+                        (format!("{}/{}", store.location(), part.name(timeline.directory())), last),
                     ));
                 }
                 last = last.max(part.last);
@@ -165,7 +166,7 @@ impl Counter {
             missing.retain(|(part, _)| {
                 let is_read = budget > 0;
                 budget = budget.saturating_sub(
-                    history
+                    timeline
                         .sizes
                         .get(part)
                         .copied()
@@ -175,9 +176,9 @@ impl Counter {
                 is_read
             });
 
-            let mut fetched = prefetch(store, history, missing.iter().map(|(part, _)| *part));
+            let mut fetched = prefetch(store, timeline, missing.iter().map(|(part, _)| *part));
             for (part, name) in missing {
-                let content = parse_part(history.directory(), part, &fetched.next().await?);
+                let content = parse_part(timeline.directory(), part, &fetched.next().await?);
                 let counts = content
                     .map(|content| count(part, &content, name.1))
                     .map_err(|error| error.to_string());
@@ -189,7 +190,7 @@ impl Counter {
                 match self.parts.get(name) {
                     None => activity.uncounted += 1,
                     Some(Err(damage)) => activity.damaged.push(damage.clone()),
-                    Some(Ok(counts)) => activity.add(history.id, counts, steps),
+                    Some(Ok(counts)) => activity.add(timeline.id, counts, steps),
                 }
             }
         }
@@ -218,17 +219,17 @@ impl Activity {
 /// Visits the key of each write and deletion that was requested after a time.
 pub(crate) async fn visit_writes(
     store: &Store,
-    history: &History,
+    timeline: &Timeline,
     since: Timestamp,
     mut visit: impl FnMut(&[u8]),
 ) -> Result<(), RecoveryError> {
-    let parts = || history.timeline.parts.iter().filter(|part| part.until > since);
-    let mut fetched = prefetch(store, history, parts());
+    let parts = || timeline.parts.iter().filter(|part| part.until > since);
+    let mut fetched = prefetch(store, timeline, parts());
 
     // Two members may have uploaded the same entries.
     let mut last = 0;
     for part in parts() {
-        let content = parse_part(history.directory(), part, &fetched.next().await?)?;
+        let content = parse_part(timeline.directory(), part, &fetched.next().await?)?;
         last = content
             .marks()
             .filter(|mark| mark.time <= since.as_millisecond())

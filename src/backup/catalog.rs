@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::history::{History, TimelineId};
-use super::label::Label;
-use super::object::{Full, OWN, Object, Part, SNAPSHOTS};
+use super::note::Note;
+use super::object::{Full, OWN, Object, SNAPSHOTS};
 use super::store::{Store, StoreError};
-use super::timeline::{Timeline, timelines};
+use super::stored_notes;
+use super::timeline::Timeline;
 use crate::base::member::ClusterId;
+use crate::base::util::moment::TimelineId;
 
 /// The backups in a store.
 #[derive(Clone, Debug, Default)]
@@ -15,7 +16,7 @@ pub(crate) struct Catalog {
     /// The store, for messages.
     pub(super) store: String,
     /// The timelines, ordered by the time of their newest backup.
-    pub(crate) histories: Vec<History>,
+    pub(crate) timelines: Vec<Timeline>,
     /// Names and sizes of the full snapshots, and of etcd-backup-restore's objects in the same
     /// directory.
     pub(super) snapshots: BTreeMap<String, u64>,
@@ -24,9 +25,8 @@ pub(crate) struct Catalog {
 /// Collects object names one by one, since a list of all names can be large.
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
-    objects: Vec<Object>,
-    labels: BTreeMap<ClusterId, Vec<Label>>,
-    sizes: BTreeMap<ClusterId, BTreeMap<Part, u64>>,
+    /// The objects of each directory, with their sizes.
+    objects: BTreeMap<ClusterId, Vec<(Object, u64)>>,
     snapshots: BTreeMap<String, u64>,
 }
 
@@ -34,12 +34,7 @@ impl Listing {
     /// Adds an object, with its size in bytes.
     pub(crate) fn add(&mut self, name: &str, size: u64) {
         if let Some(object) = Object::parse(name) {
-            if let Object::Part(id, part) = object {
-                self.sizes.entry(id).or_default().insert(part, size);
-            }
-            self.objects.push(object);
-        } else if let Some((id, label)) = Label::parse(name) {
-            self.labels.entry(id).or_default().push(label);
+            self.objects.entry(object.directory()).or_default().push((object, size));
         } else if name.starts_with(SNAPSHOTS) {
             self.snapshots.insert(name.to_owned(), size);
         }
@@ -47,32 +42,20 @@ impl Listing {
 
     fn lacks_snapshot(&self) -> bool {
         let is_missing = |full: &Full| !self.snapshots.contains_key(&full.snapshot_name());
-        self.objects
-            .iter()
-            .any(|object| matches!(object, Object::Full(_, full) if is_missing(full)))
+        let mut objects = self.objects.values().flatten();
+        objects.any(|(object, _)| matches!(object, Object::Full(_, full) if is_missing(full)))
     }
 
     /// Sorts the objects by timeline.
     pub(crate) fn finish(self, store: String) -> Catalog {
-        let Self { objects, mut labels, mut sizes, snapshots } = self;
-        let mut found = timelines(objects);
-        let is_new = |id: &&ClusterId| found.iter().all(|timeline| timeline.cluster != **id);
-        let only_labelled: Vec<ClusterId> = labels.keys().filter(is_new).copied().collect();
-        found.extend(only_labelled.into_iter().map(Timeline::empty));
+        let Self { objects, snapshots } = self;
+        let exists = |full: &Full| snapshots.contains_key(&full.snapshot_name());
+        let mut timelines: Vec<Timeline> =
+            objects.into_iter().map(|(id, objects)| Timeline::new(id, objects, exists)).collect();
 
-        let mut histories = Vec::new();
-        for timeline in found {
-            let id = timeline.cluster;
-            let labels = labels.remove(&id).unwrap_or_default();
-            let mut history = History::new(timeline, labels, |full| {
-                snapshots.contains_key(&full.snapshot_name())
-            });
-            history.sizes = sizes.remove(&id).unwrap_or_default();
-            histories.push(history);
-        }
-
-        histories.sort_by_cached_key(|history| (history.end(), history.id.number));
-        Catalog { store, histories, snapshots }
+        timelines.sort_by_cached_key(|timeline| (timeline.end(), timeline.id.number));
+        stored_notes::translate(&mut timelines);
+        Catalog { store, timelines, snapshots }
     }
 }
 
@@ -98,41 +81,39 @@ impl Catalog {
 
     /// Returns the timelines with backups that an id selects: one timeline, or all timelines of a
     /// cluster. Without an id, returns all.
-    pub(crate) fn select(&self, id: Option<ClusterId>) -> Vec<&History> {
-        let all = || self.histories.iter().filter(|history| history.end().is_some());
+    pub(crate) fn select(&self, id: Option<ClusterId>) -> Vec<&Timeline> {
+        let all = || self.timelines.iter().filter(|timeline| timeline.has_backups());
         let Some(id) = id else { return all().collect() };
-        match all().find(|history| history.id.selector() == id) {
-            Some(history) => vec![history],
+        match all().find(|timeline| timeline.id.selector() == id) {
+            Some(timeline) => vec![timeline],
             None => all()
-                .filter(|history| TimelineId::for_directory(id, history.directory()).is_some())
+                .filter(|timeline| TimelineId::for_directory(id, timeline.directory()).is_some())
                 .collect(),
         }
     }
 
-    /// Returns the newest timeline that `history` hides, if `history` is of a new, empty cluster.
-    pub(crate) fn overshadowed_by(&self, history: &History) -> Option<&History> {
-        self.histories.iter().rfind(|other| history.overshadows(other))
-    }
-
     /// Returns the timeline in a directory.
-    pub(crate) fn find(&self, directory: ClusterId) -> Option<&History> {
-        self.histories.iter().find(|history| history.directory() == directory)
+    pub(crate) fn find(&self, directory: ClusterId) -> Option<&Timeline> {
+        self.timelines.iter().find(|timeline| timeline.directory() == directory)
     }
 
-    /// Returns the timeline of a cluster with the highest number, which may have no objects yet.
-    pub(super) fn current(&self, cluster: ClusterId) -> TimelineId {
-        let ids = self
-            .histories
-            .iter()
-            .filter_map(|history| TimelineId::for_directory(cluster, history.directory()));
-        ids.max_by_key(|id| id.number).unwrap_or(TimelineId { cluster, number: 1 })
+    /// Returns the timeline that a new history of a cluster gets. The number of an expired timeline
+    /// isn't used again while a note names it.
+    pub(crate) fn next_timeline(&self, cluster: ClusterId) -> TimelineId {
+        let with_backups = self.select(None).into_iter().map(Timeline::directory);
+        let notes = self.timelines.iter().flat_map(|timeline| &timeline.notes);
+        let named = notes.filter_map(Note::replacement).map(|replacement| replacement.directory);
+
+        let used =
+            with_backups.chain(named).filter_map(|it| TimelineId::for_directory(cluster, it));
+        TimelineId { cluster, number: used.map(|id| id.number).max().unwrap_or_default() + 1 }
     }
 
     /// Returns the names in the snapshot directory that no timeline describes. These objects are
     /// etcd-backup-restore's.
     pub(crate) fn foreign(&self) -> Vec<String> {
         let mut foreign = self.snapshots.clone();
-        for full in self.histories.iter().flat_map(History::described) {
+        for full in self.timelines.iter().flat_map(Timeline::described) {
             foreign.remove(&full.snapshot_name());
         }
         foreign.into_keys().collect()
@@ -141,9 +122,9 @@ impl Catalog {
     /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on.
     /// Includes our snapshots, except imported ones.
     pub(super) fn not_imported(&self) -> Vec<String> {
-        let imports = self.histories.iter().filter(|history| history.is_imported());
+        let imports = self.timelines.iter().filter(|timeline| timeline.is_imported());
         let imported: Vec<String> =
-            imports.flat_map(History::described).map(Full::snapshot_name).collect();
+            imports.flat_map(Timeline::described).map(Full::snapshot_name).collect();
         self.snapshots.keys().filter(|name| !imported.contains(name)).cloned().collect()
     }
 

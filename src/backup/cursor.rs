@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::error::RecoveryError;
-use super::history::History;
 use super::marks::revisions_at;
 use super::object::{Full, Part};
 use super::part::PartError;
@@ -15,12 +14,13 @@ use super::replica::Replica;
 use super::request::{is_compaction, is_replayed, is_v2_write};
 use super::snapshot::Fingerprint;
 use super::store::{AHEAD, Prefetch, Store};
-use super::timeline::Target;
+use super::timeline::Timeline;
 use super::tools::Tools;
 use crate::backup::data_dir::database;
 use crate::base::pb::backuppb::Mark;
 use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::walpb::Entry;
+use crate::base::util::moment::Target;
 use crate::etcd_client::endpoint::KeyHash;
 
 /// A database in the scratch directory. etcd is started on the database with the first request.
@@ -109,20 +109,20 @@ impl<'r> ScratchDatabase<'r> {
 /// Starts to fetch parts of a timeline.
 pub(crate) fn prefetch<'p>(
     store: &Store,
-    history: &History,
+    timeline: &Timeline,
     parts: impl IntoIterator<Item = &'p Part>,
 ) -> Prefetch {
     // A part of unknown size is fetched alone.
-    let size = |part: &Part| history.sizes.get(part).copied().unwrap_or(AHEAD);
+    let size = |part: &Part| timeline.sizes.get(part).copied().unwrap_or(AHEAD);
     Prefetch::start(
         store,
-        parts.into_iter().map(|part| (part.name(history.directory()), size(part))),
+        parts.into_iter().map(|part| (part.name(timeline.directory()), size(part))),
     )
 }
 
 /// Returns the parts with the entries from after a snapshot up to `last`.
-pub(crate) fn parts_until(history: &History, full: &Full, last: Option<u64>) -> Vec<Part> {
-    let mut parts = history.timeline.chain(full);
+pub(crate) fn parts_until(timeline: &Timeline, full: &Full, last: Option<u64>) -> Vec<Part> {
+    let mut parts = timeline.chain(full);
     parts.retain(|part| {
         part.first <= part.last
             && part.last > full.at_least
@@ -142,10 +142,15 @@ pub(super) struct Wal {
 
 impl Wal {
     /// Starts to fetch. `last` is the last entry that will be needed, if known.
-    pub(super) fn fetch(store: &Store, history: &History, full: &Full, last: Option<u64>) -> Self {
-        let parts = parts_until(history, full, last);
-        let last = last.unwrap_or_else(|| history.reach(full).last);
-        Self { last, fetched: prefetch(store, history, &parts), parts: parts.into() }
+    pub(super) fn fetch(
+        store: &Store,
+        timeline: &Timeline,
+        full: &Full,
+        last: Option<u64>,
+    ) -> Self {
+        let parts = parts_until(timeline, full, last);
+        let last = last.unwrap_or_else(|| timeline.reach(full).last);
+        Self { last, fetched: prefetch(store, timeline, &parts), parts: parts.into() }
     }
 }
 

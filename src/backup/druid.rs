@@ -17,10 +17,10 @@ use prost::Message as _;
 use serde::{Deserialize, Deserializer};
 
 use super::compression::Decoder;
-use super::timeline::Target;
 use crate::base::pb::walpb::{
     Authentication, DeleteRange, LeaseGrant, Operation, Put, Request, Txn, UserHeader, operation,
 };
+use crate::base::util::moment::Target;
 
 /// TTL in seconds of a lease that the full snapshot doesn't contain. This is the TTL of Kubernetes'
 /// events, which use most leases.

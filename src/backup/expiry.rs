@@ -5,10 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use super::label::Label;
+use super::note::Note;
 use super::object::Object;
 use super::store::{Remaining, Store, StoreError};
-use crate::base::member::ClusterId;
 
 /// Expired objects that are still in the store.
 #[derive(Debug, thiserror::Error)]
@@ -26,59 +25,48 @@ enum Stage {
     Snapshots,
     Parts,
     Notes,
-    Labels,
-    /// This label lets the other objects of its timeline expire.
-    Replaced,
+    /// These notes say what the other objects are, and which timeline replaces which.
+    Lineage,
 }
 
 impl Stage {
     fn from_name(name: &str) -> Self {
-        match (Object::parse(name), Label::parse(name)) {
-            (Some(Object::Full(..)), _) => Self::Descriptions,
-            (Some(Object::Part(..)), _) => Self::Parts,
-            (Some(Object::Note(..)), _) => Self::Notes,
-            (None, Some((_, Label::Replaced(_)))) => Self::Replaced,
-            (None, Some(_)) => Self::Labels,
-            (None, None) => Self::Snapshots,
+        match Object::parse(name) {
+            Some(Object::Full(..)) => Self::Descriptions,
+            None => Self::Snapshots,
+            Some(Object::Part(..)) => Self::Parts,
+            Some(Object::Note(_, note)) => match note {
+                Note::Unmarked(_)
+                | Note::Hash(_)
+                | Note::FullWanted(_)
+                | Note::Ended(_)
+                | Note::Leads(_)
+                | Note::Verified { .. } => Self::Notes,
+                Note::TimelineOf(_)
+                | Note::Imported
+                | Note::Member(_)
+                | Note::Parent(_)
+                | Note::Replaces(_)
+                | Note::Retires(_)
+                | Note::Kept(_)
+                | Note::Stored(..) => Self::Lineage,
+            },
         }
     }
 }
 
-/// The expired objects and labels that stay.
-struct Staying {
-    objects: Vec<Object>,
-    labels: Vec<(ClusterId, Label)>,
-}
-
-impl Staying {
-    fn from_names(names: &[String]) -> Self {
-        Self {
-            objects: names.iter().filter_map(|name| Object::parse(name)).collect(),
-            labels: names.iter().filter_map(|name| Label::parse(name)).collect(),
+/// Whether an expired object that stays would be misread without the object of this name.
+fn needs(staying: &Object, name: &str) -> bool {
+    match (Object::parse(name), staying) {
+        (None, _) => describes(staying, name),
+        (Some(Object::Note(id, Note::Unmarked(unmarked))), Object::Part(of, part)) => {
+            *of == id && part.first <= unmarked.after
         }
-    }
-
-    /// Whether something that stays would be misread without this object.
-    fn needs(&self, name: &str) -> bool {
-        let mut objects = self.objects.iter();
-        let Some((id, label)) = Label::parse(name) else {
-            return Stage::from_name(name) == Stage::Snapshots
-                && objects.any(|object| describes(object, name));
-        };
-
-        match label {
-            Label::Hash(_) => false,
-            Label::Unmarked(unmarked) => objects.any(|object| {
-                matches!(object, Object::Part(of, part) if *of == id && part.first <= unmarked.after)
-            }),
-            _ => {
-                self.labels.iter().any(|(of, _)| *of == id)
-                    || objects.any(|object| {
-                        let (Object::Full(of, _) | Object::Part(of, _) | Object::Note(of, _)) = object;
-                        *of == id
-                    })
-            }
+        (Some(Object::Note(id, note)), _) if Stage::from_name(name) == Stage::Lineage => {
+            let replaced = note.replacement().map(|replacement| replacement.directory);
+            [Some(id), replaced].contains(&Some(staying.directory()))
         }
+        (Some(_), _) => false,
     }
 }
 
@@ -102,8 +90,9 @@ pub(super) async fn delete_expired(store: &Store, names: Vec<String>) -> Result<
 
     let mut all = Remaining::default();
     for (stage, names) in stages {
-        let staying = Staying::from_names(&all.names);
-        let (needed, free): (Vec<_>, _) = names.into_iter().partition(|name| staying.needs(name));
+        let staying: Vec<Object> = all.names.iter().filter_map(|it| Object::parse(it)).collect();
+        let (needed, free): (Vec<_>, _) =
+            names.into_iter().partition(|name| staying.iter().any(|object| needs(object, name)));
         let Remaining { names: refused, error } = store.delete_many(free).await;
 
         // Without its description, a snapshot would count as etcd-druid's, and never expire.
@@ -136,8 +125,8 @@ mod tests {
     const UNMARKED: &str = "warden/7/unmarked/3-8-110000-190000";
     const HASH: &str = "warden/7/hash/5-4-0-77";
     const TIMELINE: &str = "warden/7/note/timeline-of-5";
-    const REPLACED: &str = "warden/7/note/replaced-400";
-    const OTHER: &str = "warden/9/note/replaced-400";
+    const REPLACED: &str = "warden/8/note/replaces-7-20-300000-400";
+    const OTHER: &str = "warden/9/note/replaces-8-5-500000-600";
 
     #[tokio::test(start_paused = true)]
     async fn locked_object_keeps_only_what_it_needs() {
@@ -147,7 +136,7 @@ mod tests {
             (LATE, &[TIMELINE, REPLACED]),
             (DESCRIPTION, &[SNAPSHOT, TIMELINE, REPLACED]),
             (SNAPSHOT, &[DESCRIPTION, TIMELINE, REPLACED]),
-            (HASH, &[REPLACED]),
+            (HASH, &[TIMELINE, REPLACED]),
             (REPLACED, &[]),
         ] {
             let mock = Mock::with_keys(all);

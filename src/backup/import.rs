@@ -9,11 +9,11 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::catalog::Catalog;
 use super::druid;
-use super::history::History;
-use super::label::Label;
+use super::note::Note;
 use super::object::Full;
-use super::snapshot::{BLOCK, Metadata, SnapshotError, Taken, VERSION, copy, now_in_seconds};
+use super::snapshot::{BLOCK, Metadata, SnapshotError, Taken, VERSION, copy};
 use super::store::{Store, StoreError};
+use super::timeline::Timeline;
 use crate::backup::data_dir::database::{self, Position};
 use crate::backup::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
 use crate::base::member::{ClusterId, MemberId};
@@ -45,7 +45,7 @@ pub(crate) async fn import(
     let id = ClusterId(checksum.as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes));
 
     let catalog = Catalog::read(store).await?;
-    if catalog.find(id).is_some_and(|history| !history.timeline.fulls.is_empty()) {
+    if catalog.find(id).is_some_and(|timeline| !timeline.fulls.is_empty()) {
         return Ok(id);
     }
 
@@ -55,10 +55,7 @@ pub(crate) async fn import(
     let full =
         name_snapshot(file.position, modified.min(limit.unwrap_or_else(Timestamp::now)), &catalog);
 
-    store.create(&Label::Imported.name(id), Bytes::new()).await?;
-    if limit.is_some() {
-        store.create(&Label::Replaced(now_in_seconds()).name(id), Bytes::new()).await?;
-    }
+    store.create(&Note::Imported.name(id), Bytes::new()).await?;
 
     let mut content = File::open(&file.database)?.take(file.size).chain(checksum.as_ref());
     let pieces = std::iter::from_fn(|| {
@@ -103,8 +100,11 @@ pub(crate) async fn import(
 fn latest_date(catalog: &Catalog) -> Option<Timestamp> {
     let foreign =
         catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
-    let own =
-        catalog.histories.iter().filter(|history| !history.is_imported()).filter_map(History::end);
+    let own = catalog
+        .timelines
+        .iter()
+        .filter(|timeline| !timeline.is_imported())
+        .filter_map(Timeline::end);
     foreign.chain(own.max()).min().map(|limit| limit - SignedDuration::from_secs(1))
 }
 

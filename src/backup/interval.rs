@@ -9,15 +9,16 @@ use std::path::Path;
 
 use super::cursor::{Cursor, Harvest, Wal};
 use super::error::RecoveryError;
-use super::history::History;
 use super::object::Full;
 use super::plan::Refusal;
 use super::prepared::{Prepared, Source, Start};
 use super::replay::{Progress, Recovery};
+use super::runs::Period;
 use super::store::Store;
-use super::timeline::{Period, Target};
+use super::timeline::Timeline;
 use super::tools::Tools;
 use crate::base::pb::backuppb::Mark;
+use crate::base::util::moment::Target;
 
 /// What was read from the database of a moment.
 #[derive(Debug)]
@@ -62,19 +63,21 @@ impl Visitor<'_> {
         read: &mut impl FnMut(&Path) -> io::Result<T>,
         harvest: Option<Harvest<'_>>,
     ) -> Result<(Visited<T>, Option<Visited<T>>), RecoveryError> {
-        let Source::Wal { history, fulls, last: first } = &from.source else {
+        let Source::Wal { timeline, fulls, last: first } = &from.source else {
             return self.visit_separately(from, to, read).await;
         };
 
         let last = match to.map(|to| &to.source) {
             None if harvest.is_some() => None,
-            Some(Source::Wal { history: other, fulls: later, last }) if history.id == other.id => {
+            Some(Source::Wal { timeline: other, fulls: later, last })
+                if timeline.id == other.id =>
+            {
                 let leads_on = match (fulls.first(), later.first()) {
                     (Some(own), Some(next)) => {
                         own == next
                             || (harvest.is_some()
                                 && own.taken < next.taken
-                                && history.reach(own).last >= history.reach(next).last)
+                                && timeline.reach(own).last >= timeline.reach(next).last)
                     }
                     _ => false,
                 };
@@ -94,13 +97,13 @@ impl Visitor<'_> {
         }
 
         let Self { store, tools, scratch, progress } = *self;
-        let recovery = Recovery { store, cluster: history.directory(), tools, scratch, progress };
+        let recovery = Recovery { store, cluster: timeline.directory(), tools, scratch, progress };
         let Start { full, base, skipped, .. } = from.download_first(&recovery, fulls).await?;
-        let mut cursor = Cursor::new(&recovery, base, Wal::fetch(store, history, &full, last));
+        let mut cursor = Cursor::new(&recovery, base, Wal::fetch(store, timeline, &full, last));
         let ends_early = last.is_some() && to.is_some_and(|to| to.target != Target::Latest);
 
         let mut replay =
-            SharedReplay { history, full, first_target: from.target, ends_early, skipped };
+            SharedReplay { timeline, full, first_target: from.target, ends_early, skipped };
 
         let earlier = replay.read_moment(&mut cursor, from, *first, read).await?;
         cursor.harvest = harvest;
@@ -130,8 +133,8 @@ impl Visitor<'_> {
         let earlier = self.one(from, read).await?;
         let Some(to) = to else { return Ok((earlier, None)) };
         let later = self.one(to, read).await?;
-        let is_one_history =
-            from.history().map(|history| history.id) == to.history().map(|history| history.id);
+        let is_one_history = from.timeline().map(|timeline| timeline.id)
+            == to.timeline().map(|timeline| timeline.id);
         let is_reversed = if is_one_history {
             earlier.revision > later.revision
         } else {
@@ -143,7 +146,7 @@ impl Visitor<'_> {
 
 /// A replay from one snapshot that passes both moments.
 struct SharedReplay<'a> {
-    history: &'a History,
+    timeline: &'a Timeline,
     full: Full,
     /// The target of the earlier moment.
     first_target: Target,
@@ -193,7 +196,7 @@ impl SharedReplay<'_> {
                     cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
                 let time = Prepared::time_of_state(
                     moment.target,
-                    self.history,
+                    self.timeline,
                     &self.full,
                     &marks,
                     cursor.index,

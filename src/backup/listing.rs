@@ -9,10 +9,10 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::catalog::Catalog;
-use super::history::History;
 use super::plan::newest_foreign;
 use super::ship::{FAULT_MAX, State};
 use super::store::{Store, StoreError};
+use super::timeline::Timeline;
 use crate::base::kubernetes::Backoff;
 use crate::base::member::{FoundBackups, FoundTimeline, StoreListing};
 use crate::base::text::{escaped, shortened};
@@ -49,19 +49,19 @@ async fn list(store: Result<Store, StoreError>) -> StoreListing {
 /// A backup counts even if it is incomplete: a person decides whether it can be given up.
 fn summarize(catalog: &Catalog) -> StoreListing {
     let of_druid = newest_foreign(catalog).map(|snapshot| snapshot.taken);
-    let ends = catalog.histories.iter().filter_map(History::end);
+    let ends = catalog.timelines.iter().filter_map(Timeline::end);
     let Some(until) = ends.chain(of_druid).max() else { return StoreListing::Empty };
 
-    let uploaded = catalog.histories.iter().filter(|history| !history.is_imported());
+    let uploaded = catalog.timelines.iter().filter(|timeline| !timeline.is_imported());
     let mut timelines: Vec<FoundTimeline> = uploaded.filter_map(describe).collect();
     timelines.drain(..timelines.len().saturating_sub(TIMELINES_MAX));
     StoreListing::Backups(FoundBackups { until, timelines })
 }
 
-fn describe(history: &History) -> Option<FoundTimeline> {
-    let until = history.end()?;
-    let from = history.described().map(|full| full.taken).min().unwrap_or(until);
-    Some(FoundTimeline { cluster: history.id.cluster, number: history.id.number, from, until })
+fn describe(timeline: &Timeline) -> Option<FoundTimeline> {
+    let until = timeline.end()?;
+    let from = timeline.described().map(|full| full.taken).min().unwrap_or(until);
+    Some(FoundTimeline { cluster: timeline.id.cluster, number: timeline.id.number, from, until })
 }
 
 #[cfg(test)]
@@ -71,7 +71,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::backup::label::Label;
+    use crate::backup::note::Note;
     use crate::backup::object::Part;
     use crate::backup::store::Credentials;
     use crate::backup::testing::{at_second, full_at};
@@ -104,7 +104,7 @@ mod tests {
             assert_eq!(found([name.clone()]).until, at_second(until), "{name}");
         }
 
-        let imported = snapshot(cluster, 100).into_iter().chain([Label::Imported.name(cluster)]);
+        let imported = snapshot(cluster, 100).into_iter().chain([Note::Imported.name(cluster)]);
         assert_eq!(found(imported), FoundBackups { until: at_second(100), timelines: Vec::new() });
     }
 

@@ -18,7 +18,7 @@ pub(super) const SLACK: i64 = 2000;
 
 /// A time in which entries were written and no marks were made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Unmarked {
+pub struct Unmarked {
     /// Time of the mark before the gap.
     pub(crate) from: Timestamp,
     /// Time of the mark after the gap.

@@ -6,7 +6,8 @@
 //! roles and revisions are as they were.
 //!
 //! [`ship`] uploads a backup. For a recovery, `catalog` lists the store, `plan` chooses the
-//! objects, and `prepared` carries the plan out.
+//! objects, and `prepared` carries the plan out. A store can have the backups of several clusters:
+//! each history is a [`timeline`], and [`lineage`] says which one a recovery uses.
 //!
 //! `docs/backup-format.md` describes the objects.
 
@@ -20,21 +21,22 @@ pub(crate) mod data_dir;
 pub(crate) mod druid;
 pub(crate) mod error;
 mod expiry;
-pub(crate) mod history;
 pub(crate) mod import;
 pub(crate) mod interval;
 pub(crate) mod keys;
-mod label;
+pub(crate) mod lineage;
 pub(crate) mod listing;
 pub(crate) mod marks;
 mod memory;
+pub(crate) mod note;
 pub(crate) mod object;
 pub(crate) mod on_demand;
-mod ownership;
+pub(crate) mod origin;
 pub(crate) mod part;
 pub(crate) mod pending;
 pub(crate) mod plan;
 pub(crate) mod prepared;
+pub(crate) mod readiness;
 pub(crate) mod replay;
 mod replica;
 pub(crate) mod report;
@@ -42,12 +44,14 @@ pub(crate) mod request;
 pub(crate) mod rescue;
 pub(crate) mod restore;
 pub(crate) mod retention;
+pub(crate) mod runs;
 pub(crate) mod salvage;
 pub(crate) mod scratch;
 pub(crate) mod search;
 pub(crate) mod ship;
 pub(crate) mod snapshot;
 pub(crate) mod store;
+mod stored_notes;
 pub(crate) mod supervisor;
 #[cfg(test)]
 mod testing;

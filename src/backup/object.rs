@@ -3,6 +3,7 @@
 
 use jiff::Timestamp;
 
+use super::note::{Note, parse_millisecond, parse_second};
 use crate::base::member::ClusterId;
 
 /// A full snapshot.
@@ -39,28 +40,8 @@ pub enum Object {
     Full(ClusterId, Full),
     /// A part of the WAL.
     Part(ClusterId, Part),
-    /// A note to the program that backs the cluster up.
+    /// A fact about the timeline.
     Note(ClusterId, Note),
-}
-
-/// A note about the backups of a cluster. The object is empty, and its name has all the
-/// information.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Note {
-    /// A full snapshot was asked for at this time, in seconds.
-    FullWanted(Timestamp),
-    /// A backup process has exited at this time, in seconds, after uploading everything.
-    Ended(Timestamp),
-    /// The member whose WAL is uploaded has led the cluster since this time, in seconds. A follower
-    /// takes over.
-    Leads(Timestamp),
-    /// The backup was recovered, and matched the cluster's content.
-    Verified {
-        /// The newest moment that was recovered, in seconds.
-        until: Timestamp,
-        /// When the backup was verified, in seconds.
-        at: Timestamp,
-    },
 }
 
 /// Directory of the full snapshots, below the prefix.
@@ -95,93 +76,54 @@ impl Part {
     }
 }
 
-impl Note {
-    /// Returns the directory of a cluster's notes.
-    pub(crate) fn directory(cluster: ClusterId) -> String {
-        format!("{OWN}/{cluster}/note")
-    }
-
-    /// Returns the note's object name.
-    pub(crate) fn name(&self, cluster: ClusterId) -> String {
-        let directory = Self::directory(cluster);
-        match self {
-            Self::FullWanted(at) => format!("{directory}/full-wanted-{}", at.as_second()),
-            Self::Ended(at) => format!("{directory}/ended-{}", at.as_second()),
-            Self::Leads(at) => format!("{directory}/leads-{}", at.as_second()),
-            Self::Verified { until, at } => {
-                format!("{directory}/verified-{}-{}", until.as_second(), at.as_second())
-            }
-        }
-    }
-
-    /// Returns the time of a [`Note::Ended`], and `None` for other notes.
-    pub(crate) const fn ended(&self) -> Option<Timestamp> {
-        match self {
-            Self::Ended(at) => Some(*at),
-            Self::FullWanted(_) | Self::Leads(_) | Self::Verified { .. } => None,
-        }
-    }
-
-    fn parse(name: &str) -> Option<Self> {
-        let second = |number: u64| Timestamp::from_second(number.try_into().ok()?).ok();
-        if let Some(at) = name.strip_prefix("full-wanted-") {
-            let [at] = numbers(at)?;
-            return second(at).map(Self::FullWanted);
-        }
-        if let Some(at) = name.strip_prefix("ended-") {
-            let [at] = numbers(at)?;
-            return second(at).map(Self::Ended);
-        }
-        if let Some(at) = name.strip_prefix("leads-") {
-            let [at] = numbers(at)?;
-            return second(at).map(Self::Leads);
-        }
-
-        let [until, at] = numbers(name.strip_prefix("verified-")?)?;
-        Some(Self::Verified { until: second(until)?, at: second(at)? })
-    }
-}
-
 impl Object {
     /// Parses a name. Returns `None` for objects of other programs, and of later releases.
     pub fn parse(name: &str) -> Option<Self> {
-        let mut path = name.strip_prefix(OWN)?.strip_prefix('/')?.split('/');
-        let cluster = path.next()?.parse().ok()?;
-        let kind = path.next()?;
-        let file = path.next()?;
-        if path.next().is_some() {
-            return None;
-        }
+        let [OWN, id, folder, file] = name.split('/').collect::<Vec<_>>()[..] else { return None };
+        let id = id.parse().ok()?;
+        let words: Vec<&str> = file.split('-').collect();
 
-        match kind {
-            "full" => {
-                let [at_least, at_most, revision, taken] = numbers(file.strip_suffix(".json")?)?;
-                let taken = Timestamp::from_second(taken.try_into().ok()?).ok()?;
-                let full = Full { at_least, at_most, revision: revision.try_into().ok()?, taken };
-                Some(Self::Full(cluster, full))
+        match (folder, words.as_slice()) {
+            ("full", [at_least, at_most, revision, taken]) => {
+                let full = Full {
+                    at_least: at_least.parse().ok()?,
+                    at_most: at_most.parse().ok()?,
+                    revision: revision.parse().ok()?,
+                    taken: parse_second(taken.strip_suffix(".json")?)?,
+                };
+                Some(Self::Full(id, full))
             }
-            "log" => {
-                let [first, last, until] = numbers(file.strip_suffix(".gz")?)?;
-                let until = Timestamp::from_millisecond(until.try_into().ok()?).ok()?;
-                (first <= last.checked_add(1)?)
-                    .then_some(Self::Part(cluster, Part { first, last, until }))
+            ("log", [first, last, until]) => {
+                let part = Part {
+                    first: first.parse().ok()?,
+                    last: last.parse().ok()?,
+                    until: parse_millisecond(until.strip_suffix(".gz")?)?,
+                };
+                (part.first <= part.last.checked_add(1)?).then_some(Self::Part(id, part))
             }
-            "note" => Note::parse(file).map(|note| Self::Note(cluster, note)),
-            _ => None,
+            _ => Note::parse(folder, &words).map(|note| Self::Note(id, note)),
         }
     }
-}
 
-/// Parses exactly `N` numbers that are separated by hyphens.
-pub(super) fn numbers<const N: usize>(text: &str) -> Option<[u64; N]> {
-    let numbers: Option<Vec<u64>> = text.split('-').map(|number| number.parse().ok()).collect();
-    numbers?.try_into().ok()
+    /// Returns the directory of the object's timeline.
+    pub(crate) const fn directory(&self) -> ClusterId {
+        let (Self::Full(id, _) | Self::Part(id, _) | Self::Note(id, _)) = self;
+        *id
+    }
+
+    /// Returns the object's name.
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Self::Full(id, full) => full.name(*id),
+            Self::Part(id, part) => part.name(*id),
+            Self::Note(id, note) => note.name(*id),
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::testing::at_second;
 
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);
 
@@ -205,20 +147,6 @@ mod tests {
             Part { first: 813, last: 2000, until }.name(CLUSTER),
             "warden/cdf818194e3a8c32/log/0000000000000813-0000000000002000-1766224020500.gz"
         );
-    }
-
-    #[test]
-    fn notes_are_names() {
-        for (note, name) in [
-            (Note::FullWanted(at_second(1_766_224_000)), "full-wanted-1766224000"),
-            (Note::Ended(at_second(7)), "ended-7"),
-            (Note::Leads(at_second(8)), "leads-8"),
-            (Note::Verified { until: at_second(9), at: at_second(12) }, "verified-9-12"),
-        ] {
-            let name = format!("warden/cdf818194e3a8c32/note/{name}");
-            assert_eq!(note.name(CLUSTER), name);
-            assert_eq!(Object::parse(&name), Some(Object::Note(CLUSTER, note)));
-        }
     }
 
     #[test]

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep};
 
-use super::history::History;
-use super::object::{Full, Note, OWN, Object};
+use super::object::{Full, OWN, Object};
 use super::store::{Store, StoreError};
+use super::timeline::Timeline;
+use crate::backup::note::Note;
 use crate::base::util::time::next_second;
 
 /// Time between two listings of the store.
@@ -20,27 +21,23 @@ pub(crate) const NO_ANSWER: Duration = Duration::from_mins(10);
 pub(crate) struct SnapshotRequest<'a> {
     store: &'a Store,
     /// The timeline before the request.
-    history: &'a History,
+    timeline: &'a Timeline,
     at: Timestamp,
 }
 
 impl<'a> SnapshotRequest<'a> {
     /// Writes the note.
-    pub(crate) async fn send(store: &'a Store, history: &'a History) -> Result<Self, StoreError> {
+    pub(crate) async fn send(store: &'a Store, timeline: &'a Timeline) -> Result<Self, StoreError> {
         // Names have whole seconds. A snapshot with a later second than the note has begun after
         // the note.
         let now = Timestamp::now();
         let fraction = Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into());
         sleep(Duration::from_secs(1).saturating_sub(fraction)).await;
 
-        let at = history
-            .timeline
-            .fulls
-            .iter()
-            .map(|full| full.taken)
-            .fold(next_second(now), Timestamp::max);
-        store.create(&Note::FullWanted(at).name(history.directory()), Bytes::new()).await?;
-        Ok(Self { store, history, at })
+        let at =
+            timeline.fulls.iter().map(|full| full.taken).fold(next_second(now), Timestamp::max);
+        store.create(&Note::FullWanted(at).name(timeline.directory()), Bytes::new()).await?;
+        Ok(Self { store, timeline, at })
     }
 
     /// Waits for the snapshot. Returns `None` after [`NO_ANSWER`].
@@ -56,8 +53,8 @@ impl<'a> SnapshotRequest<'a> {
     }
 
     async fn find_snapshot(&self) -> Result<Option<Full>, StoreError> {
-        let directory = self.history.directory();
-        let before = &self.history.timeline.fulls;
+        let directory = self.timeline.directory();
+        let before = &self.timeline.fulls;
 
         // The note is deleted once the snapshot is taken, if the credentials may delete.
         let note = Object::Note(directory, Note::FullWanted(self.at));

@@ -14,10 +14,14 @@ use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::backuppb::{Mark, Record};
 use crate::base::pb::walpb::Entry;
 
-/// After this time without a change, a part without entries records that nothing has changed.
-const IDLE_PERIOD: Duration = Duration::from_mins(5);
 /// Size of a part that is uploaded at once, without compression, in bytes.
 pub(crate) const PART: usize = 8 * 1024 * 1024;
+
+/// Returns after which time without a change a part without entries records that nothing has
+/// changed. That part also shows a newcomer that the cluster still runs.
+pub(crate) fn idle_period(period: Duration) -> Duration {
+    period.saturating_mul(3).min(Duration::from_mins(5))
+}
 
 /// Entries and marks that the store doesn't contain yet.
 #[derive(Debug)]
@@ -154,7 +158,8 @@ impl Pending {
             let is_large = self.size >= PART / 100 * busy as usize;
             is_end || is_large || now.duration_since(*added) >= period * busy / 100
         } else {
-            !self.records.is_empty() && now.duration_since(self.changed) >= IDLE_PERIOD * idle / 100
+            !self.records.is_empty()
+                && now.duration_since(self.changed) >= idle_period(period) * idle / 100
         };
         is_due.then(|| self.records.iter())
     }
@@ -285,8 +290,12 @@ mod tests {
             pending.add(Vec::new(), mark(4), start);
         }
 
-        assert_eq!(due(&pending, start + IDLE_PERIOD / 2), None);
-        assert_eq!(due(&pending, start + IDLE_PERIOD), Some(2), "the first mark and the last");
+        assert_eq!(due(&pending, start + idle_period(PERIOD) / 2), None);
+        assert_eq!(
+            due(&pending, start + idle_period(PERIOD)),
+            Some(2),
+            "the first mark and the last"
+        );
         assert!(pending.due(PERIOD, true, start).is_none(), "nothing is lost without it");
     }
 

@@ -10,18 +10,20 @@ use super::catalog::Catalog;
 use super::cursor::{Cursor, ScratchDatabase, Wal, parts_until};
 use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
-use super::history::History;
 use super::marks::{index_at, time_of};
 use super::object::{Full, Part};
-use super::plan::{RecoveryPlan, Refusal, outside, plan};
+use super::origin::{DataSource, digest_of_moment};
+use super::plan::{RecoveryPlan, Refusal, check_first_use, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, read_part};
+use super::runs::Period;
+use super::runs::Reach;
 use super::store::{AHEAD, Prefetch, Store};
-use super::timeline::Reach;
-use super::timeline::{Period, Target};
+use super::timeline::Timeline;
 use super::tools::Tools;
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target;
 use crate::etcd::Minor;
 
 /// A plan, completed by the facts that only the content of a few parts shows.
@@ -31,8 +33,12 @@ pub(crate) struct Prepared {
     pub(crate) source: Source,
     /// No backup in the store leads to a higher revision.
     highest_revision: i64,
-    /// Whether another timeline has newer backups than the plan's timeline.
+    /// Whether another timeline has replaced the plan's timeline.
     pub(crate) is_former: bool,
+    /// Why a manifest must not restore this moment again.
+    pub(crate) repetition: Option<Refusal>,
+    /// The digest of the moment, for the new cluster's origin.
+    moment: u64,
 }
 
 /// The objects that a recovery reads.
@@ -40,7 +46,7 @@ pub(crate) struct Prepared {
 pub(crate) enum Source {
     /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay
     /// finds that entry.
-    Wal { history: Box<History>, fulls: Vec<Full>, last: Option<u64> },
+    Wal { timeline: Box<Timeline>, fulls: Vec<Full>, last: Option<u64> },
     /// Backups of etcd-druid, the size of each delta, and the chain to use if the full snapshot is
     /// damaged.
     Druid { chain: druid::Chain, sizes: Vec<u64>, bypass: Option<druid::Chain> },
@@ -59,6 +65,7 @@ pub(crate) struct Outcome {
     pub(super) highest_revision: i64,
     /// Whether the cluster had keys of the v2 API.
     pub(crate) lacks_v2: bool,
+    pub(super) source: DataSource,
 }
 
 /// The snapshot that a recovery starts from.
@@ -80,11 +87,11 @@ impl Prepared {
         let catalog = Catalog::read(store).await?;
         let target = moment.target;
         let source = match plan(&catalog, moment, of_druid)? {
-            RecoveryPlan::Wal { history, mut fulls } => {
-                let best = fulls.first().ok_or(Refusal::NoSnapshot(history.id))?;
-                let last = find_index(store, history, best, target).await?;
-                fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).last));
-                Source::Wal { history: Box::new(history.clone()), fulls, last }
+            RecoveryPlan::Wal { timeline, mut fulls } => {
+                let best = fulls.first().ok_or(Refusal::NoSnapshot(timeline.id))?;
+                let last = find_index(store, timeline, best, target).await?;
+                fulls.retain(|full| last.is_none_or(|last| last <= timeline.reach(full).last));
+                Source::Wal { timeline: Box::new(timeline.clone()), fulls, last }
             }
             RecoveryPlan::Druid(chain) => {
                 let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
@@ -98,16 +105,22 @@ impl Prepared {
             }
         };
 
-        let newest = catalog.select(None).pop().map(|history| history.id);
-        let is_former =
-            matches!(&source, Source::Wal { history, .. } if Some(history.id) != newest);
-        Ok(Self { target, source, highest_revision: highest_revision(&catalog), is_former })
+        let (is_former, repetition) = match &source {
+            Source::Wal { timeline, .. } => (
+                catalog.replaced_at(timeline).is_some(),
+                check_first_use(&catalog, timeline, moment).err(),
+            ),
+            Source::Druid { .. } => (false, None),
+        };
+        let highest_revision = highest_revision(&catalog);
+        let moment = digest_of_moment(moment);
+        Ok(Self { target, source, highest_revision, is_former, repetition, moment })
     }
 
     /// Returns the timeline that the plan uses, or `None` if the backups are etcd-druid's.
-    pub(crate) fn history(&self) -> Option<&History> {
+    pub(crate) fn timeline(&self) -> Option<&Timeline> {
         match &self.source {
-            Source::Wal { history, .. } => Some(history),
+            Source::Wal { timeline, .. } => Some(timeline),
             Source::Druid { .. } => None,
         }
     }
@@ -115,7 +128,7 @@ impl Prepared {
     /// Fails if a replay might not reach the wanted revision. For callers that can't afford to try
     /// the replay.
     pub(crate) async fn check_revision(&self, store: &Store) -> Result<(), RecoveryError> {
-        let (Source::Wal { history, fulls, .. }, Target::Revision(wanted)) =
+        let (Source::Wal { timeline, fulls, .. }, Target::Revision(wanted)) =
             (&self.source, self.target)
         else {
             return Ok(());
@@ -129,20 +142,20 @@ impl Prepared {
             return Err(Refusal::UncertainRevision { wanted, certain }.into());
         };
 
-        let last = read_last_revision(store, history, full).await?;
+        let last = read_last_revision(store, timeline, full).await?;
         if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
     }
 
     /// Returns the earliest minor of etcd that can recover the moment, according to the snapshot
     /// and the last part.
     pub(crate) async fn least_minor(&self, store: &Store) -> Option<Minor> {
-        let Source::Wal { history, fulls, last } = &self.source else { return None };
-        let directory = history.directory();
+        let Source::Wal { timeline, fulls, last } = &self.source else { return None };
+        let directory = timeline.directory();
         let full = fulls.first()?;
 
         // An unreadable object is no error here, since the recovery handles that case itself.
         let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.etcd);
-        let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else {
+        let Some(part) = last.and_then(|_| parts_until(timeline, full, *last).pop()) else {
             return first;
         };
         let Ok(content) = read_part(store, directory, &part).await else { return first };
@@ -157,13 +170,13 @@ impl Prepared {
         scratch: &Path,
         progress: &(dyn Fn(Progress) + Sync),
     ) -> Result<Outcome, RecoveryError> {
-        let cluster = self.history().map_or(ClusterId(0), History::directory);
+        let cluster = self.timeline().map_or(ClusterId(0), Timeline::directory);
         let recovery = Recovery { store, cluster, tools, scratch, progress };
-        let (recovered, time, skipped, lacks_v2) = match &self.source {
-            Source::Wal { history, fulls, last } => {
+        let (recovered, time, skipped, lacks_v2, source) = match &self.source {
+            Source::Wal { timeline, fulls, last } => {
                 // The WAL is fetched while the snapshot is read. Mostly, the first snapshot is
                 // used.
-                let early = fulls.first().map(|best| Wal::fetch(store, history, best, *last));
+                let early = fulls.first().map(|best| Wal::fetch(store, timeline, best, *last));
                 let Start { full, base, skipped, lacks_v2 } =
                     self.download_first(&recovery, fulls).await?;
                 let wal = match early {
@@ -171,7 +184,7 @@ impl Prepared {
                     early => {
                         // The other snapshot needs other parts, so the first download stops.
                         drop(early);
-                        Wal::fetch(store, history, &full, *last)
+                        Wal::fetch(store, timeline, &full, *last)
                     }
                 };
 
@@ -186,8 +199,14 @@ impl Prepared {
                 let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
                 let recovered = cursor.finish().await?;
                 let time =
-                    Self::time_of_state(self.target, history, &full, &marks, recovered.index);
-                (recovered, time, skipped, lacks_v2)
+                    Self::time_of_state(self.target, timeline, &full, &marks, recovered.index);
+                let source = DataSource::Timeline {
+                    directory: timeline.directory(),
+                    snapshot: full.snapshot_name(),
+                    extent: timeline.extent(),
+                    moment: self.moment,
+                };
+                (recovered, time, skipped, lacks_v2, source)
             }
             Source::Druid { chain, sizes, bypass } => {
                 let ((recovered, time), skipped) =
@@ -208,7 +227,7 @@ impl Prepared {
                         }
                         recovered => (recovered?, Vec::new()),
                     };
-                (recovered, time, skipped, false)
+                (recovered, time, skipped, false, DataSource::Druid)
             }
         };
 
@@ -219,7 +238,7 @@ impl Prepared {
         }
 
         let highest_revision = self.highest_revision.max(recovered.revision);
-        Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2 })
+        Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2, source })
     }
 
     /// Downloads the first snapshot that is whole, and not too new.
@@ -246,7 +265,7 @@ impl Prepared {
                 }
                 Target::Before(index) if base.index >= index => {
                     let last =
-                        self.history().map_or(base.index, |history| history.reach(full).last);
+                        self.timeline().map_or(base.index, |timeline| timeline.reach(full).last);
                     Some(Refusal::Index { index, ranges: vec![(base.index + 1, last + 1)] })
                 }
                 _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
@@ -262,12 +281,12 @@ impl Prepared {
     /// Returns when the cluster had the state after an entry.
     pub(super) fn time_of_state(
         target: Target,
-        history: &History,
+        timeline: &Timeline,
         full: &Full,
         marks: &[Mark],
         index: u64,
     ) -> Period {
-        let Reach { last, until: end } = history.reach(full);
+        let Reach { last, until: end } = timeline.reach(full);
         let from = marks
             .iter()
             .rfind(|mark| mark.index <= index)
@@ -276,26 +295,26 @@ impl Prepared {
 
         let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
         let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
-        let (from, until) = match (target, marked.or_else(|| find_time_after(history, index, from)))
-        {
-            (Target::Time(time), _) => (time, time),
-            (_, None) => (from, Timestamp::MAX),
-            // Entries after the last mark of a chain are younger than its end.
-            (_, Some(until)) if index >= last && until <= end => (end, end),
-            (_, Some(until)) => (from.min(until), until),
-        };
+        let (from, until) =
+            match (target, marked.or_else(|| find_time_after(timeline, index, from))) {
+                (Target::Time(time), _) => (time, time),
+                (_, None) => (from, Timestamp::MAX),
+                // Entries after the last mark of a chain are younger than its end.
+                (_, Some(until)) if index >= last && until <= end => (end, end),
+                (_, Some(until)) => (from.min(until), until),
+            };
         Period { from, until }
     }
 }
 
 /// Returns the time of the first part that has a mark of an entry or of a later entry, and is later
 /// than `from`.
-fn find_time_after(history: &History, index: u64, from: Timestamp) -> Option<Timestamp> {
+fn find_time_after(timeline: &Timeline, index: u64, from: Timestamp) -> Option<Timestamp> {
     // A part that begins after the entry has only marks of this entry or of later entries. A part
     // without marks has the time of the previous part. An overlapping part, from another member,
     // can have earlier marks.
     let (before, after): (Vec<Part>, Vec<Part>) =
-        history.timeline.parts.iter().partition(|part| part.first <= index);
+        timeline.parts.iter().partition(|part| part.first <= index);
     let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
     after.iter().map(|part| part.until).find(|until| *until > known)
 }
@@ -303,28 +322,28 @@ fn find_time_after(history: &History, index: u64, from: Timestamp) -> Option<Tim
 /// Returns the last entry that a moment contains. `None` for a revision.
 pub(super) async fn find_index(
     store: &Store,
-    history: &History,
+    timeline: &Timeline,
     full: &Full,
     target: Target,
 ) -> Result<Option<u64>, RecoveryError> {
     let time = match target {
-        Target::Latest => return Ok(Some(history.reach(full).last)),
+        Target::Latest => return Ok(Some(timeline.reach(full).last)),
         Target::Before(index) => return Ok(Some(index.saturating_sub(1))),
         Target::Revision(_) => return Ok(None),
         Target::Time(time) => time,
     };
 
     let mut marks = vec![mark_of(full)];
-    if time <= history.reach(full).until && time > full.taken {
-        for part in history.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
-            marks.extend(read_part(store, history.directory(), part).await?.marks());
+    if time <= timeline.reach(full).until && time > full.taken {
+        for part in timeline.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
+            marks.extend(read_part(store, timeline.directory(), part).await?.marks());
         }
     }
 
     match index_at(&marks, time) {
-        Ok(index) => Ok(Some(index.min(history.reach(full).last))),
-        Err(Some(gap)) => Err(Refusal::Unmarked { id: history.id, time, gap }.into()),
-        Err(None) => Err(outside(time, history.periods()).into()),
+        Ok(index) => Ok(Some(index.min(timeline.reach(full).last))),
+        Err(Some(gap)) => Err(Refusal::Unmarked { id: timeline.id, time, gap }.into()),
+        Err(None) => Err(outside(time, timeline.periods()).into()),
     }
 }
 
@@ -336,12 +355,12 @@ pub(super) fn mark_of(full: &Full) -> Mark {
 /// Returns the revision of the last mark that the WAL after a snapshot has.
 async fn read_last_revision(
     store: &Store,
-    history: &History,
+    timeline: &Timeline,
     full: &Full,
 ) -> Result<i64, RecoveryError> {
-    let parts: Vec<Part> = history.timeline.chain(full);
+    let parts: Vec<Part> = timeline.chain(full);
     for part in parts.iter().rev() {
-        if let Some(revision) = read_part(store, history.directory(), part).await?.revision() {
+        if let Some(revision) = read_part(store, timeline.directory(), part).await?.revision() {
             return Ok(revision.max(full.revision));
         }
     }
@@ -350,7 +369,7 @@ async fn read_last_revision(
 
 /// Returns a revision that no backup in a store exceeds.
 fn highest_revision(catalog: &Catalog) -> i64 {
-    let own = catalog.histories.iter().map(History::highest_revision);
+    let own = catalog.timelines.iter().map(Timeline::highest_revision);
     let foreign =
         catalog.snapshots.keys().filter_map(|name| Some(druid::Snapshot::parse(name)?.revision));
     own.chain(foreign).max().unwrap_or_default()
@@ -417,8 +436,8 @@ async fn recover_of_druid(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::testing::{at_second, full_at};
-    use crate::backup::timeline::Timeline;
+    use crate::backup::object::Object;
+    use crate::backup::testing::{at_second, full_at, timeline_of};
 
     #[test]
     fn overlapping_part_says_nothing_about_the_last_entry() {
@@ -430,23 +449,23 @@ mod tests {
             Catalog::of_names([[full.name(cluster), full.snapshot_name()], parts].concat());
         let marks = [Mark { time: 110_000, index: 19, revision: 19 }];
         let time =
-            Prepared::time_of_state(Target::Latest, &catalog.histories[0], &full, &marks, 20);
+            Prepared::time_of_state(Target::Latest, &catalog.timelines[0], &full, &marks, 20);
         assert_eq!((time.from, time.until), (at_second(110), Timestamp::MAX));
     }
 
     #[test]
     fn entries_between_the_last_mark_and_a_gap_have_a_period() {
         let full = full_at(9, 9, 10);
-        let parts = vec![
-            Part { first: 10, last: 50, until: at_second(20) },
-            Part { first: 70, last: 80, until: at_second(30) },
-        ];
-        let timeline = Timeline { fulls: vec![full], parts, ..Timeline::empty(ClusterId(7 << 32)) };
-        let history = History::new(timeline, Vec::new(), |_| true);
+        let cluster = ClusterId(7 << 32);
+        let timeline = timeline_of(&[
+            Object::Full(cluster, full),
+            Object::Part(cluster, Part { first: 10, last: 50, until: at_second(20) }),
+            Object::Part(cluster, Part { first: 70, last: 80, until: at_second(30) }),
+        ]);
 
         for (marked, until) in [(50, at_second(20)), (18, at_second(30))] {
             let marks = [Mark { time: 20_000, index: marked, revision: 0 }];
-            let period = Prepared::time_of_state(Target::Before(51), &history, &full, &marks, 50);
+            let period = Prepared::time_of_state(Target::Before(51), &timeline, &full, &marks, 50);
             assert_eq!(period, Period { from: at_second(20), until });
         }
     }

@@ -7,7 +7,6 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::RecoveryError;
-use super::history::TimelineId;
 use super::object::Part;
 use super::part::PartContent;
 use super::store::Store;
@@ -15,6 +14,7 @@ use super::tools::Tools;
 use crate::backup::data_dir::snapshot::hash;
 use crate::base::member::ClusterId;
 use crate::base::text::size;
+use crate::base::util::moment::TimelineId;
 use crate::etcd::Minor;
 
 /// The progress of a recovery, for the person who waits.

@@ -33,8 +33,7 @@ pub(crate) struct OwnPod {
     pub uid: String,
 }
 
-/// Reports every change that matters, for ever. The notice about a hidden backup is reported at
-/// once. A failed report is only logged: a backup continues without its report.
+/// Reports every change that matters, for ever. A failed report is only logged: a backup continues without its report.
 pub(crate) async fn report_changes(pod: OwnPod, mut states: watch::Receiver<State>) {
     // A fault that is there from the start comes from the previous process.
     let mut lasts_at = states.borrow().fault.as_ref().map(|_| Instant::now());
@@ -46,7 +45,7 @@ pub(crate) async fn report_changes(pod: OwnPod, mut states: watch::Receiver<Stat
         lasts_at =
             state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + FAULT_DELAY));
         let early = lasts_at.filter(|at| Instant::now() < *at);
-        if early.is_some() && !state.fault_is_notice {
+        if early.is_some() {
             state.fault = None;
         }
 
@@ -76,14 +75,18 @@ fn matters(reported: &State, state: &State) -> bool {
         (Some(before), Some(now)) => now.duration_since(before) >= REPORT_INTERVAL,
         (before, now) => before != now,
     };
+    let differs = |before: Option<&str>, now: Option<&str>| {
+        before.map(without_digits) != now.map(without_digits)
+    };
     let expiry =
         |state: &State| state.expiry_fault.as_ref().map(|fault| without_digits(&fault.message));
 
     is_newer
         || reported.from != state.from
         || reported.verified != state.verified
-        || reported.fault.as_deref().map(without_digits)
-            != state.fault.as_deref().map(without_digits)
+        || differs(reported.fault.as_deref(), state.fault.as_deref())
+        || differs(reported.notice.as_deref(), state.notice.as_deref())
+        || differs(reported.key_fault.as_deref(), state.key_fault.as_deref())
         || expiry(reported) != expiry(state)
         || reported.requested != state.requested
         || match (&reported.listing, &state.listing) {
@@ -110,8 +113,9 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
         from: text(state.from),
         until: text(state.until),
         verified: text(state.verified),
-        fault: state.fault.as_deref().map(shown),
-        fault_is_notice: state.fault_is_notice,
+        fault: state.fault.as_deref().or(state.notice.as_deref()).map(shown),
+        fault_is_notice: state.fault.is_none() && state.notice.is_some(),
+        key_fault: state.key_fault.as_deref().map(shown),
         expiry_fault: state.expiry_fault.as_ref().map(|fault| shown(&fault.message)),
         requested: state.requested.clone(),
         listing: state.listing.clone(),

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
 use prost::Message as _;
 
 use crate::base::pb::walpb::operation;
@@ -59,36 +58,6 @@ pub(super) fn is_v2_write(entry: &Entry) -> bool {
     RequestV2::decode(entry.data.as_slice()).is_ok_and(|RequestV2 { method, path }| {
         entry.r#type == 0 && ["PUT", "POST"].contains(&method.as_str()) && path.starts_with("/1/")
     })
-}
-
-/// Returns a time at which the member that proposed an entry was running: its start, or a little
-/// later. etcd counts request ids up from the lowest 40 bits of that time in milliseconds.
-pub(super) fn proposer_start(entry: &Entry, now: Timestamp) -> Option<Timestamp> {
-    const TIME_BITS: u32 = 40;
-    const COUNTER_BITS: u32 = 8;
-
-    #[derive(prost::Message)]
-    struct RequestV2 {
-        #[prost(uint64, tag = "1")]
-        id: u64,
-    }
-
-    let data = entry.data.as_slice();
-    let id = match Request::decode(data).ok().and_then(|request| request.header) {
-        Some(header) => header.id,
-        None => RequestV2::decode(data).ok()?.id,
-    };
-    if entry.r#type != 0 || id == 0 {
-        return None;
-    }
-
-    // An age in the upper half is a time in the future, by another node's clock.
-    let age =
-        (now.as_millisecond() - (id >> COUNTER_BITS).cast_signed()).rem_euclid(1 << TIME_BITS);
-    if age >= 1 << (TIME_BITS - 1) {
-        return None;
-    }
-    Timestamp::from_millisecond(now.as_millisecond() - age).ok()
 }
 
 /// Returns two requests that change the database and leave no trace: one raises an alarm, and one

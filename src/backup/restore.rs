@@ -6,6 +6,7 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use super::error::RecoveryError;
+use super::origin::Origin;
 use super::prepared::Outcome;
 use super::tools::{BUMP, Member, Tools};
 use crate::backup::data_dir::database;
@@ -28,16 +29,6 @@ pub(crate) fn next_revision(highest: i64, now: Timestamp) -> i64 {
     }
 }
 
-/// Returns the time that the revision of a recovered cluster stands for. Each write adds a
-/// microsecond. Returns `None` for a revision that writes or a bump by hand can have reached.
-pub(super) fn time_of_revision(revision: i64) -> Option<Timestamp> {
-    const COUNTED_MAX: i64 = 1_000_000_000_000;
-    if revision <= COUNTED_MAX {
-        return None;
-    }
-    Timestamp::from_microsecond(revision.checked_add(EPOCH_MICROSECONDS)?).ok()
-}
-
 impl Outcome {
     /// Returns the revision that a new cluster starts with, and the matching value for etcdutl's
     /// `--bump-revision`.
@@ -57,6 +48,8 @@ impl Outcome {
         let bumped = member.revision_bump.map(|_| self.bump()).transpose()?;
         let member = Member { revision_bump: bumped.map(|(_, bump)| bump), ..member.clone() };
         tools.restore(&self.recovered.database, directory, &member).await?;
+        Origin::write(directory, self.source.clone(), self.recovered.index)
+            .map_err(|cause| RecoveryError::Write { path: directory.to_owned(), cause })?;
         Ok(bumped.map_or(self.recovered.revision, |(revision, _)| revision))
     }
 }

@@ -8,14 +8,14 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use super::catalog::Catalog;
-use super::history::History;
-use super::label::Label;
-use super::object::{Full, Note, Object};
+use super::note::Note;
+use super::object::{Full, Object, Part};
+use super::stored_notes;
 use super::timeline::Timeline;
 use crate::base::member::ClusterId;
 
 /// For how long the last state of a replaced timeline stays. A cluster that was replaced by
-/// mistake, such as by an empty cluster, may have no other copy.
+/// mistake may have no other copy.
 const REPLACED_RETENTION: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// Which full snapshots to keep. The policies are those of etcd-backup-restore.
@@ -98,121 +98,112 @@ impl Retention {
         let expired =
             older.filter(|(place, full)| !self.fulls.keep(*place, full, &timeline.fulls, now));
         let expired = expired.map(|(_, full)| full);
-        let parts = timeline.parts.iter().filter(|part| part.last < with_log.at_least);
-        let parts = parts.map(|part| Object::Part(timeline.cluster, *part));
+        let parts: Vec<&Part> =
+            timeline.parts.iter().filter(|part| part.last < with_log.at_least).collect();
 
-        // Only the newest verification, and the newest exit, say something.
-        let proved = timeline.verified();
-        let ended = timeline.notes.iter().filter_map(Note::ended).max();
-        let notes = timeline.notes.iter().filter(|note| match note {
-            Note::Verified { at, .. } => Some(*at) < proved,
-            Note::Ended(at) => Some(*at) < ended,
-            // Followers read this note within minutes.
-            Note::Leads(at) => now.duration_since(*at) > SignedDuration::from_hours(1),
-            Note::FullWanted(_) => false,
+        let superseded = timeline.unusable.iter().filter(|full| {
+            let mut later = timeline.fulls.iter().filter(|later| later.taken > full.taken);
+            later.any(|later| later.at_least >= full.at_most)
         });
-        let notes = notes.map(|note| Object::Note(timeline.cluster, *note));
-        parts
-            .chain(expired.map(|full| Object::Full(timeline.cluster, *full)))
-            .chain(notes)
-            .collect()
+
+        let last_deleted = parts.iter().map(|part| part.last).max().unwrap_or_default();
+        let notes = timeline.notes.iter().filter(|note| match note {
+            Note::Unmarked(unmarked) => unmarked.after < last_deleted,
+            Note::Hash(check) => check.index <= last_deleted,
+            _ => is_outdated(note, timeline, now),
+        });
+        to_objects(timeline, parts, expired.chain(superseded), notes)
     }
 
     /// Returns the names of all objects in a store that the backup of the timeline `current`
-    /// deletes.
-    pub(super) fn expired_names(
+    /// deletes. Of other timelines, only replaced ones expire, and only while nobody has to choose
+    /// between heads.
+    pub(crate) fn expired_names(
         &self,
         catalog: &Catalog,
         current: ClusterId,
         now: Timestamp,
     ) -> Vec<String> {
-        let Some(own) = catalog.find(current).filter(|own| !own.timeline.fulls.is_empty()) else {
+        let Some(own) = catalog.find(current).filter(|own| !own.fulls.is_empty()) else {
             return Vec::new();
         };
 
-        let mut objects = Vec::new();
-        let mut labels = Vec::new();
-        for history in catalog.histories.iter().filter(|other| !own.is_rival_of(other)) {
-            let id = history.directory();
-            let replaced = if id == current { None } else { history.replaced() };
-            let (its_objects, its_labels) = match replaced {
-                Some(at) if now.duration_since(at) > REPLACED_RETENTION.max(self.log) => {
-                    all_objects(history)
-                }
-                None if id != current => continue,
-                _ => self.expired_of(history, now),
-            };
-            objects.extend(its_objects);
-            labels.extend(its_labels.iter().map(|label| label.name(id)));
+        let mut objects = self.expired(own, now);
+        if matches!(catalog.heads(None).as_slice(), [head] if head.id == own.id) {
+            for other in &catalog.timelines {
+                let Some(replaced_at) = catalog.replaced_at(other) else { continue };
+                // Either of the two clusters may have had a clock that was behind.
+                let age = now.duration_since(replaced_at.max(other.extent().time));
+                objects.extend(if age > REPLACED_RETENTION.max(self.log) {
+                    to_objects(other, &other.parts, other.described(), &other.notes)
+                } else {
+                    self.expired(other, now)
+                });
+            }
         }
 
-        let names = objects.iter().flat_map(|object| match object {
-            Object::Full(id, full) => [
-                Some(full.name(*id)),
-                Some(full.snapshot_name())
-                    .filter(|name| !is_still_described(catalog, &objects, name)),
-            ],
-            Object::Part(id, part) => [Some(part.name(*id)), None],
-            Object::Note(id, note) => [Some(note.name(*id)), None],
+        let snapshots = objects.iter().filter_map(|object| match object {
+            Object::Full(_, full) => Some(full.snapshot_name()),
+            Object::Part(..) | Object::Note(..) => None,
         });
-        names.flatten().chain(labels).collect()
+        let snapshots = snapshots.filter(|name| !is_still_described(catalog, &objects, name));
+        objects.iter().map(Object::name).chain(snapshots).collect()
     }
+}
 
-    fn expired_of(&self, history: &History, now: Timestamp) -> (Vec<Object>, Vec<Label>) {
-        let timeline = &history.timeline;
-        let mut objects = self.expired(timeline, now);
-        let last_deleted = objects.iter().filter_map(|object| match object {
-            Object::Part(_, part) => Some(part.last),
-            _ => None,
-        });
-
-        let last_deleted = last_deleted.max().unwrap_or_default();
-        let superseded = history.unusable.iter().filter(|full| {
-            timeline
-                .fulls
-                .iter()
-                .any(|later| later.taken > full.taken && later.at_least >= full.at_most)
-        });
-        objects.extend(superseded.map(|full| Object::Full(timeline.cluster, *full)));
-
-        let labels = history.labels.iter().filter(|label| match label {
-            Label::Unmarked(unmarked) => unmarked.after < last_deleted,
-            Label::Hash(check) => check.index <= last_deleted,
-            Label::Replaced(at) | Label::Asked(at) | Label::Alive(at) => Some(*at) < history.end(),
-            Label::TimelineOf(_) | Label::Began(_) | Label::Imported => false,
-        });
-        (objects, labels.copied().collect())
+/// Whether a note says nothing any more, although its timeline stays.
+fn is_outdated(note: &Note, timeline: &Timeline, now: Timestamp) -> bool {
+    match *note {
+        Note::Verified { at, .. } => Some(at) < timeline.verified(),
+        Note::Ended(at) => {
+            timeline.notes.iter().any(|it| matches!(it, Note::Ended(to) if *to > at))
+        }
+        // Followers read this note within minutes.
+        Note::Leads(at) => now.duration_since(at) > SignedDuration::from_hours(1),
+        Note::Stored(kind, at) => stored_notes::is_outdated(kind, at, timeline),
+        Note::TimelineOf(_)
+        | Note::Imported
+        | Note::Member(_)
+        | Note::Parent(_)
+        | Note::Replaces(_)
+        | Note::Retires(_)
+        | Note::Kept(_)
+        | Note::Unmarked(_)
+        | Note::Hash(_)
+        | Note::FullWanted(_) => false,
     }
 }
 
 /// Whether a description that isn't among the `expired` objects refers to a snapshot. Two members
 /// that take a snapshot of the same revision in the same second describe one file.
 fn is_still_described(catalog: &Catalog, expired: &[Object], snapshot: &str) -> bool {
-    catalog.histories.iter().any(|history| {
-        history.described().any(|full| {
+    catalog.timelines.iter().any(|timeline| {
+        timeline.described().any(|full| {
             full.snapshot_name() == snapshot
-                && !expired.contains(&Object::Full(history.directory(), *full))
+                && !expired.contains(&Object::Full(timeline.directory(), *full))
         })
     })
 }
 
-/// Returns all objects of a timeline.
-fn all_objects(history: &History) -> (Vec<Object>, Vec<Label>) {
-    let Timeline { cluster: id, parts, notes, .. } = &history.timeline;
-    let parts = parts.iter().map(|part| Object::Part(*id, *part));
-    let fulls = history.described().map(|full| Object::Full(*id, *full));
-    let labels = history.labels.clone();
-    (parts.chain(fulls).chain(notes.iter().map(|note| Object::Note(*id, *note))).collect(), labels)
+fn to_objects<'t>(
+    timeline: &Timeline,
+    parts: impl IntoIterator<Item = &'t Part>,
+    fulls: impl IntoIterator<Item = &'t Full>,
+    notes: impl IntoIterator<Item = &'t Note>,
+) -> Vec<Object> {
+    let id = timeline.directory();
+    let parts = parts.into_iter().map(|part| Object::Part(id, *part));
+    let fulls = fulls.into_iter().map(|full| Object::Full(id, *full));
+    parts.chain(fulls).chain(notes.into_iter().map(|note| Object::Note(id, *note))).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::object::Part;
-    use super::super::timeline::{Target, timelines};
     use super::*;
-    use crate::backup::testing::{at_second, best_full, full_at};
+    use crate::backup::testing::{at_second, best_full, full_at, timeline_of};
+    use crate::base::util::moment::Target;
 
     const CLUSTER: ClusterId = ClusterId(7);
     const HOUR: i64 = 3600;
@@ -240,9 +231,9 @@ mod tests {
 
     fn left(retention: &Retention, now: Timestamp) -> Timeline {
         let mut objects = day();
-        let expired = retention.expired(&timelines(objects.clone()).remove(0), now);
+        let expired = retention.expired(&timeline_of(&objects), now);
         objects.retain(|object| !expired.contains(object));
-        timelines(objects).remove(0)
+        timeline_of(&objects)
     }
 
     #[test]
@@ -263,7 +254,8 @@ mod tests {
         let left = left(&retention, at_second(9999 * HOUR));
         assert_eq!(left.fulls.len(), 1);
         assert_eq!(left.newest(), Some(at_second(24 * HOUR)));
-        assert_eq!(retention.expired(&Timeline::empty(CLUSTER), at_second(0)), []);
+        let only_notes = timeline_of(&[Object::Note(CLUSTER, Note::Imported)]);
+        assert_eq!(retention.expired(&only_notes, at_second(0)), []);
     }
 
     #[test]
@@ -278,7 +270,8 @@ mod tests {
             taken,
         });
 
-        let timeline = Timeline { fulls: fulls.collect(), ..Timeline::empty(CLUSTER) };
+        let objects: Vec<Object> = fulls.map(|full| Object::Full(CLUSTER, full)).collect();
+        let timeline = timeline_of(&objects);
         let retention = Retention { fulls: Fulls::Exponential, log: SignedDuration::ZERO };
         let expired = retention.expired(&timeline, now);
         let kept =
@@ -324,7 +317,7 @@ mod tests {
     fn replaced_timeline_keeps_its_last_state_for_30_days() {
         let (new, replaced) = (ClusterId(1 << 40), 25 * HOUR);
         let successor = full_at(1, 9, replaced);
-        let label = Label::Replaced(at_second(replaced)).name(CLUSTER);
+        let label = Note::Replaces(timeline_of(&day()).replacement(at_second(replaced))).name(new);
         let left = |days: i64, more: Vec<String>| {
             let mut all = [names(&day()), more].concat();
             let expired = LEAST.expired_names(
@@ -333,9 +326,7 @@ mod tests {
                 at_second(replaced + days * 24 * HOUR),
             );
             all.retain(|name| !expired.contains(name));
-            Catalog::of_names(all)
-                .find(CLUSTER)
-                .map(|old| (old.timeline.fulls.len(), old.timeline.newest()))
+            Catalog::of_names(all).find(CLUSTER).map(|old| (old.fulls.len(), old.newest()))
         };
 
         let successor = names(&[Object::Full(new, successor)]);

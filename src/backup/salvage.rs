@@ -13,14 +13,16 @@ use prost::Message as _;
 use super::base::check_space;
 use super::cursor::ScratchDatabase;
 use super::error::RecoveryError;
+use super::origin::DataSource;
 use super::prepared::Outcome;
 use super::replay::Recovered;
 use super::request::is_replayed;
-use super::timeline::Period;
+use super::runs::Period;
 use super::tools::Tools;
 use crate::backup::data_dir::database;
 use crate::backup::data_dir::wal;
 use crate::backup::data_dir::witness::LogReach;
+use crate::base::member::ClusterId;
 use crate::base::pb::etcdserverpb::{AlarmMember, AlarmType};
 
 /// Why a data directory can't be recovered.
@@ -41,7 +43,8 @@ pub(crate) async fn salvage(
     scratch: &Path,
 ) -> Result<Outcome, SalvageError> {
     let file = copy_to_scratch(data.join("member/snap/db"), scratch).await?;
-    let own = wal::read(data).map_err(RecoveryError::from)?.map(|(member, _)| member.0);
+    let ids = wal::read(data).map_err(RecoveryError::from)?;
+    let own = ids.map(|(member, _)| member.0);
     let alarms = database::alarms(&file).map_err(RecoveryError::from)?;
     let mut alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
 
@@ -71,6 +74,7 @@ pub(crate) async fn salvage(
         skipped: Vec::new(),
         highest_revision: revision,
         lacks_v2: false,
+        source: DataSource::Volume(ids.map_or(ClusterId(0), |(_, cluster)| cluster)),
     })
 }
 

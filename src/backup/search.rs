@@ -6,13 +6,13 @@ use jiff::Timestamp;
 
 use super::cursor::prefetch;
 use super::error::RecoveryError;
-use super::history::History;
 use super::marks::time_of;
 use super::object::Part;
 use super::replay::parse_part;
 use super::request::{Description, revokes_lease};
+use super::runs::Period;
 use super::store::Store;
-use super::timeline::Period;
+use super::timeline::Timeline;
 use crate::base::pb::backuppb::record::Content;
 
 /// A request, and the period in which etcd applied the request.
@@ -22,11 +22,11 @@ pub(crate) struct Applied {
 }
 
 /// Returns the parts that can have entries of a time.
-pub(crate) fn parts_of(history: &History, window: Period) -> Vec<Part> {
-    let parts = &history.timeline.parts;
+pub(crate) fn parts_of(timeline: &Timeline, window: Period) -> Vec<Part> {
+    let parts = &timeline.parts;
     // An entry's time is between the surrounding marks, which may be in the previous and the next
     // part.
-    let first = history.parts_around(window.from).first().map_or(0, |part| part.first);
+    let first = timeline.parts_around(window.from).first().map_or(0, |part| part.first);
     let last = parts.iter().filter(|part| part.until > window.until).map(|part| part.last).min();
     let is_near = |part: &&Part| part.first >= first && last.is_none_or(|last| part.last <= last);
     parts.iter().filter(is_near).copied().collect()
@@ -36,17 +36,17 @@ pub(crate) fn parts_of(history: &History, window: Period) -> Vec<Part> {
 /// skips unreadable parts.
 pub(crate) async fn find_requests(
     store: &Store,
-    history: &History,
+    timeline: &Timeline,
     parts: &[Part],
     window: Period,
     prefix: &[u8],
     report_unreadable: fn(&Part, &RecoveryError),
 ) -> Result<BTreeMap<u64, Applied>, RecoveryError> {
-    let last_mark = history.timeline.fulls.first().map(|full| full.taken);
+    let last_mark = timeline.fulls.first().map(|full| full.taken);
     let mut search = Search { window, last_mark, undated: Vec::new(), found: BTreeMap::new() };
-    let mut fetched = prefetch(store, history, parts);
+    let mut fetched = prefetch(store, timeline, parts);
     for part in parts {
-        let records = match parse_part(history.directory(), part, &fetched.next().await?) {
+        let records = match parse_part(timeline.directory(), part, &fetched.next().await?) {
             Ok(content) => content.records,
             Err(error) => {
                 report_unreadable(part, &error);

@@ -19,6 +19,7 @@ use super::object::Full;
 use super::request::V2_WARNING;
 use super::store::{Store, StoreError, Upload};
 use crate::base::member::{ClusterId, MemberId};
+use crate::base::pb::etcdserverpb::{AlarmType, StatusResponse};
 use crate::base::pb::walpb::Entry;
 use crate::base::text::sha256;
 use crate::base::util::time::next_second;
@@ -82,6 +83,12 @@ pub(crate) enum SnapshotError {
     /// The content has another checksum than etcd sent.
     #[error("the snapshot of {0} was damaged on the way: its SHA-256 is wrong")]
     Damaged(String),
+    /// The member's data may be wrong.
+    #[error(
+        "etcd has raised the alarm CORRUPT, so the member's data may be wrong: replace the member \
+         that etcdctl alarm list names"
+    )]
+    Corrupt,
     /// The snapshot can't be compressed, or was interrupted.
     #[error("can't complete the snapshot: {0}")]
     Compression(#[from] io::Error),
@@ -136,7 +143,7 @@ pub(super) async fn upload(
         tracing::warn!("{V2_WARNING}");
     }
 
-    let before = endpoint.status().await?;
+    let before = status_if_intact(endpoint).await?;
     let header =
         before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
@@ -159,7 +166,9 @@ pub(super) async fn upload(
         // The snapshot has this revision, so the snapshot can be compared without any WAL. A member
         // answers nothing during a hash, but the hash is quick because the snapshot has just filled
         // the page cache.
-        Ok::<_, SnapshotError>((copied, endpoint.hash(header.revision).await))
+        let hash = endpoint.hash(header.revision).await;
+        status_if_intact(endpoint).await?;
+        Ok::<_, SnapshotError>((copied, hash))
     }));
 
     let stopped = || Err(io::Error::other("the backup is stopping").into());
@@ -195,9 +204,19 @@ pub(super) async fn upload(
     Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })
 }
 
+/// Returns a member's status, unless the alarm `CORRUPT` is raised. The alarm doesn't always
+/// say which member is wrong, so it counts for all.
+async fn status_if_intact(endpoint: &Endpoint) -> Result<StatusResponse, SnapshotError> {
+    let status = endpoint.status().await?;
+    if status.errors.iter().any(|error| error.contains(AlarmType::Corrupt.as_str_name())) {
+        return Err(SnapshotError::Corrupt);
+    }
+    Ok(status)
+}
+
 /// Returns the current time in seconds. The time is rounded up, so that a snapshot's content
 /// existed at that time.
-pub(super) fn now_in_seconds() -> Timestamp {
+pub(crate) fn now_in_seconds() -> Timestamp {
     next_second(Timestamp::now())
 }
 
@@ -245,7 +264,7 @@ pub(super) async fn copy(
 pub(super) async fn check(
     endpoint: &Endpoint,
     database: std::path::PathBuf,
-) -> Result<Check, Fault> {
+) -> Result<Check, SnapshotError> {
     // Reads the database into the page cache. Otherwise the member would answer nothing while the
     // hash reads a cold database page by page.
     let cached =
@@ -256,9 +275,9 @@ pub(super) async fn check(
         .flatten()
         .map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
 
-    let revision = endpoint.status().await?.header.map_or(0, |header| header.revision);
+    let revision = status_if_intact(endpoint).await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;
-    Ok(Check { index: endpoint.status().await?.raft_applied_index, hash })
+    Ok(Check { index: status_if_intact(endpoint).await?.raft_applied_index, hash })
 }
 
 /// Computes the checksum of a database that is followed by its checksum.

@@ -2,10 +2,11 @@
 
 use jiff::Timestamp;
 
-use super::history::History;
-use super::object::Full;
+use super::object::{Full, Object, Part};
 use super::plan::{Refusal, choose_fulls};
-use super::timeline::{Target, Timeline};
+use super::timeline::Timeline;
+use crate::base::member::ClusterId;
+use crate::base::util::moment::Target;
 
 pub(super) fn at_second(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
@@ -16,8 +17,20 @@ pub(super) fn full_at(index: u64, revision: i64, second: i64) -> Full {
     Full { at_least: index, at_most: index, revision, taken: at_second(second) }
 }
 
+/// Returns the names of a snapshot at entry 5, and of the WAL up to entry 9.
+pub(super) fn backups_of(cluster: ClusterId, revision: i64, from: i64, until: i64) -> Vec<String> {
+    let full = full_at(5, revision, from);
+    let part = Part { first: 6, last: 9, until: at_second(until) };
+    vec![full.name(cluster), full.snapshot_name(), part.name(cluster)]
+}
+
+/// Returns the timeline of some objects of one directory. All its snapshots exist.
+pub(super) fn timeline_of(objects: &[Object]) -> Timeline {
+    let sized = objects.iter().map(|object| (*object, 512)).collect();
+    Timeline::new(objects[0].directory(), sized, |_| true)
+}
+
 /// Returns the snapshot from which the planner recovers a moment of a timeline.
 pub(super) fn best_full(timeline: &Timeline, target: Target) -> Result<Full, Refusal> {
-    let history = History::new(timeline.clone(), Vec::new(), |_| true);
-    choose_fulls(&history, target).map(|fulls| fulls[0])
+    choose_fulls(timeline, target).map(|fulls| fulls[0])
 }

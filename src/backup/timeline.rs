@@ -1,88 +1,97 @@
-//! The snapshots and the WAL of one timeline, and the runs of parts that have no gap.
+//! The backups of one history of a cluster, and the moments that they can recover, according to the
+//! names of their objects.
+//!
+//! A cluster's first timeline is in a directory with the cluster's id. Another history with the
+//! same id is another timeline, whose directory is the cluster's id plus the timeline's number.
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
-use super::object::{Full, Note, Object, Part};
+use super::marks::Unmarked;
+use super::note::Note;
+use super::object::{Full, Object, Part};
+use super::origin::MemberData;
+use super::runs::{Period, Reach, Runs};
+use super::snapshot::Check;
 use crate::base::member::ClusterId;
-pub(crate) use crate::base::util::moment::Target;
+use crate::base::util::moment::TimelineId;
 
-/// The backups of one cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The objects of a timeline.
+#[derive(Clone, Debug)]
 pub(crate) struct Timeline {
-    /// The cluster.
-    pub cluster: ClusterId,
-    /// The cluster's full snapshots, the oldest first.
-    pub fulls: Vec<Full>,
-    /// The parts of the cluster's WAL, sorted by their entries. Parts may overlap.
-    pub parts: Vec<Part>,
-    /// Notes about the backups.
-    pub notes: Vec<Note>,
-}
-
-/// After this time without a new object, a cluster is no longer backed up. A backup process uploads
-/// at least every five minutes.
-const SILENCE_MAX: SignedDuration = SignedDuration::from_mins(6);
-
-/// An unbroken period in which every moment can be recovered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Period {
-    /// The first moment.
-    pub from: Timestamp,
-    /// The last moment.
-    pub until: Timestamp,
-}
-
-/// Sorts the objects of a store by cluster. The cluster with the newest backup comes last.
-pub(crate) fn timelines(objects: impl IntoIterator<Item = Object>) -> Vec<Timeline> {
-    let mut found: BTreeMap<ClusterId, Timeline> = BTreeMap::new();
-    for object in objects {
-        let (Object::Full(cluster, _) | Object::Part(cluster, _) | Object::Note(cluster, _)) =
-            object;
-        let timeline = found.entry(cluster).or_insert_with(|| Timeline::empty(cluster));
-        match object {
-            Object::Full(_, full) => timeline.fulls.push(full),
-            Object::Part(_, part) => timeline.parts.push(part),
-            Object::Note(_, note) => timeline.notes.push(note),
-        }
-    }
-
-    let mut timelines: Vec<Timeline> = found.into_values().collect();
-    for timeline in &mut timelines {
-        timeline.fulls.sort_by_key(|full| (full.at_most, full.taken));
-        timeline.parts.sort_unstable();
-    }
-
-    timelines.sort_by_key(Timeline::newest);
-    timelines
+    pub(crate) id: TimelineId,
+    /// The snapshots that a recovery can start from, the oldest first.
+    pub(crate) fulls: Vec<Full>,
+    /// Snapshots of which only the description is left, or that are behind an earlier snapshot.
+    pub(crate) unusable: Vec<Full>,
+    /// Snapshots that a reader has tried, and can't decrypt.
+    pub(crate) undecryptable: Vec<Full>,
+    /// The parts of the WAL, sorted by their entries. Parts may overlap.
+    pub(crate) parts: Vec<Part>,
+    /// The size of each part, in bytes.
+    pub(crate) sizes: BTreeMap<Part, u64>,
+    pub(crate) notes: Vec<Note>,
+    runs: Runs,
 }
 
 impl Timeline {
-    /// Returns the timeline of a cluster without backups.
-    pub(crate) const fn empty(cluster: ClusterId) -> Self {
-        Self { cluster, fulls: Vec::new(), parts: Vec::new(), notes: Vec::new() }
-    }
+    /// Puts the objects of one directory together, each with its size. `exists` says whether the
+    /// store has a snapshot.
+    pub(super) fn new(
+        directory: ClusterId,
+        objects: Vec<(Object, u64)>,
+        exists: impl Fn(&Full) -> bool,
+    ) -> Self {
+        let mut fulls = Vec::new();
+        let mut sizes = BTreeMap::new();
+        let mut notes = Vec::new();
+        for (object, size) in objects {
+            match object {
+                Object::Full(_, full) => fulls.push(full),
+                Object::Part(_, part) => _ = sizes.insert(part, size),
+                Object::Note(_, note) => notes.push(note),
+            }
+        }
 
-    /// Returns when the backups were last verified.
-    pub(crate) fn verified(&self) -> Option<Timestamp> {
-        let times = self.notes.iter().filter_map(|note| match note {
-            Note::Verified { at, .. } => Some(*at),
-            Note::FullWanted(_) | Note::Ended(_) | Note::Leads(_) => None,
+        let noted = notes.iter().find_map(|note| match note {
+            Note::TimelineOf(cluster) => TimelineId::for_directory(*cluster, directory),
+            _ => None,
         });
-        times.max()
+        let id = noted.unwrap_or(TimelineId { cluster: directory, number: 1 });
+
+        fulls.sort_by_key(|full| (full.taken, full.at_most));
+        let mut reached = 0;
+        let (fulls, unusable) = fulls.into_iter().partition(|full| {
+            // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound
+            // cluster.
+            let is_usable = full.at_most >= reached && exists(full);
+            reached = reached.max(full.at_least);
+            is_usable
+        });
+
+        let parts: Vec<Part> = sizes.keys().copied().collect();
+        let runs = Runs::from_parts(&parts);
+        Self { id, fulls, unusable, undecryptable: Vec::new(), parts, sizes, notes, runs }
     }
 
-    /// Returns when the cluster's last backup process has exited, unless there are later backups.
-    pub(crate) fn ended(&self) -> Option<Timestamp> {
-        let times = self.notes.iter().filter_map(Note::ended);
-        times.max().filter(|ended| self.newest().is_none_or(|newest| newest <= *ended))
+    /// Returns the id in the names of the timeline's objects.
+    pub(crate) const fn directory(&self) -> ClusterId {
+        self.id.directory()
     }
 
-    /// Whether a backup process still uploads to this timeline.
-    pub(super) fn is_active(&self, now: Timestamp) -> bool {
-        self.ended().is_none()
-            && self.newest().is_some_and(|newest| now.duration_since(newest) < SILENCE_MAX)
+    pub(crate) fn is_imported(&self) -> bool {
+        self.notes.contains(&Note::Imported)
+    }
+
+    /// Whether the timeline has more than notes.
+    pub(crate) fn has_backups(&self) -> bool {
+        self.described().next().is_some() || !self.parts.is_empty()
+    }
+
+    /// Returns all snapshots that have a description.
+    pub(crate) fn described(&self) -> impl Iterator<Item = &Full> {
+        self.fulls.iter().chain(&self.unusable).chain(&self.undecryptable)
     }
 
     /// Returns the WAL that follows a full snapshot without a gap, the oldest part first.
@@ -103,214 +112,141 @@ impl Timeline {
         chain
     }
 
+    /// Whether a snapshot has fewer entries than an earlier snapshot.
+    pub(crate) fn is_behind(&self, full: &Full) -> bool {
+        self.described()
+            .any(|earlier| earlier.taken <= full.taken && earlier.at_least > full.at_most)
+    }
+
+    /// Returns the last entry and the last time that the WAL after a snapshot leads to.
+    pub(crate) fn reach(&self, full: &Full) -> Reach {
+        self.runs.reach(full)
+    }
+
+    /// Returns the lowest and the highest index that any object has. `None` if there are only
+    /// notes.
+    pub(crate) fn indices(&self) -> Option<(u64, u64)> {
+        let fulls = self.described().map(|full| (full.at_least, full.at_least));
+        let parts = self.parts.iter().map(|part| (part.first.saturating_sub(1), part.last));
+        fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+    }
+
+    /// Returns a revision that the timeline's backups don't exceed. An entry adds one at most.
+    pub(super) fn highest_revision(&self) -> i64 {
+        let last = self.indices().map_or(0, |(_, last)| last);
+        let highest = |full: &Full| {
+            full.revision.saturating_add_unsigned(last.max(full.at_most) - full.at_least)
+        };
+        self.described().map(highest).max().unwrap_or_default()
+    }
+
+    /// Returns the time of the newest snapshot or part, even if that time can't be recovered.
+    pub(crate) fn end(&self) -> Option<Timestamp> {
+        let parts = self.parts.iter().map(|part| part.until);
+        self.described().map(|full| full.taken).chain(parts).max()
+    }
+
     /// Returns the newest moment that can be recovered, or `None` without a full snapshot.
     pub(crate) fn newest(&self) -> Option<Timestamp> {
-        self.periods().last().map(|period| period.until)
+        self.fulls.iter().map(|full| self.reach(full).until).max()
     }
 
-    /// Returns the periods that the snapshots and the WAL cover, the oldest first.
+    /// Returns when the backups were last verified.
+    pub(crate) fn verified(&self) -> Option<Timestamp> {
+        let times = self.notes.iter().filter_map(|note| match note {
+            Note::Verified { at, .. } => Some(*at),
+            _ => None,
+        });
+        times.max()
+    }
+
+    /// Returns when the last backup process has exited, unless there are later backups.
+    pub(crate) fn ended(&self) -> Option<Timestamp> {
+        let times = self.notes.iter().filter_map(|note| match note {
+            Note::Ended(at) => Some(*at),
+            _ => None,
+        });
+        times.max().filter(|ended| self.newest() <= Some(*ended))
+    }
+
+    /// Returns the data directories that have had the timeline's data.
+    pub(crate) fn members(&self) -> impl Iterator<Item = MemberData> {
+        self.notes.iter().filter_map(|note| match note {
+            Note::Member(member) => Some(*member),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn has_member(&self, member: MemberData) -> bool {
+        member.created != 0 && self.members().any(|noted| noted == member)
+    }
+
+    /// Returns the times without marks.
+    pub(crate) fn unmarked(&self) -> impl Iterator<Item = Unmarked> {
+        self.notes.iter().filter_map(|note| match note {
+            Note::Unmarked(unmarked) => Some(*unmarked),
+            _ => None,
+        })
+    }
+
+    /// Returns the hashes that were taken along the WAL.
+    pub(super) fn hashes(&self) -> impl Iterator<Item = Check> {
+        self.notes.iter().filter_map(|note| match note {
+            Note::Hash(check) => Some(*check),
+            _ => None,
+        })
+    }
+
+    /// Returns the periods in which every whole second can be recovered, the oldest first.
     pub(crate) fn periods(&self) -> Vec<Period> {
-        Runs::from_parts(&self.parts).periods(&self.fulls)
-    }
-}
+        let mut unmarked: Vec<Unmarked> = self.unmarked().collect();
+        unmarked.sort_unstable();
 
-/// The stretches of a WAL that have no gap, the oldest first. Each stretch is represented as one
-/// part.
-#[derive(Clone, Debug)]
-pub(super) struct Runs(Vec<Part>);
+        let taken = self.fulls.iter().map(|full| full.taken.as_second());
+        let mut seconds: Vec<(i64, i64)> = taken.map(|second| (second, second)).collect();
 
-/// How far a snapshot and the following WAL lead.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Reach {
-    /// The index of the last entry.
-    pub(crate) last: u64,
-    pub(crate) until: Timestamp,
-}
-
-impl Runs {
-    /// Joins parts that are sorted by their entries.
-    pub(super) fn from_parts(parts: &[Part]) -> Self {
-        let mut runs: Vec<Part> = Vec::new();
-        for part in parts {
-            match runs.last_mut().filter(|run| part.first <= run.last.saturating_add(1)) {
-                Some(run) => {
-                    run.last = run.last.max(part.last);
-                    run.until = run.until.max(part.until);
-                }
-                None => runs.push(*part),
+        for Period { mut from, until } in self.runs.periods(&self.fulls) {
+            for gap in unmarked.iter().filter(|gap| gap.from < until) {
+                seconds.push((round_up(from), gap.last_known().as_second().min(until.as_second())));
+                from = from.max(gap.until);
             }
+            seconds.push((round_up(from), until.as_second()));
         }
-        Self(runs)
-    }
 
-    /// Returns how far the WAL after a snapshot leads.
-    pub(super) fn reach(&self, full: &Full) -> Reach {
-        let run = self.0.get(self.0.partition_point(|run| run.last < full.at_least));
-        let run = run.filter(|run| run.first <= full.at_least.saturating_add(1));
-        match run {
-            Some(run) => Reach { last: run.last, until: run.until.max(full.taken) },
-            None => Reach { last: full.at_least, until: full.taken },
-        }
-    }
-
-    /// Returns the periods that these snapshots and the following WAL cover, the oldest first.
-    pub(super) fn periods(&self, fulls: &[Full]) -> Vec<Period> {
-        let period = |full: &Full| Period { from: full.taken, until: self.reach(full).until };
-        let mut periods: Vec<Period> = fulls.iter().map(period).collect();
-        periods.sort_by_key(|period| period.from);
-        periods.dedup_by(|next, before| {
-            let follows = next.from <= before.until;
-            before.until = if follows { before.until.max(next.until) } else { before.until };
+        seconds.retain(|(from, until)| from <= until);
+        seconds.sort_unstable();
+        seconds.dedup_by(|next, before| {
+            let follows = next.0 <= before.1 + 1;
+            before.1 = if follows { before.1.max(next.1) } else { before.1 };
             follows
         });
-        periods
+
+        let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
+        seconds
+            .into_iter()
+            .map(|(from, until)| Period { from: time(from), until: time(until) })
+            .collect()
+    }
+
+    /// Returns the parts that have the marks around a time.
+    pub(crate) fn parts_around(&self, time: Timestamp) -> Vec<Part> {
+        // A part without marks has the time of the previous part, so the first part with a time has
+        // the mark of that time.
+        let parts = || self.parts.iter().copied();
+        let before = parts().filter(|part| part.until < time).rev().max_by_key(|part| part.until);
+        let later = || parts().filter(|part| part.until >= time);
+        let after = later().min_by_key(|part| part.until);
+
+        // Parts of two members can overlap. The part that ends first may begin after the time.
+        let overlapping = later().min_by_key(|part| (part.first, part.until));
+        before
+            .into_iter()
+            .chain(overlapping.filter(|part| Some(*part) != after))
+            .chain(after)
+            .collect()
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-    use crate::backup::plan::Refusal;
-    use crate::backup::testing::{at_second, best_full, full_at};
-
-    const CLUSTER: ClusterId = ClusterId(7);
-
-    fn full(at_least: u64, at_most: u64, taken: i64) -> Object {
-        Object::Full(CLUSTER, Full { at_least, at_most, revision: 1, taken: at_second(taken) })
-    }
-
-    fn part(first: u64, last: u64, until: i64) -> Object {
-        Object::Part(CLUSTER, Part { first, last, until: at_second(until) })
-    }
-
-    fn timeline(objects: &[Object]) -> Timeline {
-        timelines(objects.iter().copied()).pop().unwrap()
-    }
-
-    /// Returns the last entry and the last time that the first snapshot and its chain lead to.
-    fn end(timeline: &Timeline) -> (u64, Timestamp) {
-        let full = &timeline.fulls[0];
-        let chain = timeline.chain(full);
-        let last = chain.iter().map(|part| part.last).fold(full.at_least, u64::max);
-        let until = chain.iter().map(|part| part.until).fold(full.taken, Timestamp::max);
-        (last, until)
-    }
-
-    #[test]
-    fn log_is_followed_to_its_first_gap() {
-        let objects = [full(10, 12, 100), part(5, 20, 110), part(21, 30, 120), part(32, 40, 130)];
-        let timeline = timeline(&objects);
-        assert_eq!(end(&timeline), (30, at_second(120)));
-        assert_eq!(timeline.chain(&timeline.fulls[0]).len(), 2);
-        assert_eq!(timeline.periods(), [Period { from: at_second(100), until: at_second(120) }]);
-    }
-
-    #[test]
-    fn overlapping_and_empty_parts_belong_to_the_chain() {
-        // Two members shipped the same log, and then nothing was written for a while.
-        let objects = [
-            full(0, 0, 100),
-            part(1, 20, 110),
-            part(11, 25, 115),
-            part(1, 15, 112),
-            part(26, 25, 400),
-        ];
-        assert_eq!(end(&timeline(&objects)), (25, at_second(400)));
-    }
-
-    #[test]
-    fn time_between_the_wal_and_a_snapshot_is_unknown() {
-        let timeline = timeline(&[full(0, 0, 100), part(1, 30, 110), full(30, 30, 150)]);
-        let period = |from, until| Period { from: at_second(from), until: at_second(until) };
-        assert_eq!(timeline.periods(), [period(100, 110), period(150, 150)]);
-        assert!(best_full(&timeline, Target::Time(at_second(130))).is_err());
-    }
-
-    #[test]
-    fn moment_is_recovered_from_the_newest_snapshot_before_it() {
-        let objects = [
-            full(10, 12, 100),
-            part(11, 30, 200),
-            full(25, 28, 190),
-            full(60, 61, 500),
-            part(61, 70, 510),
-        ];
-        let timeline = timeline(&objects);
-        let found = |target| best_full(&timeline, target).map(|full| full.at_least);
-        assert_eq!(found(Target::Latest), Ok(60));
-        assert_eq!(found(Target::Time(at_second(150))), Ok(10));
-        assert_eq!(found(Target::Time(at_second(195))), Ok(25));
-        assert_eq!(found(Target::Before(13)), Ok(10));
-        assert_eq!(found(Target::Before(28)), Ok(10));
-        assert_eq!(found(Target::Before(31)), Ok(25));
-        assert_eq!(found(Target::Before(71)), Ok(60));
-
-        for index in [12, 40] {
-            let ranges = vec![(13, 31), (62, 71)];
-            assert_eq!(found(Target::Before(index)), Err(Refusal::Index { index, ranges }));
-        }
-
-        for target in [Target::Time(at_second(99)), Target::Time(at_second(300))] {
-            let error = found(target).unwrap_err().to_string();
-            assert!(
-                error.ends_with(
-                    "1970-01-01T00:01:40Z to 1970-01-01T00:03:20Z, 1970-01-01T00:08:20Z to \
-                     1970-01-01T00:08:30Z"
-                ),
-                "{error}"
-            );
-        }
-    }
-
-    #[test]
-    fn cluster_with_the_newest_backup_comes_last() {
-        let (old, new) = (ClusterId(9), ClusterId(3));
-        let taken = |cluster, taken| Object::Full(cluster, full_at(1, 1, taken));
-        let timelines = timelines([taken(new, 50), taken(old, 40)]);
-        assert_eq!(
-            timelines.iter().map(|timeline| timeline.cluster).collect::<Vec<_>>(),
-            [old, new]
-        );
-        let refusal = best_full(&Timeline::empty(old), Target::Latest);
-        assert!(matches!(refusal, Err(Refusal::NoSnapshot(id)) if id.cluster == old));
-    }
-
-    proptest! {
-        /// Whatever is in a store, a chain has every entry from its snapshot to its end.
-        #[test]
-        fn chains_have_no_gap(
-            parts in proptest::collection::vec((1_u64..60, 0_u64..20, 0_i64..500), 0..30),
-            base in 0_u64..30
-        ) {
-            let mut objects = vec![full(base, base + 2, 100)];
-            objects.extend(parts.iter().map(|(first, length, until)| part(
-                *first, first + length, *until
-            )));
-            let timeline = timeline(&objects);
-            let chain = timeline.chain(&timeline.fulls[0]);
-            let (last, _) = end(&timeline);
-            for index in base + 1..=last {
-                prop_assert!(chain.iter().any(|part| part.first <= index && index <= part.last));
-            }
-            // Nothing that continues it was left out.
-            prop_assert_eq!(Runs::from_parts(&timeline.parts).reach(&timeline.fulls[0]).last, last);
-            let next = last + 1;
-            prop_assert!(!timeline.parts.iter().any(|part| part.first <= next && part.last >= next));
-        }
-    }
-
-    #[test]
-    fn timeline_is_active_until_it_ends_or_is_silent() {
-        let is_active = |newest, notes: &[Note]| {
-            let fulls = vec![full_at(1, 1, newest)];
-            Timeline { fulls, notes: notes.to_vec(), ..Timeline::empty(CLUSTER) }
-                .is_active(at_second(1000))
-        };
-        assert!(is_active(900, &[]));
-        assert!(!is_active(600, &[]), "it is silent");
-        assert!(!is_active(900, &[Note::Ended(at_second(900))]), "it has ended");
-        assert!(is_active(900, &[Note::Ended(at_second(800))]), "another member goes on");
-    }
+fn round_up(time: Timestamp) -> i64 {
+    time.as_second() + i64::from(time.subsec_nanosecond() > 0)
 }

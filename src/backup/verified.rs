@@ -9,16 +9,16 @@ use jiff::Timestamp;
 use super::base::read_description;
 use super::cursor::{Cursor, Wal, prefetch};
 use super::error::RecoveryError;
-use super::history::History;
-use super::label::Label;
 use super::marks::{Unmarked, find_unmarked};
+use super::note::Note;
 use super::object::{Full, Part};
 use super::plan::Refusal;
 use super::prepared::mark_of;
 use super::replay::{Recovered, Recovery, parse_part};
+use super::runs::Period;
 use super::snapshot::Check;
 use super::store::Store;
-use super::timeline::Period;
+use super::timeline::Timeline;
 use crate::base::pb::backuppb::Mark;
 use crate::base::util::time::next_second;
 
@@ -43,7 +43,7 @@ impl Verified {
     /// Verifies these snapshots of a timeline, the oldest first, and all that their WAL leads to.
     pub(crate) async fn verify(
         recovery: &Recovery<'_>,
-        history: &History,
+        timeline: &Timeline,
         fulls: &[Full],
     ) -> Result<Self, RecoveryError> {
         let mut compared = Vec::new();
@@ -52,16 +52,16 @@ impl Verified {
         for (place, full) in fulls.iter().enumerate() {
             let before = compared.len();
             let replayed =
-                replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks)
+                replay(recovery, timeline, (full, fulls.get(place + 1)), &mut compared, &mut marks)
                     .await?;
-            last = Some((replayed, history.reach(full).until, compared.len() > before));
+            last = Some((replayed, timeline.reach(full).until, compared.len() > before));
         }
 
         let (Replayed { recovered, lacks_v2 }, until, is_newest_compared) =
-            last.ok_or(Refusal::NoSnapshot(history.id))?;
-        let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
+            last.ok_or(Refusal::NoSnapshot(timeline.id))?;
+        let unmarked = find_unlisted(recovery.store, timeline, fulls, marks).await?;
         for gap in &unmarked {
-            let name = Label::Unmarked(*gap).name(recovery.cluster);
+            let name = Note::Unmarked(*gap).name(recovery.cluster);
             if let Err(error) = recovery.store.create(&name, Bytes::new()).await {
                 tracing::warn!(%error, "backup list goes on showing a time that can't be recovered");
             }
@@ -81,15 +81,15 @@ struct Replayed {
 /// hash on the way.
 async fn replay(
     recovery: &Recovery<'_>,
-    history: &History,
+    timeline: &Timeline,
     (full, next): (&Full, Option<&Full>),
     compared: &mut Vec<i64>,
     marks: &mut BTreeMap<Part, Vec<Mark>>,
 ) -> Result<Replayed, RecoveryError> {
     let (base, description) = recovery.download_full(full).await?;
-    let mut last = history.reach(full).last;
+    let mut last = timeline.reach(full).last;
     let mut checks: Vec<Check> =
-        history.hashes().filter(|check| check.index >= base.index).collect();
+        timeline.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
 
     if let Some(next) = next.filter(|next| next.at_least <= last) {
@@ -100,7 +100,7 @@ async fn replay(
     checks.retain(|check| check.index <= last || Some(*check) == description.check);
     checks.sort_by_key(|check| check.index);
     let mut cursor =
-        Cursor::new(recovery, base, Wal::fetch(recovery.store, history, full, Some(last)));
+        Cursor::new(recovery, base, Wal::fetch(recovery.store, timeline, full, Some(last)));
     for Check { index, hash } in checks {
         cursor.advance_to(index.min(last)).await?;
         if cursor.compare(hash).await? {
@@ -118,19 +118,19 @@ async fn replay(
 /// still offers.
 async fn find_unlisted(
     store: &Store,
-    history: &History,
+    timeline: &Timeline,
     fulls: &[Full],
     mut read: BTreeMap<Part, Vec<Mark>>,
 ) -> Result<Vec<Unmarked>, RecoveryError> {
-    let unread = history.timeline.parts.iter().filter(|part| !read.contains_key(part));
+    let unread = timeline.parts.iter().filter(|part| !read.contains_key(part));
     let rest: Vec<Part> =
-        unread.filter(|part| follows_snapshot(history, fulls, part)).copied().collect();
+        unread.filter(|part| follows_snapshot(timeline, fulls, part)).copied().collect();
 
-    let mut fetched = prefetch(store, history, &rest);
+    let mut fetched = prefetch(store, timeline, &rest);
     for part in rest {
         read.insert(
             part,
-            parse_part(history.directory(), &part, &fetched.next().await?)?.marks().collect(),
+            parse_part(timeline.directory(), &part, &fetched.next().await?)?.marks().collect(),
         );
     }
 
@@ -143,14 +143,14 @@ async fn find_unlisted(
         mark.index = highest;
     }
 
-    let periods = history.periods();
+    let periods = timeline.periods();
     let first = fulls.first().map_or(Timestamp::MAX, |full| full.taken);
     Ok(find_unmarked(&marks).filter(|gap| is_offered(gap, &periods, first)).collect())
 }
 
 /// Whether a part belongs to the unbroken WAL after one of these snapshots.
-fn follows_snapshot(history: &History, fulls: &[Full], part: &Part) -> bool {
-    fulls.iter().any(|full| full.at_least <= part.last && part.last <= history.reach(full).last)
+fn follows_snapshot(timeline: &Timeline, fulls: &[Full], part: &Part) -> bool {
+    fulls.iter().any(|full| full.at_least <= part.last && part.last <= timeline.reach(full).last)
 }
 
 /// Whether the periods offer a whole second in a gap, at or after the time `first`.

@@ -187,6 +187,7 @@ mod tests {
             verified: None,
             fault: Some(text("the store doesn't answer")),
             fault_is_notice: false,
+            key_fault: None,
             expiry_fault: None,
             requested: None,
             listing: None,

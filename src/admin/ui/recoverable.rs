@@ -82,8 +82,8 @@ impl Backups {
         commands: Commands<'_>,
     ) -> Result<Value, PageError> {
         let catalog = Catalog::read(store).await?;
-        let histories = catalog.select(None);
-        let periods: Vec<_> = histories.iter().flat_map(|history| history.periods()).collect();
+        let timelines = catalog.select(None);
+        let periods: Vec<_> = timelines.iter().flat_map(|timeline| timeline.periods()).collect();
         let start = periods.iter().map(|period| period.from).min();
         let end = periods.iter().map(|period| period.until).max();
         let (Some(start), Some(end)) = (start, end) else {
@@ -96,11 +96,10 @@ impl Backups {
         };
 
         let steps = window.steps(start, end);
-        let activity = self.0.lock().await.count(store, &histories, steps).await?;
+        let activity = self.0.lock().await.count(store, &timelines, steps).await?;
         let columns = activity.steps.iter().map(|(step, (count, timeline))| {
             let is_only =
-                histories.iter().filter(|history| history.id.cluster == timeline.cluster).count()
-                    == 1;
+                timelines.iter().filter(|other| other.id.cluster == timeline.cluster).count() == 1;
             let flags =
                 if is_only { format!("--cluster {}", timeline.cluster) } else { timeline.flags() };
             json!({
@@ -112,9 +111,9 @@ impl Backups {
             })
         });
 
-        let snapshots = histories
+        let snapshots = timelines
             .iter()
-            .flat_map(|history| &history.timeline.fulls)
+            .flat_map(|timeline| &timeline.fulls)
             .map(|full| full.taken.as_millisecond());
         Ok(json!({
             "store": store.location().to_string(),
@@ -126,8 +125,8 @@ impl Backups {
                 period.from.as_millisecond(), period.until.as_millisecond()
             ]).collect::<Vec<_>>(),
             "snapshots": snapshots.collect::<Vec<_>>(),
-            "verified": histories.last().and_then(|history| history.timeline.verified()).map(Timestamp::as_millisecond),
-            "warnings": histories.iter().flat_map(|history| describe_losses(history)).chain(activity.damaged.clone()).collect::<Vec<_>>(),
+            "verified": timelines.last().and_then(|timeline| timeline.verified()).map(Timestamp::as_millisecond),
+            "warnings": timelines.iter().flat_map(|timeline| describe_losses(timeline)).chain(activity.damaged.clone()).collect::<Vec<_>>(),
             "steps": {"from": steps.from, "length": steps.length, "count": steps.count},
             "columns": columns.collect::<Vec<_>>(),
             "uncounted": activity.uncounted,

@@ -104,28 +104,40 @@ async fn recover_in(
 ) -> Result<PathBuf, TaskFailure> {
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
     let report = |now| _ = progress.send_replace(Some(now));
-    let (outcome, _) = recover_backup(scratch, request, &tools, &report).await?;
+    let (store, prepared) = plan_backup(request).await?;
+    if let Some(refusal) = prepared.repetition {
+        return Err(refusal.into());
+    }
+
+    let (outcome, _) = recover_backup(scratch, &store, &prepared, &tools, &report).await?;
     let directory = scratch.join("member");
     outcome.restore(&tools, &directory, member).await?;
     Ok(directory)
 }
 
-/// Recovers the database of a backup in an empty directory. Also returns a description of the
-/// recovered state, for a person.
-pub(crate) async fn recover_backup(
-    scratch: &Path,
+/// Opens a request's store, and plans the recovery of its moment.
+pub(crate) async fn plan_backup(
     request: &RestoreRequest,
-    tools: &Tools,
-    progress: &(dyn Fn(Progress) + Sync),
-) -> Result<(Outcome, String), TaskFailure> {
+) -> Result<(Store, Prepared), TaskFailure> {
     let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
     let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
 
     let only_of_druid = false;
     let prepared = Prepared::read(&store, request.moment.parse()?, only_of_druid).await?;
+    Ok((store, prepared))
+}
 
-    let outcome = prepared.recover(&store, tools, scratch, progress).await?;
+/// Recovers the database of a backup in an empty directory. Also returns a description of the
+/// recovered state, for a person.
+pub(crate) async fn recover_backup(
+    scratch: &Path,
+    store: &Store,
+    prepared: &Prepared,
+    tools: &Tools,
+    progress: &(dyn Fn(Progress) + Sync),
+) -> Result<(Outcome, String), TaskFailure> {
+    let outcome = prepared.recover(store, tools, scratch, progress).await?;
     if outcome.lacks_v2 {
         tracing::warn!("{V2_WARNING}");
     }
@@ -133,7 +145,7 @@ pub(crate) async fn recover_backup(
         tracing::warn!(%damage, "an older snapshot was used instead");
     }
 
-    let cluster = prepared.history().map(|history| history.id.to_string());
+    let cluster = prepared.timeline().map(|timeline| timeline.id.to_string());
     let time = outcome.time.from;
     let Recovered { index, revision, .. } = outcome.recovered;
     tracing::info!(cluster, %time, index, revision, "the backup is recovered");

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::{DetachedWork, RunningTask, TaskOutcome, TaskSuccess};
 use crate::agent::decide::facts::{Data, Facts};
-use crate::agent::membership::restore::{recover_backup, restored_member};
+use crate::agent::membership::restore::{plan_backup, recover_backup, restored_member};
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
 use crate::agent::volume::Volume;
@@ -164,7 +164,10 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> TaskOutco
     let scratch = volume.scratch()?;
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
     let (outcome, origin) = match (&permit.restore, new.from) {
-        (Some(backup), _) => recover_backup(&scratch, backup, &tools, &|_| ()).await?,
+        (Some(backup), _) => {
+            let (store, planned) = plan_backup(backup).await?;
+            recover_backup(&scratch, &store, &planned, &tools, &|_| ()).await?
+        }
         (None, Some(from)) => (
             salvage(&find_cluster_data(volume, from)?.data(), &tools, &scratch).await?,
             format!("its data of cluster {from}"),

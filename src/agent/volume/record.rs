@@ -10,8 +10,10 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 pub use crate::agent::decide::record::{MembershipState, Record, RecordState};
-use crate::backup::data_dir::owner::RECORD;
 use crate::base::member::format::{check_version, decode, encode};
+
+/// Name of the record, in a volume and in the directory of each former cluster.
+const RECORD: &str = "etcd-warden.json";
 
 /// The file with a volume's record, next to the data directory.
 #[derive(Clone, Debug)]
@@ -98,8 +100,7 @@ pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::testing::{facts, record};
-    use crate::backup::data_dir::owner::PodName;
+    use crate::agent::testing::record;
     use crate::base::member::{ClusterId, MemberId};
 
     #[test]
@@ -115,23 +116,6 @@ mod tests {
         file.forget().unwrap();
         file.forget().unwrap();
         assert_eq!(file.read(), RecordState::None);
-    }
-
-    #[test]
-    fn record_shows_the_backup_which_pod_has_written_it() {
-        let volume = tempfile::tempdir().unwrap();
-        let is_written_by = |namespace: &str, name: &str| {
-            PodName { namespace: namespace.to_owned(), name: name.to_owned() }
-                .has_written(volume.path())
-        };
-        assert!(!is_written_by("shop", "main-0"));
-
-        let written = facts()
-            .next_record(MembershipState::Running { id: MemberId(7), cluster: ClusterId(9) });
-        RecordFile::in_volume(volume.path()).write(&written).unwrap();
-        assert!(is_written_by("shop", "main-0"));
-        assert!(!is_written_by("staging", "main-0"));
-        assert!(!is_written_by("shop", "other-0"));
     }
 
     #[test]

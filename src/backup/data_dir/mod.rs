@@ -5,7 +5,6 @@ pub(crate) mod doubt;
 pub(crate) mod follower;
 mod format;
 mod leaf;
-pub(crate) mod owner;
 mod page;
 pub(crate) mod salvage;
 pub(crate) mod search;

@@ -12,17 +12,19 @@ use jiff::{SignedDuration, Timestamp};
 pub(crate) use self::refusal::Refusal;
 use super::catalog::Catalog;
 use super::druid::{self, Shortfall};
-use super::history::{History, TimelineId};
+use super::note::Note;
 use super::object::Full;
-use super::timeline::Reach;
-use super::timeline::{Period, Target};
+use super::origin::digest_of_moment;
+use super::runs::Period;
+use super::runs::Reach;
+use super::timeline::Timeline;
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target;
+use crate::base::util::moment::TimelineId;
 use crate::base::util::time::shown;
 
 /// The names of snapshots have whole seconds.
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
-/// For how long a timeline may still be uploaded after its successor's first snapshot.
-const SUCCESSOR_OVERLAP: SignedDuration = SignedDuration::from_hours(1);
 /// How many periods a refusal lists on each side of the wanted time.
 const NEAREST_PERIODS: usize = 2;
 
@@ -31,10 +33,13 @@ const NEAREST_PERIODS: usize = 2;
 pub(crate) enum RecoveryPlan<'c> {
     /// A full snapshot and the following WAL. `fulls` are the snapshots that lead to the moment,
     /// the best snapshot first.
-    Wal { history: &'c History, fulls: Vec<Full> },
+    Wal { timeline: &'c Timeline, fulls: Vec<Full> },
     /// A full snapshot and the deltas of etcd-backup-restore.
     Druid(druid::Chain),
 }
+
+/// The moment that a restore uses unless a person names one.
+pub(crate) const DEFAULT: Moment = Moment { target: Target::Latest, cluster: None };
 
 /// Plans the recovery of a moment. With `of_druid`, only etcd-druid's backups count.
 pub(crate) fn plan(
@@ -43,57 +48,95 @@ pub(crate) fn plan(
     of_druid: bool,
 ) -> Result<RecoveryPlan<'_>, Refusal> {
     let Moment { target, cluster } = moment;
-    let mut histories = catalog.select(cluster);
-    histories.retain(|history| {
-        !history.is_imported() || cluster.is_some() || catalog.not_imported().is_empty()
+    let mut timelines = catalog.select(cluster);
+    timelines.retain(|timeline| {
+        !timeline.is_imported() || cluster.is_some() || catalog.not_imported().is_empty()
     });
-
-    let newest = if of_druid { None } else { histories.last() };
-    let Some(newest) = newest else {
+    if of_druid || timelines.is_empty() {
         return match cluster {
             Some(cluster) => Err(no_backup(catalog, format!(" of cluster {cluster}"))),
             None => plan_druid(catalog, target),
         };
+    }
+
+    let head = match catalog.heads(cluster).as_slice() {
+        [head] => *head,
+        [] => return Err(Refusal::Heads { choices: list_choices(&timelines) }),
+        several => return Err(Refusal::Heads { choices: list_choices(several) }),
     };
 
     let chosen = match target {
-        Target::Latest if let (None, Some(other)) = (cluster, catalog.overshadowed_by(newest)) => {
-            refuse_rivals(catalog, newest, target)?;
-            let until = other.end().unwrap_or_default();
-            return Err(Refusal::Overshadowed { newest: newest.id, other: other.id, until });
+        Target::Latest => Ok(head),
+        Target::Time(time) => find_timeline_at(catalog, &timelines, head, time),
+        Target::Before(_) | Target::Revision(_) => {
+            check_number(catalog, &timelines, head, moment).map(|()| head)
         }
-        Target::Time(time) => find_timeline_at(&histories, time),
-        _ if cluster.is_none() => find_successor(&histories, newest),
-        // The timelines of a cluster are numbered in their order.
-        _ => Ok(histories.iter().copied().max_by_key(|own| own.directory()).unwrap_or(newest)),
     };
-
-    let own = chosen.and_then(|history| {
-        if cluster.is_none() {
-            refuse_rivals(catalog, history, target)?;
-            refuse_later_numbers(catalog, history, target)?;
-        }
-        refuse_twins(&histories, history, target)?;
-        refuse_earlier_numbers(&histories, history, target)?;
-        Ok(RecoveryPlan::Wal { history, fulls: choose_fulls(history, target)? })
+    let own = chosen.and_then(|timeline| {
+        Ok(RecoveryPlan::Wal { timeline, fulls: choose_fulls(timeline, target)? })
     });
-    // A prefix has both kinds of backups after a takeover from etcd-druid, or after a hand-back.
-    let foreign = if cluster.is_none() { newest_foreign(catalog) } else { None };
-    let is_newer =
-        |foreign: &druid::Snapshot| newest.end() < foreign.taken.checked_sub(SECOND).ok();
-    match (own, foreign, target) {
-        (Err(refusal @ Refusal::NoSuccessor { .. }), ..) if !has_deltas(catalog) => Err(refusal),
-        (_, Some(foreign), Target::Latest) if is_newer(&foreign) => plan_druid(catalog, target),
-        (Err(refusal @ (Refusal::Ambiguous { .. } | Refusal::Rivals { .. })), ..) => Err(refusal),
-        (Ok(own), Some(foreign), Target::Revision(_))
-            if is_newer(&foreign) && has_deltas(catalog) =>
-        {
+    if cluster.is_some() { own } else { prefer_druid(catalog, head, target, own) }
+}
+
+/// Decides between our plan and etcd-druid's backups. A prefix has both kinds after a takeover from
+/// etcd-druid, or after a hand-back.
+fn prefer_druid<'c>(
+    catalog: &'c Catalog,
+    head: &Timeline,
+    target: Target,
+    own: Result<RecoveryPlan<'c>, Refusal>,
+) -> Result<RecoveryPlan<'c>, Refusal> {
+    let Some(foreign) = newest_foreign(catalog) else { return own };
+    let is_later = |it: &druid::Snapshot| it.taken.duration_since(head.extent().time) > SECOND;
+    // Only etcd-druid writes deltas. A lone snapshot can also be ours, from a deleted directory.
+    let has_later_deltas = deltas(catalog).any(|delta| is_later(&delta));
+    // A cluster that took over from etcd-druid has its revisions, and an empty one hasn't.
+    let is_chosen = head.notes.iter().any(|note| matches!(note, Note::Kept(_) | Note::Parent(_)));
+    let is_ahead = !is_chosen && foreign.revision > head.highest_revision();
+
+    match (target, own) {
+        (Target::Latest, _) if has_later_deltas => plan_druid(catalog, target),
+        (Target::Latest, _) if is_later(&foreign) || is_ahead => {
+            Err(Refusal::Undescribed { snapshot: foreign.name, head: head.id })
+        }
+        (_, Err(refusal @ Refusal::Ambiguous { .. })) => Err(refusal),
+        (Target::Revision(_), Ok(own)) if has_later_deltas => {
             Ok(plan_druid(catalog, target).unwrap_or(own))
         }
-        (Err(refusal), Some(_), Target::Time(_) | Target::Revision(_)) if has_deltas(catalog) => {
+        (Target::Time(_) | Target::Revision(_), Err(refusal)) if has_deltas(catalog) => {
             plan_druid(catalog, target).map_err(|_| refusal)
         }
-        (own, ..) => own,
+        (_, own) => own,
+    }
+}
+
+/// Fails if a cluster has already been restored from a named moment of a timeline. A manifest that
+/// names the moment is applied again after the next disaster, when that cluster has later writes.
+pub(crate) fn check_first_use(
+    catalog: &Catalog,
+    timeline: &Timeline,
+    moment: Moment,
+) -> Result<(), Refusal> {
+    if moment == DEFAULT {
+        return Ok(());
+    }
+
+    let began_there = |child: &&Timeline| match child.parent() {
+        Some(parent) => {
+            parent.replacement.directory == timeline.directory()
+                && parent.moment == digest_of_moment(moment)
+        }
+        // Releases up to 0.8.0 didn't record the moment.
+        None => child
+            .notes
+            .iter()
+            .any(|note| matches!(note, Note::Replaces(it) if it.directory == timeline.directory())),
+    };
+    match catalog.select(None).into_iter().rfind(began_there) {
+        Some(child) => {
+            Err(Refusal::Used { child: child.id, until: child.end().unwrap_or_default() })
+        }
+        None => Ok(()),
     }
 }
 
@@ -106,149 +149,94 @@ pub(crate) fn newest_foreign(catalog: &Catalog) -> Option<druid::Snapshot> {
         .max_by_key(|snapshot| snapshot.taken)
 }
 
+fn deltas(catalog: &Catalog) -> impl Iterator<Item = druid::Snapshot> {
+    let all = catalog.snapshots.keys().filter_map(|name| druid::Snapshot::parse(name));
+    all.filter(|snapshot| !snapshot.is_full)
+}
+
 /// Whether etcd-backup-restore has written deltas.
 pub(crate) fn has_deltas(catalog: &Catalog) -> bool {
-    catalog
-        .snapshots
-        .keys()
-        .filter_map(|name| druid::Snapshot::parse(name))
-        .any(|snapshot| !snapshot.is_full)
+    deltas(catalog).next().is_some()
 }
 
 fn no_backup(catalog: &Catalog, which: String) -> Refusal {
     Refusal::NoBackup { store: catalog.store.clone(), which }
 }
 
-/// Returns the timeline with the newest backup, or the successor that has replaced this timeline at
-/// about that time.
-fn find_successor<'c>(
-    histories: &[&'c History],
-    newest: &'c History,
-) -> Result<&'c History, Refusal> {
-    let Some(at) = newest.replaced() else { return Ok(newest) };
-    let successor = histories.iter().copied().rfind(|history| {
-        history.replaced().is_none()
-            && history.end().is_some_and(|end| at.duration_since(end) < SUCCESSOR_OVERLAP)
-    });
-    successor.ok_or(Refusal::NoSuccessor { id: newest.id, at })
-}
-
-/// Returns the one timeline that has a time.
+/// Returns the one timeline that has a time, among the head and its ancestors.
 fn find_timeline_at<'c>(
-    histories: &[&'c History],
+    catalog: &'c Catalog,
+    timelines: &[&'c Timeline],
+    head: &'c Timeline,
     time: Timestamp,
-) -> Result<&'c History, Refusal> {
-    let mut found = histories.to_vec();
-    found.retain(|history| choose_fulls(history, Target::Time(time)).is_ok());
+) -> Result<&'c Timeline, Refusal> {
+    let ancestors = catalog.with_ancestors(vec![head]);
+    let (related, mut retired): (Vec<&Timeline>, Vec<&Timeline>) =
+        timelines.iter().partition(|timeline| ancestors.iter().any(|it| it.id == timeline.id));
 
-    match found.as_slice() {
-        [history] => Ok(history),
-        [] => {
+    let has_time = |timeline: &&Timeline| choose_fulls(timeline, Target::Time(time)).is_ok();
+    let found: Vec<&Timeline> = related.iter().copied().filter(has_time).collect();
+    retired.retain(has_time);
+
+    let choices = match found.as_slice() {
+        [timeline] => return Ok(timeline),
+        [] if retired.is_empty() => {
             // A cluster that was replaced and came back has a gap that spans the other cluster's
             // whole backup.
-            let gap = |history: &&History| history.unmarked().find(|gap| gap.contains(time));
-            let periods = histories.iter().flat_map(|history| history.periods());
-            let with_gap = histories.iter().copied().filter(|history| gap(history).is_some());
-            with_gap.max_by_key(gap).ok_or_else(|| outside(time, periods.collect()))
+            let gap = |timeline: &&Timeline| timeline.unmarked().find(|gap| gap.contains(time));
+            let periods = related.iter().flat_map(|timeline| timeline.periods());
+            let with_gap = related.iter().copied().filter(|timeline| gap(timeline).is_some());
+            return with_gap.max_by_key(gap).ok_or_else(|| outside(time, periods.collect()));
         }
-        several => {
-            Err(Refusal::Ambiguous { wanted: format!("{time:.0}"), choices: list_choices(several) })
-        }
-    }
-}
-
-/// Fails if another cluster ran next to the chosen one, and had begun by the wanted moment.
-fn refuse_rivals(catalog: &Catalog, chosen: &History, target: Target) -> Result<(), Refusal> {
-    let mut rivals = catalog.rivals_of(chosen);
-    if let Target::Time(time) = target {
-        rivals.retain(|rival| rival.since() <= Some(time));
-    }
-    if rivals.is_empty() {
-        return Ok(());
-    }
-
-    rivals.push(chosen);
-    rivals.sort_by_key(|rival| rival.since());
-    Err(Refusal::Rivals { choices: list_choices(&rivals) })
-}
-
-/// Fails if two clusters have had the chosen one's id at once, so that any later timeline may be of
-/// either.
-fn refuse_twins(histories: &[&History], chosen: &History, target: Target) -> Result<(), Refusal> {
-    let mut own = histories.to_vec();
-    own.retain(|history| history.id.cluster == chosen.id.cluster);
-    let has_begun = |later: &&&History| match target {
-        Target::Time(time) => later.since() <= Some(time),
-        _ => true,
+        [] => [retired, vec![head]].concat(),
+        _ => found,
     };
-
-    let mut begun = own.iter().filter(has_begun);
-    if begun.any(|later| own.iter().any(|earlier| earlier.has_outlived_rewind_to(later))) {
-        own.sort_by_key(|history| history.id.number);
-        return Err(Refusal::Rivals { choices: list_choices(&own) });
-    }
-    Ok(())
+    Err(Refusal::Ambiguous { wanted: format!("{time:.0}"), choices: list_choices(&choices) })
 }
 
-/// Fails if an index or a revision may have been taken from a successor that has no backup yet.
-fn refuse_later_numbers(
+/// Fails if an index or a revision, which means the head, may have been taken from another
+/// timeline: from an earlier one, or from a successor that has no backup yet.
+fn check_number(
     catalog: &Catalog,
-    newest: &History,
-    target: Target,
+    timelines: &[&Timeline],
+    head: &Timeline,
+    moment: Moment,
 ) -> Result<(), Refusal> {
-    let wanted = match target {
-        Target::Latest | Target::Time(_) => return Ok(()),
-        Target::Before(index) => format!("entry {index}"),
-        Target::Revision(revision) => format!("revision {revision}"),
-    };
-
-    let mut choices = vec![newest];
-    choices.extend(
-        catalog
-            .histories
-            .iter()
-            .filter(|history| history.end().is_none() && history.began() >= newest.last_alive()),
-    );
-    if choices.len() == 1 {
-        return Ok(());
-    }
-    Err(Refusal::Ambiguous { wanted, choices: list_choices(&choices) })
-}
-
-/// Fails if an index or a revision, which means the newest timeline, may have been taken from an
-/// earlier one.
-fn refuse_earlier_numbers(
-    histories: &[&History],
-    newest: &History,
-    target: Target,
-) -> Result<(), Refusal> {
-    let mut choices = histories.to_vec();
-    choices.retain(|history| history.id != newest.id);
-    let wanted = match target {
+    let mut choices = timelines.to_vec();
+    choices.retain(|timeline| timeline.id != head.id);
+    let wanted = match moment.target {
         Target::Latest | Target::Time(_) => return Ok(()),
         Target::Before(index) => {
             let has = |(first, last): (u64, u64)| first < index && index <= last.saturating_add(1);
-            choices.retain(|history| history.indices().is_some_and(has));
+            choices.retain(|timeline| timeline.indices().is_some_and(has));
             format!("entry {index}")
         }
         Target::Revision(wanted) => {
-            choices.retain(|history| {
-                history.described().any(|full| full.revision <= wanted)
-                    && wanted <= history.highest_revision()
+            choices.retain(|timeline| {
+                timeline.described().any(|full| full.revision <= wanted)
+                    && wanted <= timeline.highest_revision()
             });
             format!("revision {wanted}")
         }
     };
+
+    if moment.cluster.is_none() {
+        let without_backups = catalog.timelines.iter().filter(|timeline| !timeline.has_backups());
+        choices.extend(without_backups.filter(|later| {
+            later.replaced(head).is_some()
+                || (later.id.cluster == head.id.cluster && later.id.number > head.id.number)
+        }));
+    }
     if choices.is_empty() {
         return Ok(());
     }
 
-    choices.push(newest);
+    choices.push(head);
     Err(Refusal::Ambiguous { wanted, choices: list_choices(&choices) })
 }
 
-fn list_choices(histories: &[&History]) -> Vec<(TimelineId, Option<Period>)> {
-    histories.iter().map(|history| (history.id, span(&history.periods()))).collect()
+fn list_choices(timelines: &[&Timeline]) -> Vec<(TimelineId, Option<Period>)> {
+    timelines.iter().map(|timeline| (timeline.id, span(&timeline.periods()))).collect()
 }
 
 fn span(periods: &[Period]) -> Option<Period> {
@@ -269,33 +257,33 @@ pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
 
 /// Returns the snapshots from which a timeline's WAL leads to a moment. The result has at least one
 /// snapshot. The newest snapshot comes first, since it needs the shortest WAL.
-pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full>, Refusal> {
-    let fulls = &history.timeline.fulls;
-    let Some(oldest) = fulls.first() else { return Err(Refusal::NoSnapshot(history.id)) };
+pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Full>, Refusal> {
+    let fulls = &timeline.fulls;
+    let Some(oldest) = fulls.first() else { return Err(Refusal::NoSnapshot(timeline.id)) };
     let matching = |leads: &dyn Fn(&Full) -> bool| select_newest_first(fulls, leads);
 
     match target {
         Target::Latest => {
-            let last = find_end(history)?;
-            Ok(matching(&|full| history.reach(full).last == last).unwrap_or_default())
+            let last = find_end(timeline)?;
+            Ok(matching(&|full| timeline.reach(full).last == last).unwrap_or_default())
         }
         Target::Time(time) => {
             let is_its_time =
                 |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
-            if let Some(gap) = history.unmarked().find(|gap| gap.contains(time)) {
+            if let Some(gap) = timeline.unmarked().find(|gap| gap.contains(time)) {
                 return matching(&is_its_time).ok_or(Refusal::Unmarked {
-                    id: history.id,
+                    id: timeline.id,
                     time,
                     gap,
                 });
             }
             matching(&|full| {
-                is_its_time(full) || (full.taken <= time && time <= history.reach(full).until)
+                is_its_time(full) || (full.taken <= time && time <= timeline.reach(full).until)
             })
-            .ok_or_else(|| outside(time, history.periods()))
+            .ok_or_else(|| outside(time, timeline.periods()))
         }
         Target::Before(index) => {
-            let range = |full: &Full| (full.at_most + 1, history.reach(full).last + 1);
+            let range = |full: &Full| (full.at_most + 1, timeline.reach(full).last + 1);
             let contains_index = |(from, to)| (from..=to).contains(&index);
             matching(&|full| contains_index(range(full))).ok_or_else(|| {
                 let mut ranges: Vec<_> =
@@ -317,15 +305,15 @@ fn select_newest_first(fulls: &[Full], leads: &dyn Fn(&Full) -> bool) -> Option<
 }
 
 /// Returns the last entry of a timeline, if a snapshot and the WAL lead to that entry.
-fn find_end(history: &History) -> Result<u64, Refusal> {
-    let reached = history.timeline.fulls.iter().map(|full| history.reach(full)).max();
-    let Reach { last, until } = reached.ok_or(Refusal::NoSnapshot(history.id))?;
-    if history.indices().is_some_and(|(_, highest)| highest > last) {
+fn find_end(timeline: &Timeline) -> Result<u64, Refusal> {
+    let reached = timeline.fulls.iter().map(|full| timeline.reach(full)).max();
+    let Reach { last, until } = reached.ok_or(Refusal::NoSnapshot(timeline.id))?;
+    if timeline.indices().is_some_and(|(_, highest)| highest > last) {
         return Err(Refusal::Gap { missing: last + 1, until });
     }
 
-    match history.unusable.iter().find(|full| full.taken > until && full.at_most < last) {
-        Some(full) if history.is_behind(full) => {
+    match timeline.unusable.iter().find(|full| full.taken > until && full.at_most < last) {
+        Some(full) if timeline.is_behind(full) => {
             Err(Refusal::Behind { snapshot: full.snapshot_name(), until, before: last + 1 })
         }
         _ => Ok(last),
@@ -365,20 +353,24 @@ fn plan_druid(catalog: &Catalog, target: Target) -> Result<RecoveryPlan<'_>, Ref
 }
 
 /// Returns what a timeline has lost.
-pub(crate) fn describe_losses(history: &History) -> Vec<String> {
-    let snapshots = history.unusable.iter().map(|full| {
-        let why = if history.is_behind(full) {
+pub(crate) fn describe_losses(timeline: &Timeline) -> Vec<String> {
+    let snapshots = timeline.unusable.iter().map(|full| {
+        let why = if timeline.is_behind(full) {
             "has fewer entries than an earlier snapshot"
         } else {
             "is missing"
         };
         format!("{} {why}", full.snapshot_name())
     });
-    let gap = match choose_fulls(history, Target::Latest) {
+    let gap = match choose_fulls(timeline, Target::Latest) {
         Err(Refusal::Gap { missing, until }) => {
             Some(format!("entry {missing} is missing, so the WAL after {} is lost", shown(until)))
         }
         _ => None,
     };
-    snapshots.chain(gap).collect()
+    let undecryptable = timeline
+        .undecryptable
+        .iter()
+        .map(|full| format!("{} needs another key", full.snapshot_name()));
+    snapshots.chain(undecryptable).chain(gap).collect()
 }

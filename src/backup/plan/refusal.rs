@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 
-use crate::backup::history::TimelineId;
 use crate::backup::marks::Unmarked;
-use crate::backup::timeline::Period;
+use crate::backup::runs::Period;
 use crate::base::member::ClusterId;
+use crate::base::util::moment::TimelineId;
 
 /// Why there is no plan.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,22 +22,28 @@ pub(crate) enum Refusal {
     /// A timeline has lost its snapshots.
     #[error("cluster {0}, has no full snapshot left: backup list shows what other timelines have")]
     NoSnapshot(TimelineId),
-    /// The successor of the newest timeline is gone.
+    /// Several timelines have writes that no other one replaces.
     #[error(
-        "cluster {id}, was replaced at {at:.0}, but its successor is missing in the store. To \
-         recover its own last state, give {flags}",
-        flags = .id.flags()
+        "the store has several timelines that none replaces. Choose one, or write \"latest of ID, \
+         timeline NUMBER\" in an annotation. backup keep makes it the default:{}",
+        show_choices(.choices)
     )]
-    NoSuccessor { id: TimelineId, at: Timestamp },
-    /// The newest timeline is of a cluster that may have begun empty, perhaps by mistake. A cluster
-    /// that etcdutl has restored from a small snapshot looks the same.
+    Heads { choices: Vec<(TimelineId, Option<Period>)> },
+    /// A snapshot that belongs to no timeline may be newer than the head.
     #[error(
-        "the newest backups are of cluster {newest}, which may have begun empty. The store also \
-         has those of cluster {other}, until {until:.0}: give {} for those, or {} for the newest. \
-         In an annotation, write \"latest of ID\"",
-        .other.flags(), .newest.flags()
+        "{snapshot} belongs to no timeline, and may be newer than cluster {head}. For that \
+         cluster, give {flags}: backup keep makes it the default. If the object is etcd-druid's \
+         and the newest, give --etcd-druid",
+        flags = .head.flags()
     )]
-    Overshadowed { newest: TimelineId, other: TimelineId, until: Timestamp },
+    Undescribed { snapshot: String, head: TimelineId },
+    /// A manifest names a moment from which a cluster has already been restored.
+    #[error(
+        "cluster {child}, has already been restored from there, and has later writes, until \
+         {until:.0}. Write latest in the annotation etcd-warden.dev/restore, also in your \
+         manifest. To give those writes up, then go back with etcd-warden restore"
+    )]
+    Used { child: TimelineId, until: Timestamp },
     /// Later objects show that the chain to the newest state is broken.
     #[error(
         "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to \
@@ -78,13 +84,6 @@ pub(crate) enum Refusal {
     /// Several timelines have the moment, or may have the moment.
     #[error("{wanted} can be in several timelines. Choose one:{}", show_choices(.choices))]
     Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
-    /// Clusters that ran at the same time have backups in the store. The earliest comes first.
-    #[error(
-        "the store has backups of clusters that ran at the same time, so one may be a copy. Choose \
-         one, or write \"MOMENT of ID\" in an annotation:{}",
-        show_choices(.choices)
-    )]
-    Rivals { choices: Vec<(TimelineId, Option<Period>)> },
     /// An index was given for backups without indices.
     #[error(
         "etcd-druid's backups contain no requests: choose a time or a revision. If etcd-warden has \

@@ -1,12 +1,13 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::backup::history::TimelineId;
-use crate::backup::label::Label;
+use crate::backup::lineage::Parent;
 use crate::backup::marks::Unmarked;
+use crate::backup::note::Note;
 use crate::backup::object::Part;
 use crate::backup::testing::{at_second, full_at};
 use crate::base::member::ClusterId;
+use crate::base::util::moment::TimelineId;
 use crate::long::by_depth;
 
 const FIRST: TimelineId = TimelineId { cluster: ClusterId(7 << 32), number: 1 };
@@ -18,7 +19,7 @@ type Planned = Result<(Option<TimelineId>, Vec<u64>), String>;
 /// Returns the names of a description and its snapshot. The revision is the index.
 fn full(id: TimelineId, index: u64, taken: i64) -> Vec<String> {
     let full = full_at(index, index.cast_signed(), taken);
-    let label = (id.number > 1).then(|| Label::TimelineOf(id.cluster).name(id.directory()));
+    let label = (id.number > 1).then(|| Note::TimelineOf(id.cluster).name(id.directory()));
     [full.name(id.directory()), full.snapshot_name()].into_iter().chain(label).collect()
 }
 
@@ -35,15 +36,28 @@ fn part(id: TimelineId, first: u64, last: u64, until: i64) -> Vec<String> {
 fn unmarked(from: i64, until: i64) -> Vec<String> {
     let unmarked =
         Unmarked { from: at_second(from), until: at_second(until), before: 20, after: 30 };
-    vec![Label::Unmarked(unmarked).name(FIRST.directory())]
+    vec![Note::Unmarked(unmarked).name(FIRST.directory())]
+}
+
+/// Adds the note by which one timeline replaces all that another one has.
+fn replace(names: &mut Vec<Vec<String>>, old: TimelineId, new: TimelineId) {
+    let catalog = Catalog::of_names(names.concat());
+    let replacement = catalog.find(old.directory()).unwrap().replacement(at_second(0));
+    names.push(vec![Note::Replaces(replacement).name(new.directory())]);
+}
+
+fn keep(names: &mut Vec<Vec<String>>, id: TimelineId) {
+    let catalog = Catalog::of_names(names.concat());
+    let notes = catalog.keep(catalog.find(id.directory()).unwrap(), at_second(0));
+    names.push(notes.iter().map(|note| note.name(id.directory())).collect());
 }
 
 /// Returns the timeline and the indices of the snapshots that a recovery tries. etcd-druid's have
 /// no timeline.
 fn planned(names: &[Vec<String>], target: Target, cluster: Option<ClusterId>) -> Planned {
     match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }, false) {
-        Ok(RecoveryPlan::Wal { history, fulls }) => {
-            Ok((Some(history.id), fulls.iter().map(|full| full.at_least).collect()))
+        Ok(RecoveryPlan::Wal { timeline, fulls }) => {
+            Ok((Some(timeline.id), fulls.iter().map(|full| full.at_least).collect()))
         }
         Ok(RecoveryPlan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
         Err(refusal) => Err(refusal.to_string()),
@@ -109,7 +123,7 @@ fn newest_snapshot_behind_the_wal_refuses_the_newest_state() {
 fn time_without_marks_offers_indices() {
     let names = [full(FIRST, 10, 100), part(FIRST, 11, 50, 300), unmarked(150, 250)];
     refuses(&names, Target::Time(at_second(153)), "--before 21; at the end, with --before 31");
-    let periods = Catalog::of_names(names.concat()).histories[0].periods();
+    let periods = Catalog::of_names(names.concat()).timelines[0].periods();
     assert_eq!(
         periods,
         [
@@ -121,7 +135,8 @@ fn time_without_marks_offers_indices() {
 
 #[test]
 fn time_is_looked_for_in_all_clusters() {
-    let names = [full(FIRST, 10, 10), recovered(1, 30)];
+    let mut names = vec![full(FIRST, 10, 10), recovered(1, 30)];
+    replace(&mut names, FIRST, RECOVERED);
     let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
     assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
     assert_eq!(chosen(Target::Time(at_second(10)), None), Ok(FIRST));
@@ -137,7 +152,7 @@ fn time_is_looked_for_in_all_clusters() {
 
 #[test]
 fn number_in_several_timelines_must_be_chosen() {
-    let names = [
+    let mut names = vec![
         full(FIRST, 10, 100),
         part(FIRST, 11, 90, 200),
         full(REWOUND, 5, 300),
@@ -145,6 +160,8 @@ fn number_in_several_timelines_must_be_chosen() {
         recovered(4, 500),
         part(RECOVERED, 5, 30, 600),
     ];
+    replace(&mut names, FIRST, REWOUND);
+    replace(&mut names, REWOUND, RECOVERED);
 
     let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
     assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
@@ -164,12 +181,13 @@ fn number_in_several_timelines_must_be_chosen() {
 
 #[test]
 fn number_never_means_an_abandoned_timeline() {
-    let names = [
+    let mut names = vec![
         full(FIRST, 2, 100),
         part(FIRST, 3, 9, 200),
         full(REWOUND, 6, 300),
         part(REWOUND, 7, 50, 400),
     ];
+    keep(&mut names, REWOUND);
     for cluster in [None, Some(FIRST.cluster)] {
         for target in [Target::Revision(4), Target::Before(4), Target::Revision(8)] {
             let refusal = planned(&names, target, cluster).unwrap_err();
@@ -183,41 +201,79 @@ fn number_never_means_an_abandoned_timeline() {
 }
 
 #[test]
-fn replaced_timeline_is_never_the_newest_state() {
-    let replaced = vec![Label::Replaced(at_second(302)).name(FIRST.directory())];
-    let mut names =
-        vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 301), replaced, full(REWOUND, 5, 300)];
-    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(REWOUND), vec![5])));
+fn parent_that_has_grown_is_a_head_again() {
+    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 9999), recovered(5, 300)];
+    refuses(&names, Target::Latest, &FIRST.flags());
+    replace(&mut names, FIRST, RECOVERED);
+    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![5])));
 
-    // Only its snapshot is left.
-    names[3] = full(REWOUND, 5, 400)[1..2].to_vec();
-    refuses(&names, Target::Latest, "its successor is missing");
-    assert_eq!(latest_of(&names, FIRST), Ok((Some(FIRST), vec![10])));
+    // With a clock that is behind, and without a write.
+    for later in [part(FIRST, 91, 91, 1), part(FIRST, 91, 90, 10_000)] {
+        let names = [names.clone(), vec![later]].concat();
+        for target in [Target::Latest, Target::Time(at_second(300)), Target::Before(6)] {
+            refuses(&names, target, "that none replaces");
+        }
+        assert_eq!(latest_of(&names, RECOVERED), Ok((Some(RECOVERED), vec![5])));
+    }
+}
+
+#[test]
+fn last_choice_of_a_person_counts() {
+    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(REWOUND, 5, 300)];
+    assert!(planned(&names, Target::Latest, Some(FIRST.cluster)).is_err());
+    for (id, index) in [(REWOUND, 5), (FIRST, 10), (FIRST, 10), (REWOUND, 5), (FIRST, 10)] {
+        keep(&mut names, id);
+        for cluster in [None, Some(FIRST.cluster)] {
+            assert_eq!(planned(&names, Target::Latest, cluster), Ok((Some(id), vec![index])));
+        }
+    }
+    refuses(&names, Target::Time(at_second(300)), &REWOUND.flags());
+}
+
+#[test]
+fn lone_snapshot_is_never_the_newest_state() {
+    // All that is left of a directory that was deleted by hand.
+    let later = full(RECOVERED, 5, 400)[1..].to_vec();
+    // etcd-druid's, next to a cluster that began empty.
+    let higher = full(RECOVERED, 500, 50)[1..].to_vec();
+    for lone in [later, higher] {
+        let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 301), lone];
+        refuses(&names, Target::Latest, "belongs to no timeline");
+        keep(&mut names, FIRST);
+        assert_eq!(planned(&names, Target::Latest, None), Ok((Some(FIRST), vec![10])));
+    }
 }
 
 #[test]
 fn number_may_be_of_a_successor_without_a_backup() {
-    let began_at = |second| {
-        let began = Label::Began(at_second(second)).name(RECOVERED.directory());
-        [full(FIRST, 10, 100), part(FIRST, 11, 90, 200), vec![began]]
-    };
+    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200)];
+    replace(&mut names, FIRST, RECOVERED);
     let first = Ok((Some(FIRST), vec![10]));
 
-    refuses(&began_at(201), Target::Before(37), "in several timelines");
-    assert_eq!(planned(&began_at(201), Target::Before(37), Some(FIRST.cluster)), first);
-    assert_eq!(planned(&began_at(201), Target::Latest, None), first);
-    // A cluster that ran next to the owner is a copy.
-    assert_eq!(planned(&began_at(150), Target::Before(37), None), first);
+    refuses(&names, Target::Before(37), "in several timelines");
+    assert_eq!(planned(&names, Target::Before(37), Some(FIRST.cluster)), first);
+    assert_eq!(planned(&names, Target::Latest, None), first);
 }
 
 #[test]
-fn cluster_that_began_empty_hides_no_other_one() {
-    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(RECOVERED, 8, 300)];
-    refuses(&names, Target::Latest, "which may have begun empty");
-    assert_eq!(latest_of(&names, FIRST), Ok((Some(FIRST), vec![10])));
-    assert_eq!(latest_of(&names, RECOVERED), Ok((Some(RECOVERED), vec![8])));
-    names[2] = recovered(8, 300);
-    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![8])));
+fn named_moment_works_once() {
+    let before = |index, cluster| Moment { target: Target::Before(index), cluster: Some(cluster) };
+    let used = before(12, FIRST.cluster);
+    let names = [full(FIRST, 10, 100), part(FIRST, 11, 90, 200), recovered(5, 300)].concat();
+    let replacement = Catalog::of_names(names.clone()).timelines[0].replacement(at_second(0));
+    let check = |note: Note, moment| {
+        let catalog =
+            Catalog::of_names([names.clone(), vec![note.name(RECOVERED.cluster)]].concat());
+        check_first_use(&catalog, &catalog.timelines[0], moment)
+    };
+
+    let parent = Note::Parent(Parent { replacement, index: 11, moment: digest_of_moment(used) });
+    let refusal = Err(Refusal::Used { child: RECOVERED, until: at_second(300) });
+    assert_eq!(check(parent, used), refusal);
+    assert_eq!(check(parent, before(12, FIRST.selector())), refusal);
+    assert_eq!(check(parent, before(11, FIRST.cluster)), Ok(()));
+    assert_eq!(check(Note::Replaces(replacement), used), refusal, "its moment is unknown");
+    assert_eq!(check(Note::Replaces(replacement), DEFAULT), Ok(()));
 }
 
 #[test]
@@ -231,6 +287,7 @@ fn newer_backups_of_etcd_druid_win() {
     assert_eq!(planned(&names, Target::Time(at_second(150)), None), Ok((Some(FIRST), vec![10])));
 
     names.push(recovered(4, 500));
+    replace(&mut names, FIRST, RECOVERED);
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![4])));
     refuses(&[vec!["v2/Full-00000000-00000060-300.lzw".to_owned()]], Target::Latest, "lzw");
 }
@@ -252,7 +309,7 @@ proptest! {
             FIRST, *first, first + more, time(first + more)
         )));
         names.extend(gaps.iter().map(|(from, length)| unmarked(*from, from + length)));
-        let periods = Catalog::of_names(names.concat()).histories[0].periods();
+        let periods = Catalog::of_names(names.concat()).timelines[0].periods();
         for second in 0..160 {
             let time = at_second(second);
             let is_listed = periods.iter().any(|it| it.from <= time && time <= it.until);
@@ -272,30 +329,7 @@ fn marks_of_a_time_are_sought_in_overlapping_parts() {
     let names = parts.into_iter().flat_map(|(first, last, until)| part(FIRST, first, last, until));
     let catalog = Catalog::of_names(names);
     let around = |time| -> Vec<u64> {
-        catalog.histories[0].parts_around(at_second(time)).iter().map(|part| part.first).collect()
+        catalog.timelines[0].parts_around(at_second(time)).iter().map(|part| part.first).collect()
     };
     assert_eq!((around(250), around(350)), (vec![11, 51, 80], vec![51, 91]));
-}
-
-/// Two clusters that are started with the same flags have one id, and each takes the other's
-/// uploads for a rewind.
-#[test]
-fn timelines_that_were_backed_up_at_once_are_rivals() {
-    let until = |end| {
-        [
-            full(FIRST, 10, 100),
-            part(FIRST, 11, 20, end),
-            full(REWOUND, 5, 200),
-            part(REWOUND, 6, 9, 300),
-        ]
-    };
-
-    assert_eq!(planned(&until(201), Target::Latest, None), Ok((Some(REWOUND), vec![5])));
-    refuses(&until(230), Target::Latest, "ran at the same time");
-    refuses(&until(230), Target::Time(at_second(250)), "ran at the same time");
-    assert_eq!(
-        planned(&until(230), Target::Time(at_second(150)), None),
-        Ok((Some(FIRST), vec![10]))
-    );
-    assert_eq!(latest_of(&until(230), FIRST), Ok((Some(FIRST), vec![10])));
 }

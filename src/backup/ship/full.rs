@@ -7,10 +7,9 @@ use super::{ExpiryFault, Link, ShipError, UploadPlace};
 use crate::backup::catalog::Catalog;
 use crate::backup::data_dir::follower::FollowError;
 use crate::backup::expiry::delete_expired;
-use crate::backup::label::Label;
 use crate::backup::object::Full;
-use crate::backup::snapshot::{self, now_in_seconds};
-use crate::base::util::time::next_second;
+use crate::backup::snapshot;
+use crate::base::util::moment::TimelineId;
 
 impl Link {
     /// Takes a full snapshot. Leaves no open upload if `stop` is cancelled.
@@ -19,17 +18,14 @@ impl Link {
         place: UploadPlace,
         stop: &CancellationToken,
     ) -> Result<Full, ShipError> {
-        let UploadPlace { timeline, era } = place;
+        let UploadPlace { timeline, era, member, .. } = place;
         let store = self.store();
-        if timeline.number > 1 {
-            self.label(timeline, Label::TimelineOf(timeline.cluster)).await?;
-        }
-
         let taken = snapshot::upload(&self.backup.endpoint, store, stop).await?;
         let entry = self.last_request(taken.full.at_least).await;
         let is_same = taken.cluster == timeline.cluster
-            && !self.has_left_wal_of(timeline.directory()).await?
-            && self.confirm_wal().await?;
+            && !self.has_diverged_from(timeline).await?
+            && self.confirm_wal().await?
+            && self.read_member(member.id) == member;
         if !is_same || self.observer.fresh().await.era != era {
             return Err(FollowError::Replaced(taken.full.at_least).into());
         }
@@ -49,7 +45,7 @@ impl Link {
         });
 
         // A deletion that fails now is repeated after the next snapshot.
-        if let Some(expired) = stop.run_until_cancelled(self.expire(place, &full)).await {
+        if let Some(expired) = stop.run_until_cancelled(self.expire(timeline)).await {
             let fault = expired.err().map(|error| {
                 tracing::warn!(%error, "expired backups stay");
                 ExpiryFault { after: full.taken, message: error.to_string() }
@@ -59,34 +55,11 @@ impl Link {
         Ok(full)
     }
 
-    async fn expire(
-        &self,
-        UploadPlace { timeline, .. }: UploadPlace,
-        full: &Full,
-    ) -> Result<(), ShipError> {
+    async fn expire(&self, timeline: TimelineId) -> Result<(), ShipError> {
         let store = self.store();
         let directory = timeline.directory();
         let catalog = Catalog::read(store).await?;
-        self.report(&catalog, directory);
-
-        for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory)
-        {
-            let is_earlier =
-                other.id.cluster == timeline.cluster && other.id.number < timeline.number;
-            // Only a timeline that was replaced ever expires.
-            let is_kept = catalog
-                .find(directory)
-                .is_none_or(|own| own.overshadows(other) || own.is_rival_of(other));
-            if !is_kept
-                && other.replaced().is_none()
-                && (is_earlier || other.end() <= Some(full.taken))
-            {
-                let at = next_second(other.end().unwrap_or(full.taken).max(now_in_seconds()));
-                store
-                    .create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new())
-                    .await?;
-            }
-        }
+        self.report(&catalog, timeline).await;
 
         let retention = self.backup.retention;
         let expired = retention
@@ -95,7 +68,7 @@ impl Link {
             tracing::info!(objects = expired.len(), "deletes expired backups");
             drop(catalog);
             let deleted = delete_expired(store, expired).await;
-            self.report(&Catalog::read(store).await?, directory);
+            self.report(&Catalog::read(store).await?, timeline).await;
             deleted?;
         }
 

@@ -1,14 +1,19 @@
 //! Backs an etcd up continuously: uploads the WAL while etcd writes, and takes full snapshots.
 //!
-//! Nothing is kept between two runs: the store itself shows where to continue.
+//! Nothing is kept between two runs: the store itself shows where to continue. [`attach`] finds the
+//! member's timeline, [`upload`] follows the WAL, and [`periodic`] does the rest.
 
 mod attach;
-mod chores;
-mod claim;
+pub(crate) mod choice;
 mod full;
+mod handover;
+mod hashes;
+pub(crate) mod newcomer;
 mod observer;
+mod periodic;
 mod proof;
 mod requests;
+mod snapshots;
 mod upload;
 
 use std::io;
@@ -23,18 +28,21 @@ use tokio::task::JoinError;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use self::newcomer::Newcomer;
 use self::observer::Observer;
 use self::upload::Upload;
 use super::catalog::Catalog;
 use super::expiry::ExpiryError;
-use super::history::TimelineId;
+use super::origin::MemberData;
+use super::readiness::{OtherBackups, Undecryptable};
 use super::retention::Retention;
 use super::snapshot::SnapshotError;
-use super::store::{Mounted, Store, StoreError};
+use super::store::{Mounted, Provider, Store, StoreError};
+use super::timeline::Timeline;
 use crate::backup::data_dir::follower::{Bookmark, FollowError};
-use crate::backup::data_dir::owner::PodName;
 use crate::base::kubernetes::Backoff;
-use crate::base::member::{BackupReport, ClusterId, StoreListing, TaskResult};
+use crate::base::member::{ClusterId, StoreListing, TaskResult};
+use crate::base::util::moment::TimelineId;
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
 
@@ -73,9 +81,12 @@ pub(crate) struct State {
     pub verified: Option<Timestamp>,
     /// What keeps the backup from going on.
     pub fault: Option<String>,
-    /// Whether the fault is the notice that this cluster began empty over another cluster's
-    /// backups.
-    pub fault_is_notice: bool,
+    /// What the last listing has shown next to this cluster's backups.
+    pub other_backups: Option<OtherBackups>,
+    /// Why a restore wouldn't use this cluster's backups, although they go on.
+    pub notice: Option<String>,
+    /// Why the present keys don't decrypt all of this cluster's backups.
+    pub key_fault: Option<String>,
     /// Why expired backups stay in the store.
     pub expiry_fault: Option<ExpiryFault>,
     /// The result of the last snapshot that was requested.
@@ -93,6 +104,13 @@ pub(crate) struct ExpiryFault {
     pub after: Timestamp,
     /// The error.
     pub message: String,
+}
+
+/// Names an Etcd.
+#[derive(Clone, Debug)]
+pub(crate) struct EtcdName {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
 }
 
 /// An etcd that is backed up.
@@ -120,8 +138,8 @@ pub(crate) struct Backup {
     /// Whether the member exits together with the backup. Clients can write until the member has
     /// exited.
     pub(crate) ends_with_member: bool,
-    /// The pod that the backup runs in, if any.
-    pub(crate) pod: Option<PodName>,
+    /// The member's Etcd, if the backup runs in a pod.
+    pub(crate) etcd: Option<EtcdName>,
     /// A file in which a snapshot can be requested, if any.
     pub(crate) requests: Option<PathBuf>,
     /// Receives how far the backup is.
@@ -160,34 +178,21 @@ pub(crate) enum ShipError {
     /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
-    /// The prefix belongs to another cluster.
+    /// Another cluster was backed up to the prefix while this one ran.
     #[error(
-        "{store} belongs to cluster {owner}, which was backed up there while cluster {cluster} \
+        "{store} belongs to cluster {head}, which was backed up there while cluster {cluster} \
          ran. Give cluster {cluster} a prefix of its own: another store for backup run, or \
-         spec.backup.store.prefix in an Etcd"
+         spec.backup.store.prefix in an Etcd. If the other cluster is gone for good, restart this \
+         backup"
     )]
-    Owned {
-        /// The store.
-        store: String,
-        /// This cluster.
-        cluster: ClusterId,
-        /// The other cluster, which was there first.
-        owner: ClusterId,
-    },
-    /// Another cluster may still be backed up to the same place.
+    Owned { store: String, cluster: ClusterId, head: TimelineId },
+    /// Another cluster may still be backed up to the prefix.
     #[error(
-        "{store} has recent backups of cluster {rival}. If that is lost, this backup begins six \
-         minutes after its last upload. If it still runs, give cluster {cluster} a prefix of its \
-         own"
+        "{store} has a recent upload of cluster {head}. If that cluster is lost, this backup \
+         begins {silence} s after its last upload. If it still runs, give cluster {cluster} a \
+         prefix of its own"
     )]
-    Shared {
-        /// The store.
-        store: String,
-        /// This cluster.
-        cluster: ClusterId,
-        /// The other cluster, which was there first.
-        rival: ClusterId,
-    },
+    Shared { store: String, cluster: ClusterId, head: TimelineId, silence: u64 },
     /// The data directory belongs to another member.
     #[error(
         "{url} is member {answers}, but {data} holds the data of {holds}: give the endpoint and \
@@ -209,12 +214,16 @@ pub(crate) enum ShipError {
 #[derive(Default)]
 pub(crate) struct Session {
     observer: Observer,
-    /// The timeline that was backed up last.
-    timeline: Option<TimelineId>,
+    /// Where the last upload went.
+    place: Option<UploadPlace>,
+    /// Since when another cluster keeps this one out of the prefix, and what it has uploaded.
+    newcomer: Option<(Instant, Newcomer)>,
+    /// Whether this process has asked another member for a snapshot, to compare its WAL with.
+    has_asked_for_proof: bool,
     /// The entry after which the member's WAL has a gap.
     gap_after: Option<(TimelineId, u64)>,
     /// When the last snapshot was taken because the store's WAL couldn't be continued.
-    started_over: Option<Instant>,
+    resumed_at: Option<Instant>,
     /// Whether the store or an earlier process has failed, and nothing was written since. The fault
     /// stays until then.
     store_failed: bool,
@@ -241,7 +250,7 @@ impl Session {
             let done = AssertUnwindSafe(async { Box::pin(self.back_up(connect()?, stop)).await })
                 .catch_unwind()
                 .await;
-            has_worked |= self.timeline.is_some();
+            has_worked |= self.place.is_some();
             let fault = match done {
                 Ok(Ok(())) => continue,
                 Ok(Err(error)) if !has_worked && is_fatal(&error) => return Err(error),
@@ -253,10 +262,7 @@ impl Session {
             };
 
             tracing::error!(error = fault, "the backup is interrupted, and resumes soon");
-            state.send_modify(|state| {
-                state.fault = Some(fault);
-                state.fault_is_notice = false;
-            });
+            state.send_modify(|state| state.fault = Some(fault));
 
             if began.elapsed() > Duration::from_mins(1) {
                 backoff.succeeded();
@@ -272,7 +278,7 @@ impl Session {
         while let Some(start) = self.attach(&link, stop).await? {
             let store = link.store().location();
             let timeline = start.place.timeline;
-            tracing::info!(%store, cluster = %timeline, from = start.last.last + 1, "uploads the log");
+            tracing::info!(%store, cluster = %timeline, from = start.end.last.last + 1, "uploads the log");
             if !Upload::new(&link, self, start).follow(stop).await? {
                 break;
             }
@@ -289,59 +295,66 @@ struct Link {
     /// The last known position in the WAL that was compared with the store.
     bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
-    /// The notice that this cluster began empty over another cluster's backups.
-    notice: watch::Sender<Option<String>>,
 }
 
 impl Link {
     fn new(backup: Backup, observer: &Observer) -> Self {
-        Self {
-            backup,
-            bookmark: watch::Sender::default(),
-            notice: watch::Sender::default(),
-            observer: observer.handle(),
-        }
+        Self { backup, bookmark: watch::Sender::default(), observer: observer.handle() }
     }
 
     const fn store(&self) -> &Store {
         &self.backup.store
     }
 
-    /// Reports what can be recovered.
-    fn report(&self, catalog: &Catalog, directory: ClusterId) {
-        let history = catalog.find(directory);
-        let hidden = history.and_then(|history| catalog.overshadowed_by(history));
-        let notice = hidden.map(|other| {
-            BackupReport::overshadows(other.id.cluster, other.end().unwrap_or_default())
-        });
-        if let (None, Some(notice)) = (self.notice.send_replace(notice.clone()), &notice) {
-            tracing::warn!("{notice}");
-        }
+    /// Reports what a restore would make of the member's timeline.
+    async fn report(&self, catalog: &Catalog, id: TimelineId) {
+        let timeline = catalog.find(id.directory()).filter(|timeline| timeline.has_backups());
+        let (others, key_fault) = match timeline {
+            Some(timeline) => (
+                OtherBackups::find(catalog, id),
+                Undecryptable::find(self.store(), timeline).await.map(|found| found.to_string()),
+            ),
+            None => (None, None),
+        };
 
-        let newest = history.and_then(|history| history.periods().pop());
-        let taken = history.and_then(|history| Some(history.timeline.fulls.last()?.taken));
+        let newest = timeline.and_then(|timeline| timeline.periods().pop());
+        let taken = timeline.and_then(|timeline| Some(timeline.fulls.last()?.taken));
         self.backup.state.send_modify(|state| {
-            if notice.is_some() {
-                state.fault = notice;
-                state.fault_is_notice = true;
+            // Another member's new snapshot belongs to no timeline for a moment.
+            let may_pass = others == Some(OtherBackups::Foreign) && state.other_backups.is_none();
+            let lasting = if may_pass { None } else { others };
+            let notice = lasting.map(|others| others.describe(id, &self.store_argument()));
+            for (before, now) in [(&state.notice, &notice), (&state.key_fault, &key_fault)] {
+                if let (None, Some(warning)) = (before, now) {
+                    tracing::warn!("{warning}");
+                }
             }
+
+            state.other_backups = others;
+            state.notice = notice;
+            state.key_fault = key_fault;
             state.expiry_fault.take_if(|fault| taken > Some(fault.after));
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
-            state.verified = history.and_then(|history| history.timeline.verified());
+            state.verified = timeline.and_then(Timeline::verified);
         });
     }
 
-    /// Reports a fault or, without a fault, the notice.
-    fn report_fault(&self, fault: Option<String>) {
-        let notice = self.notice.borrow().clone();
-        let is_notice = fault.is_none() && notice.is_some();
-        let fault = fault.or(notice);
+    /// Returns how a person's command names the store.
+    fn store_argument(&self) -> String {
+        let location = self.store().location();
+        match &self.backup.etcd {
+            Some(EtcdName { namespace, name }) if location.provider != Provider::Directory => {
+                format!("{name} -n {namespace}")
+            }
+            _ => location.to_string(),
+        }
+    }
 
-        self.backup.state.send_if_modified(|state| {
-            state.fault_is_notice = is_notice;
-            std::mem::replace(&mut state.fault, fault) != state.fault
-        });
+    fn report_fault(&self, fault: Option<String>) {
+        self.backup
+            .state
+            .send_if_modified(|state| std::mem::replace(&mut state.fault, fault) != state.fault);
     }
 }
 
@@ -351,4 +364,7 @@ struct UploadPlace {
     timeline: TimelineId,
     /// See [`observer::Look::era`].
     era: u64,
+    member: MemberData,
+    /// The highest number among the timelines that the member was compared with.
+    compared: u64,
 }

@@ -4,21 +4,29 @@
 
 use std::path::Path;
 
+use jiff::Timestamp;
 use tokio::task::spawn_blocking;
 
+use super::choice::Connection;
+use super::observer::Look;
 use super::{Link, ShipError};
+use crate::backup::base::read_description;
 use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
 use crate::backup::data_dir::follower::{Bookmark, FollowError, Follower};
 use crate::backup::error::RecoveryError;
-use crate::backup::object::Part;
+use crate::backup::object::{Full, Part};
+use crate::backup::plan::choose_fulls;
+use crate::backup::prepared::mark_of;
 use crate::backup::replay::read_part;
 use crate::backup::snapshot::Fingerprint;
 use crate::backup::store::StoreError;
+use crate::backup::timeline::Timeline;
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
 use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::walpb::Entry;
+use crate::base::util::moment::{Target, TimelineId};
 
 /// How many parts with entries are searched for a request.
 const SEARCHED_PARTS: usize = 8;
@@ -46,13 +54,45 @@ pub(super) struct Tail {
     pub(super) member: u64,
 }
 
+/// Where a timeline ends.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TimelineEnd {
+    /// The last part in the store, or a part without entries that stands for a snapshot.
+    pub(super) last: Part,
+    /// The last mark in the store.
+    pub(super) mark: Mark,
+    /// The member that has uploaded the last part, or 0.
+    pub(super) member: u64,
+    /// When the newest snapshot was taken that the WAL follows. `None` if a snapshot is due now.
+    pub(super) last_snapshot_at: Option<Timestamp>,
+}
+
+impl TimelineEnd {
+    fn after_entry(index: u64, until: Timestamp) -> Self {
+        let last = Part { first: index, last: index, until };
+        Self { last, mark: Mark::default(), member: 0, last_snapshot_at: None }
+    }
+
+    pub(super) fn after(full: &Full) -> Self {
+        let end = Self::after_entry(full.at_least, full.taken);
+        Self { mark: mark_of(full), last_snapshot_at: Some(full.taken), ..end }
+    }
+
+    fn after_part(last: Part, tail: &Tail) -> Self {
+        let index = last.first.saturating_sub(1);
+        let unknown = Mark { time: last.until.as_millisecond(), index, revision: 0 };
+        let mark = tail.mark.unwrap_or(unknown);
+        Self { last, mark, member: tail.member, last_snapshot_at: None }
+    }
+}
+
 const fn is_request(entry: &Entry) -> bool {
     entry.r#type == 0 && !entry.data.is_empty()
 }
 
 /// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails for an
 /// encrypted object if there is no key, since plain objects must not follow encrypted objects.
-pub(super) fn if_readable<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, ShipError> {
+fn if_readable<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, ShipError> {
     match read {
         Ok(content) => Ok(Some(content)),
         Err(RecoveryError::Store(error @ StoreError::Cipher { cause: CipherError::NoKey, .. })) => {
@@ -92,28 +132,70 @@ impl Link {
         Ok(is_same)
     }
 
-    /// Returns whether the store's WAL has entries that the member will never have. After
+    /// Returns whether a timeline has got entries that the member will never have. After
     /// `--force-new-cluster`, the member's own WAL continues, while other members may have uploaded
     /// more of the former WAL.
-    pub(super) async fn has_left_wal_of(&self, directory: ClusterId) -> Result<bool, ShipError> {
-        if self.backup.period.is_none() {
-            return Ok(false);
-        }
-
+    pub(super) async fn has_diverged_from(&self, id: TimelineId) -> Result<bool, ShipError> {
         let catalog = Catalog::read(self.store()).await?;
-        let mut parts =
-            catalog.find(directory).map_or_default(|found| found.timeline.parts.clone());
-        drop(catalog);
-        parts.sort_by_key(|part| (part.last, part.until));
-
-        let Some(last) = parts.last() else { return Ok(false) };
+        let Some(timeline) = catalog.find(id.directory()) else { return Ok(false) };
         let look = self.observer.fresh().await;
-        if look.confirmed().is_ok_and(|index| index < last.last) {
-            return Ok(true);
-        }
+        let (connection, _) = self.compare_timeline(timeline, &look, None).await?;
+        Ok(connection == Connection::Diverges)
+    }
 
-        let tail = self.read_tail(directory, &parts).await?.unwrap_or_default();
-        Ok(self.compare(&tail.entries, look.applied()).await? == Proof::Differs)
+    /// Looks a timeline's last requests up in the member's WAL. `look` is later than the listing.
+    /// The member's WAL is known to have a gap after the entry `gap_after`.
+    pub(super) async fn compare_timeline(
+        &self,
+        timeline: &Timeline,
+        look: &Look,
+        gap_after: Option<u64>,
+    ) -> Result<(Connection, TimelineEnd), ShipError> {
+        let directory = timeline.directory();
+        let stored = timeline.extent().index;
+        let newest = timeline.fulls.last();
+        let description = match newest {
+            Some(full) => if_readable(read_description(self.store(), directory, full).await)?,
+            None => None,
+        };
+        let is_whole = description.is_some() && choose_fulls(timeline, Target::Latest).is_ok();
+        let snapshot = match description.and_then(|description| description.entry) {
+            Some(entry) => self.compare(&[entry], look.applied()).await?,
+            None => Proof::Unknown,
+        };
+
+        let mut parts = timeline.parts.clone();
+        parts.sort_by_key(|part| (part.last, part.until));
+        let last = parts.last().filter(|last| Some(last.last) != gap_after);
+        let tail = if last.is_some() { self.read_tail(directory, &parts).await? } else { None };
+        let wal = match &tail {
+            Some(tail) => self.compare(&tail.entries, look.applied()).await?,
+            None => Proof::Unknown,
+        };
+
+        let is_behind = look.confirmed().is_ok_and(|index| {
+            index < stored || newest.is_some_and(|full| look.header().revision < full.revision)
+        });
+        let is_last = |full: &&Full| full.at_least == stored && Some(stored) != gap_after;
+        let unconnected = TimelineEnd::after_entry(stored, Timestamp::UNIX_EPOCH);
+        let (connection, mut end) = match (wal, snapshot) {
+            _ if is_behind => (Connection::Diverges, unconnected),
+            (Proof::Differs, _) | (_, Proof::Differs) => (Connection::Diverges, unconnected),
+            (Proof::Same, _)
+                if let (Some(last), Some(tail)) = (last, &tail)
+                    && (tail.has_request || snapshot == Proof::Same) =>
+            {
+                (Connection::Continues, TimelineEnd::after_part(*last, tail))
+            }
+            (_, Proof::Same) if let Some(full) = newest.filter(is_last) => {
+                (Connection::Continues, TimelineEnd::after(full))
+            }
+            (_, Proof::Same) => (Connection::SharesSnapshot, unconnected),
+            (_, Proof::Unknown) => (Connection::Unknown, unconnected),
+        };
+
+        end.last_snapshot_at = if is_whole { newest.map(|full| full.taken) } else { None };
+        Ok((connection, end))
     }
 
     /// Reads the end of consecutive parts. Returns `None` if a part can't be read.
@@ -162,7 +244,10 @@ impl Link {
         let range = (first.index, last.index.min(applied));
         let found = match spawn_blocking(move || read_entries(&wal, range)).await? {
             Ok(found) => found,
-            Err(error @ FollowError::Wal(_)) => return Err(error.into()),
+            // A backup of only snapshots may be unable to read the WAL.
+            Err(error @ FollowError::Wal(_)) if self.backup.period.is_some() => {
+                return Err(error.into());
+            }
             Err(_) => return Ok(Proof::Unknown),
         };
 

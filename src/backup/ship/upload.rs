@@ -9,18 +9,19 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::attach::UploadStart;
-use super::chores::{Chores, Turn};
 use super::observer::{EVERY, Look};
-use super::proof::Proof;
+use super::periodic::{PeriodicWork, Turn, UploadProgress};
+use super::proof::{Proof, TimelineEnd};
 use super::{Link, Session, ShipError, UploadPlace};
 use crate::backup::data_dir::database;
 use crate::backup::data_dir::follower::{FollowError, Follower};
-use crate::backup::label::Label;
 use crate::backup::marks::find_unmarked;
+use crate::backup::note::Note;
 use crate::backup::object::{Object, Part};
 use crate::backup::part::{self, marks_of};
 use crate::backup::pending::{PART, Pending};
 use crate::backup::request::{V2_WARNING, is_v2_write};
+use crate::backup::snapshot::now_in_seconds;
 use crate::base::pb::backuppb::{Header, Mark};
 use crate::base::pb::walpb::Entry;
 use crate::base::util::time::next_second;
@@ -68,7 +69,7 @@ pub(super) struct Upload<'s> {
     header: Header,
     follower: Follower,
     pending: Pending,
-    chores: Chores,
+    periodic: PeriodicWork,
     /// The last part that the store is known to contain, and when this member learned of the part.
     last: (Part, Instant),
     /// The last mark in the store.
@@ -83,11 +84,12 @@ pub(super) struct Upload<'s> {
 
 impl<'s> Upload<'s> {
     pub(super) fn new(link: &'s Link, session: &'s mut Session, start: UploadStart) -> Self {
-        let UploadStart { place, header, last, mark, taken, is_working } = start;
+        let UploadStart { place, header, end, is_working } = start;
+        let TimelineEnd { last, mark, last_snapshot_at, .. } = end;
         let now = Instant::now();
         link.backup.state.send_modify(|state| state.is_working = is_working);
         Self {
-            chores: Chores::new(link, place, taken),
+            periodic: PeriodicWork::new(link, place, last_snapshot_at),
             follower: Follower::in_directory(&link.backup.wal, last.last + 1),
             pending: Pending::new(last.last + 1, is_working, now),
             last: (last, now),
@@ -114,23 +116,26 @@ impl<'s> Upload<'s> {
             end = failed;
         }
 
-        self.chores.abort().await;
+        self.periodic.snapshots.abort().await;
         match end {
-            // With this note, a successor cluster needn't wait until this cluster has been silent
-            // for long.
             UploadEnd::Stop if stop.is_cancelled() => {
                 tracing::info!(until = %self.last.0.until, index = self.last.0.last, "everything is uploaded");
-                self.link.note_end(self.place.timeline).await.map(|()| false)
+                self.note_end().await.map(|()| false)
             }
             UploadEnd::Stop => Ok(false),
             UploadEnd::Detach => Ok(true),
             UploadEnd::Failed(error)
                 if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) =>
             {
-                self.link.note_end(self.place.timeline).await.and(Err(*error))
+                self.note_end().await.and(Err(*error))
             }
             UploadEnd::Failed(error) => Err(*error),
         }
+    }
+
+    /// With this note, a successor needn't wait for this cluster's next upload.
+    async fn note_end(&self) -> Result<(), ShipError> {
+        self.link.write_note(self.place.timeline, Note::Ended(now_in_seconds())).await
     }
 
     async fn run(
@@ -152,10 +157,11 @@ impl<'s> Upload<'s> {
             self.read_until(applied, stop).await?;
             look.status.as_ref().map_err(Clone::clone)?;
 
-            let is_forced = self.session.store_failed || self.chores.wants_wal();
+            let is_forced = self.session.store_failed || self.periodic.snapshots.wants_wal();
             self.upload(if is_forced { UploadTime::Now } else { UploadTime::IfDue }).await?;
             let stored = self.pending.first().saturating_sub(1);
-            match self.chores.run(&look, self.pending.is_working(), stored).await {
+            let progress = UploadProgress { is_working: self.pending.is_working(), stored };
+            match self.periodic.run(&look, progress).await {
                 Turn::Keep => {}
                 Turn::TakeOver => self.pending.take_over(),
                 Turn::Detach => return Err(UploadEnd::Detach),
@@ -168,7 +174,7 @@ impl<'s> Upload<'s> {
                     .as_ref()
                     .err()
                     .map(|fault| format!("the member has no quorum: {fault}"));
-                self.link.report_fault(quorum.or_else(|| self.chores.fault()));
+                self.link.report_fault(quorum.or_else(|| self.periodic.fault()));
             }
         }
     }
@@ -336,13 +342,13 @@ impl<'s> Upload<'s> {
         let index = earlier.iter().map(|mark| mark.index).fold(self.mark.index, u64::max);
         let marks: Vec<Mark> = std::iter::once(Mark { index, ..self.mark }).chain(later).collect();
 
-        // The labels are written before the part, so that the listing never offers an unmarked
+        // The notes are written before the part, so that the listing never offers an unmarked
         // time.
         let mut known_from = None;
         for gap in find_unmarked(&marks) {
             tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after \
                 its first two seconds, it can be recovered only by index");
-            self.link.label(timeline, Label::Unmarked(gap)).await?;
+            self.link.write_note(timeline, Note::Unmarked(gap)).await?;
             known_from = Some(next_second(gap.until));
         }
 
@@ -420,7 +426,7 @@ impl<'s> Upload<'s> {
     fn reached(&mut self, part: Part, from: Option<Timestamp>) {
         self.last = (part, Instant::now());
         self.session.store_failed = false;
-        self.chores.wal_is_stored(part.until);
+        self.periodic.snapshots.wal_is_stored(part.until);
         self.link.observer.forget_until(part.until);
 
         self.link.backup.state.send_modify(|state| {

@@ -1,11 +1,10 @@
 //! Defines what the backup of a member reports, in an annotation on the member's pod.
 
-use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::base::member::format::{decode, known};
-use crate::base::member::stored_sentences::{self, OVERSHADOWS};
-use crate::base::member::{ClusterId, StoreListing, TaskResult};
+use crate::base::member::stored_sentences;
+use crate::base::member::{StoreListing, TaskResult};
 
 /// How far the backup of a cluster is, according to one member's backup process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +27,9 @@ pub struct BackupReport {
     /// Whether the backup goes on despite the fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fault_is_notice: bool,
+    /// Why the present keys don't decrypt all backups of the cluster. The backup goes on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_fault: Option<String>,
     /// Why expired backups stay in the store. The backup goes on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiry_fault: Option<String>,
@@ -46,14 +48,6 @@ impl BackupReport {
         report.fault_is_notice |=
             report.fault.as_deref().is_some_and(stored_sentences::is_backup_notice);
         Ok(report)
-    }
-
-    /// Returns the fault of a cluster that began empty over another cluster's backups.
-    pub(crate) fn overshadows(other: ClusterId, until: Timestamp) -> String {
-        format!(
-            "{OVERSHADOWS}{other}, until {until:.0}. They stay. To go on with them, restore with \
-             --cluster {other}. If they aren't needed, back up to another prefix"
-        )
     }
 
     /// Returns the fault, if the backup goes on despite the fault.

@@ -6,8 +6,7 @@ use std::fmt;
 use crate::base::member::succession::LastEntry;
 
 /// How the `fault` of a backup report begins if the backup goes on despite the fault.
-pub(super) const OVERSHADOWS: &str =
-    "this cluster began empty, and the store has the backups of cluster ";
+const OVERSHADOWS: &str = "this cluster began empty, and the store has the backups of cluster ";
 
 /// The words before the index in the result of the task `inspect`.
 const BEFORE_INDEX: &str = "its log ends with entry ";
@@ -34,11 +33,10 @@ impl LastEntry {
 
 #[cfg(test)]
 mod tests {
-    use jiff::Timestamp;
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::base::member::{BackupReport, ClusterId, Report};
+    use crate::base::member::{BackupReport, Report};
 
     fn read_last_entry(result: &Value) -> Option<LastEntry> {
         let mut report = json!(Report::new(String::new(), String::new(), String::new()));
@@ -63,7 +61,7 @@ mod tests {
 
     #[test]
     fn notice_of_an_older_backup_is_read_from_its_fault() {
-        let notice = BackupReport::overshadows(ClusterId(9), Timestamp::UNIX_EPOCH);
+        let notice = "this cluster began empty, and the store has the backups of cluster 9, until";
         for (stored, is_notice) in [
             (json!({"fault": notice}), true),
             (json!({"fault": "in other words", "faultIsNotice": true}), true),

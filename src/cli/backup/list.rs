@@ -2,21 +2,24 @@
 
 use std::fmt::Write as _;
 
+use jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::monitor::{MonitorArgs, MonitorFindings};
-use super::{StoreArgs, failed, shown, shown_origin, shown_timeline};
+use super::{StoreArgs, StoreName, failed, shown, shown_origin, shown_timeline, warn};
 use crate::backup::catalog::Catalog;
+use crate::backup::cipher::CipherError;
 use crate::backup::druid;
-use crate::backup::history::History;
 use crate::backup::plan::describe_losses;
-use crate::backup::plan::{RecoveryPlan, Refusal, has_deltas, newest_foreign, plan};
-use crate::backup::timeline::Target;
-use crate::base::text::size;
-use crate::base::util::moment::Moment;
+use crate::backup::plan::{DEFAULT, RecoveryPlan, has_deltas, newest_foreign, plan};
+use crate::backup::readiness::Undecryptable;
+use crate::backup::runs::Period;
+use crate::backup::timeline::Timeline;
+use crate::base::text::{counted, size};
 use crate::cli::Failure;
 
-const LATEST: Moment = Moment { target: Target::Latest, cluster: None };
+/// Periods that are at most this far apart are printed as one line.
+const SHORT_GAP_MAX: SignedDuration = SignedDuration::from_mins(1);
 
 /// The flags of `backup list`.
 #[derive(Debug, clap::Args)]
@@ -25,8 +28,8 @@ Examples:
   etcd-warden backup list s3://backups/main
   etcd-warden backup list /mnt/backups --max-age 10m --output json
 
-It reads only the names of the objects; backup verify reads their content. It ends with status 1
-if the newest state can't be recovered.")]
+It checks the names of the objects and the encryption key; backup verify reads their content. It
+ends with status 1 if a restore would fail, or would ask which timeline to use.")]
 pub(super) struct Args {
     #[command(flatten)]
     store: StoreArgs,
@@ -40,50 +43,66 @@ pub(super) async fn list(args: Args) -> Result<(), Failure> {
     args.monitor.print("list", findings, result)
 }
 
-/// Describes the store in `findings`. Fails if the newest state can't be recovered, or is too old.
+/// Describes the store in `findings`. Fails if a restore with these flags wouldn't return the
+/// newest state, or if that is too old.
 async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), Failure> {
     let store = args.store.open_existing().await?.impatient();
-    let catalog = Catalog::read(&store).await.map_err(failed)?;
-    *findings = describe_all(&catalog);
-
-    let planned = plan(&catalog, LATEST, /* of_druid */ false).or_else(|refusal| {
-        // The age is that of the cluster whose backup goes on.
-        let present = match &refusal {
-            Refusal::Overshadowed { newest, .. } => *newest,
-            Refusal::Rivals { choices } if let Some((owner, _)) = choices.first() => *owner,
-            _ => return Err(refusal),
-        };
-        findings.text = format!("{}Warning: {refusal}\n", findings.text);
-        let moment = Moment { cluster: Some(present.selector()), ..LATEST };
-        plan(&catalog, moment, /* of_druid */ false)
+    let mut catalog = Catalog::read(&store).await.map_err(failed)?;
+    let planned = plan(&catalog, DEFAULT, /* of_druid */ false).map(|planned| match planned {
+        RecoveryPlan::Wal { timeline, .. } => (Some(timeline.id), timeline.newest()),
+        RecoveryPlan::Druid(chain) => (None, Some(chain.newest().taken)),
     });
 
-    let newest = match planned.map_err(failed)? {
-        RecoveryPlan::Wal { history, fulls } => {
-            fulls.iter().map(|full| history.reach(full).until).max()
+    // A monitoring job may be kept from the key, but an Etcd's Secret must have it.
+    let needs_key = matches!(args.store.store, StoreName::Of(_));
+    let mut key_faults = Vec::new();
+    for timeline in &mut catalog.timelines {
+        match Undecryptable::find(&store, timeline).await {
+            Some(found) if found.cause == CipherError::NoKey && !needs_key => {
+                warn(&format!(
+                    "cluster {} is encrypted, and no key was given to check",
+                    timeline.id
+                ));
+            }
+            Some(found) => {
+                let (unusable, usable): (Vec<_>, _) =
+                    timeline.fulls.iter().partition(|full| found.fulls.contains(full));
+                timeline.fulls = usable;
+                timeline.undecryptable = unusable;
+                key_faults.push((timeline.id, found));
+            }
+            None => {}
         }
-        RecoveryPlan::Druid(chain) => Some(chain.newest().taken),
-    };
+    }
+    *findings = describe_all(&catalog);
+
+    let (head, newest) = planned.map_err(failed)?;
+    if let Some((_, fault)) = key_faults.iter().find(|(id, _)| Some(*id) == head) {
+        return Err(failed(fault));
+    }
     findings.newest = newest;
     newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
 }
 
 fn describe_all(catalog: &Catalog) -> MonitorFindings {
-    let histories = catalog.select(None);
-    let mut text =
-        histories.iter().map(|history| describe_timeline(history)).collect::<Vec<_>>().concat();
+    let timelines = catalog.select(None);
+    let mut text = timelines
+        .iter()
+        .map(|timeline| describe_timeline(catalog, timeline))
+        .collect::<Vec<_>>()
+        .concat();
     let mut json = serde_json::Map::new();
     json.insert(
         "timelines".to_owned(),
-        histories.iter().map(|history| timeline_to_json(history)).collect(),
+        timelines.iter().map(|timeline| timeline_to_json(catalog, timeline)).collect(),
     );
 
     // A snapshot without a description, as an interrupted upload leaves it, looks like a snapshot
     // of etcd-druid.
     let is_newest =
-        |foreign: druid::Snapshot| histories.last().and_then(|own| own.end()) < Some(foreign.taken);
+        |foreign: druid::Snapshot| timelines.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
-        && let Ok(RecoveryPlan::Druid(chain)) = plan(catalog, LATEST, /* of_druid */ true)
+        && let Ok(RecoveryPlan::Druid(chain)) = plan(catalog, DEFAULT, /* of_druid */ true)
     {
         text.push_str(&describe_druid(&chain));
         let newest = chain.newest();
@@ -111,39 +130,47 @@ fn describe_druid(chain: &druid::Chain) -> String {
 }
 
 /// Describes the backups of a timeline. Writing to a string can't fail.
-fn describe_timeline(history: &History) -> String {
-    let mut text = format!("Cluster {}. Times are UTC.\n\n", shown_timeline(history.id));
-    if history.is_imported() {
+fn describe_timeline(catalog: &Catalog, timeline: &Timeline) -> String {
+    let mut text = format!("Cluster {}. Times are UTC.\n\n", shown_timeline(timeline.id));
+    if timeline.is_imported() {
         text.push_str("Imported from a snapshot file, so its time is an estimate.\n\n");
     }
-    if let Some(replaced) = history.replaced() {
-        let _ = writeln!(text, "Replaced by a later cluster or timeline: {}\n", shown(replaced));
+    if let Some(parent) = timeline.parent() {
+        let directory = parent.replacement.directory;
+        let name = catalog
+            .find(directory)
+            .map_or_else(|| directory.to_string(), |it| shown_timeline(it.id));
+        let _ = writeln!(text, "Restored from cluster {name}, after entry {}.\n", parent.index);
+    }
+    if let Some(successor) = catalog.successors(timeline).next()
+        && let Some(at) = catalog.replaced_at(timeline)
+    {
+        let _ =
+            writeln!(text, "Replaced by cluster {}: {}\n", shown_timeline(successor.id), shown(at));
     }
 
-    let periods = history.periods();
+    let periods = timeline.periods();
     text.push_str(if periods.is_empty() {
         "Nothing can be recovered.\n"
     } else {
         "Every second can be recovered:\n"
     });
 
-    for period in &periods {
-        let _ = writeln!(text, "  {} to {}", shown(period.from), shown(period.until));
-    }
+    text.push_str(&describe_periods(&periods));
 
     if !periods.is_empty()
-        && let Some(verified) = history.timeline.verified()
+        && let Some(verified) = timeline.verified()
     {
         let _ = writeln!(text, "\nProved to be recoverable: {}", shown(verified));
         text.push_str("  Damage since then shows only in `backup verify`.\n");
     }
 
-    let wal = size(history.sizes.values().sum());
+    let wal = size(timeline.sizes.values().sum());
     let _ = write!(text, "\nFull snapshots, and {wal} of log:\n  TAKEN                REVISION\n");
-    for full in &history.timeline.fulls {
+    for full in &timeline.fulls {
         let _ = writeln!(text, "  {}  {}", shown(full.taken), full.revision);
     }
-    for loss in describe_losses(history) {
+    for loss in describe_losses(timeline) {
         let _ = writeln!(text, "  Warning: {loss}.");
     }
 
@@ -151,9 +178,34 @@ fn describe_timeline(history: &History) -> String {
     text
 }
 
-fn timeline_to_json(history: &History) -> Value {
-    let periods = history.periods().into_iter();
-    let snapshots = history.timeline.fulls.iter().map(|full| {
+/// Prints a line for each period. A member that is short of CPU answers too slowly for many marks,
+/// so hundreds of periods can be seconds apart. Those share a line.
+fn describe_periods(periods: &[Period]) -> String {
+    let mut text = String::new();
+    let gap = |one: &Period, next: &Period| next.from.duration_since(one.until);
+    for close in periods.chunk_by(|one, next| gap(one, next) <= SHORT_GAP_MAX) {
+        if let [first, _, _, .., last] = close {
+            let longest = close.array_windows().map(|[one, next]| gap(one, next).as_secs()).max();
+            let _ = writeln!(
+                text,
+                "  {} to {}, except {} of up to {} s: there, use --before or --revision",
+                shown(first.from),
+                shown(last.until),
+                counted(close.len() - 1, "gap"),
+                longest.unwrap_or_default()
+            );
+            continue;
+        }
+        for period in close {
+            let _ = writeln!(text, "  {} to {}", shown(period.from), shown(period.until));
+        }
+    }
+    text
+}
+
+fn timeline_to_json(catalog: &Catalog, timeline: &Timeline) -> Value {
+    let periods = timeline.periods().into_iter();
+    let snapshots = timeline.fulls.iter().map(|full| {
         json!({
             "taken": full.taken.to_string(),
             "revision": full.revision,
@@ -162,17 +214,18 @@ fn timeline_to_json(history: &History) -> Value {
     });
 
     json!({
-        "cluster": history.id.cluster,
-        "timeline": history.id.number,
+        "cluster": timeline.id.cluster,
+        "timeline": timeline.id.number,
         "periods": periods.map(|period| json!({
             "from": period.from.to_string(),
             "until": period.until.to_string()
         })).collect::<Value>(),
         "snapshots": snapshots.collect::<Value>(),
-        "warnings": describe_losses(history),
-        "walBytes": history.sizes.values().sum::<u64>(),
-        "verified": history.timeline.verified().map(|at| at.to_string()),
-        "replaced": history.replaced().map(|at| at.to_string()),
+        "warnings": describe_losses(timeline),
+        "walBytes": timeline.sizes.values().sum::<u64>(),
+        "verified": timeline.verified().map(|at| at.to_string()),
+        "replaced": catalog.replaced_at(timeline).map(|at| at.to_string()),
+        "head": catalog.heads(None).iter().any(|head| head.id == timeline.id),
     })
 }
 
@@ -181,7 +234,8 @@ mod tests {
     use jiff::Timestamp;
 
     use super::*;
-    use crate::backup::object::{Full, Note, Part};
+    use crate::backup::note::Note;
+    use crate::backup::object::{Full, Part};
     use crate::base::member::ClusterId;
 
     #[test]
@@ -220,5 +274,15 @@ Full snapshots, and 512 B of log:
 
 ";
         assert_eq!(describe_all(&Catalog::of_names(names)).text, expected);
+    }
+
+    #[test]
+    fn many_short_periods_share_a_line() {
+        let at = |second: i64| Timestamp::from_second(second).unwrap();
+        let starts = (0..100).map(|number| number * 10).chain([5000]);
+        let periods: Vec<_> = starts.map(|it| Period { from: at(it), until: at(it + 6) }).collect();
+        let expected = "  1970-01-01 00:00:00 to 1970-01-01 00:16:36, except 99 gaps of up to 4 s: \
+                        there, use --before or --revision\n  1970-01-01 01:23:20 to 1970-01-01 01:23:26\n";
+        assert_eq!(describe_periods(&periods), expected);
     }
 }

@@ -13,8 +13,8 @@ use crate::backup::catalog::Catalog;
 use crate::backup::error::RecoveryError;
 use crate::backup::object::Part;
 use crate::backup::plan::Refusal;
+use crate::backup::runs::Period;
 use crate::backup::search::{Applied, find_requests, parts_of};
-use crate::backup::timeline::Period;
 use crate::base::text::{printable, quoted};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
@@ -69,21 +69,27 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     let from = around.saturating_sub(within).unwrap_or(Timestamp::MIN);
     let window = Period { from, until: around.saturating_add(within).unwrap_or(Timestamp::MAX) };
 
-    let histories = catalog.select(args.cluster.id());
+    let timelines = catalog.select(args.cluster.id());
     let which = args
         .cluster
         .cluster
         .map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
     let none = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
-    let end = histories.last().and_then(|newest| newest.end()).ok_or_else(none)?;
+    let end = timelines.last().and_then(|newest| newest.end()).ok_or_else(none)?;
 
     let mut sections = Vec::new();
-    for history in &histories {
-        let parts = parts_of(history, window);
-        let found =
-            find_requests(&store, history, &parts, window, args.key.as_bytes(), warn_of_unreadable)
-                .await
-                .map_err(failed)?;
+    for timeline in &timelines {
+        let parts = parts_of(timeline, window);
+        let found = find_requests(
+            &store,
+            timeline,
+            &parts,
+            window,
+            args.key.as_bytes(),
+            warn_of_unreadable,
+        )
+        .await
+        .map_err(failed)?;
 
         for (before, after) in parts
             .iter()
@@ -104,10 +110,10 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
         }
 
         if !found.is_empty() {
-            let id = if histories.len() > 1 {
-                history.id.to_string()
+            let id = if timelines.len() > 1 {
+                timeline.id.to_string()
             } else {
-                shown_timeline(history.id)
+                shown_timeline(timeline.id)
             };
             sections.push(describe_requests(&id, found));
         }
@@ -127,9 +133,9 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
             format!(" for keys that begin with {}", quoted(&printable(args.key.as_bytes())))
         };
 
-        let start = histories
+        let start = timelines
             .iter()
-            .filter_map(|history| history.timeline.fulls.first())
+            .filter_map(|timeline| timeline.fulls.first())
             .map(|full| full.taken)
             .min();
         let why = match start.filter(|start| window.until < *start) {

@@ -2,6 +2,7 @@
 
 mod damage;
 mod import;
+mod keep;
 mod keys;
 mod list;
 mod log;
@@ -79,6 +80,8 @@ enum Command {
     Salvage(salvage::Args),
     /// List what can be restored
     List(list::Args),
+    /// Make one timeline the default of a restore, and retire the others
+    Keep(keep::Args),
     /// Show the requests around a time, to find the one before which to restore
     Log(log::Args),
     /// List the keys of a moment, or of a snapshot file
@@ -107,6 +110,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         Command::Import(args) => run_until_done(until_signal(import::import(args))),
         Command::Salvage(args) => run_until_done(until_signal(salvage::salvage(args))),
         Command::List(args) => run_until_done(list::list(args)),
+        Command::Keep(args) => run_until_done(keep::keep(args)),
         Command::Log(args) => run_until_done(log::log(args)),
         Command::Get(args) => run_until_done(until_signal(keys::get::get(args))),
         Command::Diff(args) => run_until_done(until_signal(keys::diff::diff(*args))),

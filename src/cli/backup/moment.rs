@@ -10,10 +10,10 @@ pub(super) const MOMENT: &str = "Moment";
 /// The flags that name one of the clusters in a store.
 #[derive(Debug, clap::Args)]
 pub(super) struct TimelineArgs {
-    /// Cluster, if the store has several [default: the newest, or the one that has the time]
+    /// Cluster, if the store has several [default: the only head, or its ancestor with the time]
     #[arg(long, value_name = "ID", help_heading = STORE)]
     pub(super) cluster: Option<ClusterId>,
-    /// Timeline of that cluster, if it was rewound. `backup list` shows them
+    /// Timeline of that cluster, if it has several. `backup list` shows them
     #[arg(
         long,
         value_name = "NUMBER",

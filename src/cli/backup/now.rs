@@ -2,9 +2,9 @@
 
 use super::{StoreArgs, TimelineArgs, failed, shown, warn};
 use crate::backup::catalog::Catalog;
-use crate::backup::history::History;
 use crate::backup::on_demand::{NO_ANSWER, SnapshotRequest};
 use crate::backup::plan::Refusal;
+use crate::backup::timeline::Timeline;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 
@@ -30,12 +30,12 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
 
     let which = args.cluster.cluster.map_or_default(|cluster| format!(" of cluster {cluster}"));
     let no_backup = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
-    let history = catalog.select(args.cluster.id()).pop().ok_or_else(no_backup)?;
+    let timeline = catalog.heads(args.cluster.id()).pop().ok_or_else(no_backup)?;
 
-    let request = SnapshotRequest::send(&store, history).await.map_err(failed)?;
+    let request = SnapshotRequest::send(&store, timeline).await.map_err(failed)?;
     print_as_is(b"Waits for the full snapshot, which begins within a minute.\n")?;
 
-    if let Some(ended) = history.timeline.ended() {
+    if let Some(ended) = timeline.ended() {
         warn(&format!(
             "a backup run stopped at {} UTC, and none has uploaded since: is one running?",
             shown(ended)
@@ -43,7 +43,7 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     }
 
     let Some(new) = request.wait().await.map_err(failed)? else {
-        return Err(Failure::Failed(describe_no_answer(history)));
+        return Err(Failure::Failed(describe_no_answer(timeline)));
     };
 
     let text =
@@ -51,14 +51,14 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     print_as_is(text.as_bytes())
 }
 
-fn describe_no_answer(history: &History) -> String {
+fn describe_no_answer(timeline: &Timeline) -> String {
     let newest =
-        history.end().map(|newest| format!(" Its newest backup was of {} UTC.", shown(newest)));
+        timeline.end().map(|newest| format!(" Its newest backup was of {} UTC.", shown(newest)));
     format!(
         "no full snapshot was taken in {} minutes: does a program still back cluster {} up?{} The \
          condition BackupReady of its Etcd says what is wrong",
         NO_ANSWER.as_secs() / 60,
-        history.id.cluster,
+        timeline.id.cluster,
         newest.unwrap_or_default()
     )
 }

@@ -12,14 +12,15 @@ use super::{
     shown_origin, shown_timeline, warn,
 };
 use crate::backup::cursor::parts_until;
-use crate::backup::history::History;
 use crate::backup::prepared::{Outcome, Prepared, Source};
 use crate::backup::replay::append_checksum;
 use crate::backup::request::V2_WARNING;
+use crate::backup::runs::Period;
 use crate::backup::scratch::{Scratch, is_scratch, parent};
-use crate::backup::timeline::{Period, Target};
+use crate::backup::timeline::Timeline;
 use crate::backup::tools::{Member, Tools, ToolsError};
 use crate::base::text::size;
+use crate::base::util::moment::Target;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 
@@ -231,12 +232,12 @@ fn is_empty(directory: &Path) -> bool {
         .is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_leftover)))
 }
 
-/// Names a timeline, with a remark if the store has a newer timeline.
-fn describe_timeline(prepared: &Prepared, history: &History) -> String {
+/// Names a timeline, with a remark if another one has replaced it.
+fn describe_timeline(prepared: &Prepared, timeline: &Timeline) -> String {
     if prepared.is_former {
-        format!("{} (not the newest in the store)", history.id)
+        format!("{} (not the newest in the store)", timeline.id)
     } else {
-        shown_timeline(history.id)
+        shown_timeline(timeline.id)
     }
 }
 
@@ -255,10 +256,10 @@ pub(super) fn describe_time(Period { from, until }: Period) -> String {
 fn describe_outcome(prepared: &Prepared, Outcome { recovered, time, .. }: &Outcome) -> String {
     let time = describe_time(*time);
     let origin = match &prepared.source {
-        Source::Wal { history, .. } => {
+        Source::Wal { timeline, .. } => {
             format!(
                 "  cluster  {}\n  index    {}\n",
-                describe_timeline(prepared, history),
+                describe_timeline(prepared, timeline),
                 recovered.index
             )
         }
@@ -272,8 +273,8 @@ pub(crate) fn describe_plan(prepared: &Prepared) -> String {
     let Prepared { target, source, .. } = prepared;
     let mut text = "Would recover:\n".to_owned();
     let end = match source {
-        Source::Wal { history, fulls, last } => {
-            let _ = writeln!(text, "  cluster   {}", describe_timeline(prepared, history));
+        Source::Wal { timeline, fulls, last } => {
+            let _ = writeln!(text, "  cluster   {}", describe_timeline(prepared, timeline));
             let Some(full) = fulls.first() else { return text };
             let _ = writeln!(
                 text,
@@ -281,8 +282,8 @@ pub(crate) fn describe_plan(prepared: &Prepared) -> String {
                 full.snapshot_name(),
                 shown(full.taken)
             );
-            let parts = parts_until(history, full, *last);
-            let bytes = size(parts.iter().filter_map(|part| history.sizes.get(part)).sum());
+            let parts = parts_until(timeline, full, *last);
+            let bytes = size(parts.iter().filter_map(|part| timeline.sizes.get(part)).sum());
             let bound = if last.is_some() { "" } else { "at most " };
             let _ = writeln!(text, "  WAL       {bound}{} of its parts, {bytes}", parts.len());
 
@@ -293,7 +294,7 @@ pub(crate) fn describe_plan(prepared: &Prepared) -> String {
             if let Some(last) = last {
                 let _ = writeln!(text, "  index     {last}");
             }
-            history.reach(full).until
+            timeline.reach(full).until
         }
         Source::Druid { chain, sizes, .. } => {
             let full = &chain.full;

@@ -11,13 +11,12 @@ use url::Url;
 use zeroize::Zeroizing;
 
 use super::{ETCD, StoreAccess, failed};
-use crate::backup::data_dir::owner::PodName;
 use crate::backup::data_dir::wal;
 use crate::backup::listing::list_while_without_data;
 use crate::backup::object::OWN;
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
-use crate::backup::ship::{Backup, FullsDue, Session, ShipError, State};
+use crate::backup::ship::{Backup, EtcdName, FullsDue, Session, ShipError, State};
 use crate::backup::store::{Location, Mounted, Store, StoreError};
 use crate::backup::supervisor::earlier_fault;
 use crate::base::member::MemberId;
@@ -257,6 +256,12 @@ async fn back_up(args: Args) -> Result<(), Failure> {
 }
 
 impl PodArgs {
+    /// A StatefulSet's pods have its name and an ordinal.
+    fn etcd(&self) -> Option<EtcdName> {
+        let OwnPod { namespace, name, .. } = self.own()?;
+        Some(EtcdName { namespace, name: name.rsplit_once('-')?.0.to_owned() })
+    }
+
     fn own(&self) -> Option<OwnPod> {
         if !self.report {
             return None;
@@ -288,7 +293,7 @@ impl Args {
             retention: (!self.kept.keep_all).then_some(retention),
             hash_every: Some(self.kept.hash_every).filter(|every| !every.is_zero()),
             ends_with_member: self.pod.report,
-            pod: self.pod.own().map(|OwnPod { namespace, name, .. }| PodName { namespace, name }),
+            etcd: self.pod.etcd(),
             requests: self.pod.requests.clone(),
             state: state.clone(),
         })
@@ -431,11 +436,7 @@ async fn check_member(backup: &Backup) -> Result<Option<Fault>, Failure> {
 
 /// Whether the same flags would fail in the same way again.
 fn is_final(error: &ShipError) -> bool {
-    match error {
-        ShipError::Store(error) => error.is_rejection(),
-        ShipError::Owned { .. } => true,
-        _ => false,
-    }
+    matches!(error, ShipError::Store(error) if error.is_rejection())
 }
 
 fn is_rejected(fault: &Fault) -> bool {

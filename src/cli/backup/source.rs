@@ -17,9 +17,9 @@ use crate::backup::object::OWN;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
-use crate::backup::timeline::Target;
 use crate::base::text::{escaped, in_shell};
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target;
 use crate::cli::Failure;
 
 /// The file that `-` stands for.

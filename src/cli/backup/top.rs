@@ -22,11 +22,12 @@ use crate::backup::data_dir::snapshot::{Changes, SnapshotFile};
 use crate::backup::keys::state::KeysError;
 use crate::backup::keys::usage::{Group, Grouping, Tally, Usage};
 use crate::backup::prepared::Prepared;
+use crate::backup::runs::Period;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
-use crate::backup::timeline::{Period, Target};
 use crate::base::text::{escaped, printable, size};
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target;
 use crate::cli::format::Output;
 use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done, usage};
@@ -220,8 +221,7 @@ impl Args {
         store: &Store,
         prepared: &Prepared,
     ) -> Result<(), Failure> {
-        let Some(history) = prepared.history().filter(|history| !history.timeline.parts.is_empty())
-        else {
+        let Some(history) = prepared.timeline().filter(|history| !history.parts.is_empty()) else {
             return Ok(());
         };
 

@@ -16,8 +16,8 @@ use super::{
 };
 use crate::backup::catalog::Catalog;
 use crate::backup::error::RecoveryError;
-use crate::backup::history::History;
-use crate::backup::object::{Full, Note};
+use crate::backup::note::Note;
+use crate::backup::object::Full;
 use crate::backup::plan::describe_losses;
 use crate::backup::plan::{RecoveryPlan, plan};
 use crate::backup::prepared::Prepared;
@@ -25,11 +25,12 @@ use crate::backup::replay::Recovery;
 use crate::backup::request::V2_WARNING;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
-use crate::backup::timeline::Target;
+use crate::backup::timeline::Timeline;
 use crate::backup::tools::Tools;
 use crate::backup::verified::Verified;
 use crate::base::text::counted;
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target;
 use crate::cli::Failure;
 
 /// The flags of `backup verify`.
@@ -105,33 +106,33 @@ impl Args {
         let mut proof = None;
         let mut timelines = Vec::new();
         let mut warnings = Vec::new();
-        for history in catalog.select(moment.cluster) {
+        for timeline in catalog.select(moment.cluster) {
             warnings.extend(
-                describe_losses(history)
+                describe_losses(timeline)
                     .into_iter()
-                    .map(|loss| format!("cluster {}: {loss}", history.id)),
+                    .map(|loss| format!("cluster {}: {loss}", timeline.id)),
             );
             let (is_newest, fulls): (bool, &[Full]) = match &newest {
-                RecoveryPlan::Wal { history: of, fulls } if of.id == history.id && self.newest => {
+                RecoveryPlan::Wal { timeline: of, fulls }
+                    if of.id == timeline.id && self.newest =>
+                {
                     (true, fulls.get(..1).unwrap_or_default())
                 }
-                _ if self.newest || history.timeline.fulls.is_empty() => continue,
-                RecoveryPlan::Wal { history: of, .. } => {
-                    (of.id == history.id, &history.timeline.fulls)
-                }
-                RecoveryPlan::Druid(_) => (false, &history.timeline.fulls),
+                _ if self.newest || timeline.fulls.is_empty() => continue,
+                RecoveryPlan::Wal { timeline: of, .. } => (of.id == timeline.id, &timeline.fulls),
+                RecoveryPlan::Druid(_) => (false, &timeline.fulls),
             };
 
             let recovery = Recovery {
                 store,
-                cluster: history.directory(),
+                cluster: timeline.directory(),
                 tools,
                 scratch,
                 progress: &show_progress,
             };
-            let verified = Verified::verify(&recovery, history, fulls).await?;
-            findings.text.push_str(&describe_timeline(history, fulls.len(), &verified));
-            timelines.push(timeline_to_json(history, fulls.len(), &verified));
+            let verified = Verified::verify(&recovery, timeline, fulls).await?;
+            findings.text.push_str(&describe_timeline(timeline, fulls.len(), &verified));
+            timelines.push(timeline_to_json(timeline, fulls.len(), &verified));
 
             if is_newest {
                 warnings.extend(verified.lacks_v2.then(|| V2_WARNING.to_owned()));
@@ -144,7 +145,7 @@ impl Args {
                 ));
                 findings.json.insert("compared".to_owned(), is_newest_compared.into());
                 let note = Note::Verified { until, at: Timestamp::now() };
-                proof = is_newest_compared.then(|| note.name(history.directory()));
+                proof = is_newest_compared.then(|| note.name(timeline.directory()));
             }
         }
 
@@ -183,18 +184,18 @@ impl Args {
 }
 
 /// Describes what was verified of a timeline. Writing to a string can't fail.
-fn describe_timeline(history: &History, snapshots: usize, verified: &Verified) -> String {
-    if history.is_imported() {
+fn describe_timeline(timeline: &Timeline, snapshots: usize, verified: &Verified) -> String {
+    if timeline.is_imported() {
         return format!(
             "Cluster {}: restored the imported snapshot.\n",
-            shown_timeline(history.id)
+            shown_timeline(timeline.id)
         );
     }
 
     let snapshots = counted(snapshots, "snapshot");
     let mut text = format!(
         "Cluster {}: restored {snapshots}, and replayed the WAL until {} UTC.\n",
-        shown_timeline(history.id),
+        shown_timeline(timeline.id),
         shown(verified.until)
     );
 
@@ -234,10 +235,10 @@ fn describe_newest(until: Timestamp, revision: i64, is_compared: bool) -> String
     )
 }
 
-fn timeline_to_json(history: &History, snapshots: usize, verified: &Verified) -> Value {
+fn timeline_to_json(timeline: &Timeline, snapshots: usize, verified: &Verified) -> Value {
     json!({
-        "cluster": history.id.cluster,
-        "timeline": history.id.number,
+        "cluster": timeline.id.cluster,
+        "timeline": timeline.id.number,
         "snapshots": snapshots,
         "comparedRevisions": verified.compared,
         "until": format!("{:.0}", verified.until),

@@ -7,8 +7,8 @@ use super::Confirmed;
 use super::succession::{STOPS, request, with_member};
 use crate::admin::remote::Named;
 use crate::backup::prepared::Prepared;
-use crate::backup::timeline::Target as Wanted;
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target as Wanted;
 use crate::cli::backup::{MomentArgs, describe_plan};
 use crate::cli::{Failure, usage};
 use crate::controller::Etcd;
@@ -36,11 +36,12 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     super::submit::admit(&etcd, &args.request(Moment { target: Wanted::Latest, ..moment }))?;
 
     let prepared = if args.unchecked { None } else { check_backup(&named, &etcd, moment).await? };
-    let history = prepared.as_ref().and_then(Prepared::history);
+    let timeline = prepared.as_ref().and_then(Prepared::timeline);
     if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
         // A restored cluster has its own indices and revisions, so the number alone would soon mean
         // another moment.
-        moment.cluster = moment.cluster.or_else(|| history.map(|history| history.id.directory()));
+        moment.cluster =
+            moment.cluster.or_else(|| timeline.map(|timeline| timeline.id.directory()));
         if moment.cluster.is_none() {
             return Err(usage(
                 "--before and --revision need the --cluster that status or backup log shows, since \
@@ -49,7 +50,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
         }
     }
 
-    let until = history.and_then(|history| history.timeline.newest());
+    let until = timeline.and_then(|timeline| timeline.newest());
     let newest = until.map_or_default(|until| format!(" (the newest backup is of {until:.0})"));
     let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails \
                   and changes nothing.\n";

@@ -10,10 +10,10 @@ use super::Confirmed;
 use super::submit::{admit, submit_confirmed};
 use crate::admin::remote::Named;
 use crate::backup::prepared::Prepared;
-use crate::backup::timeline::Target;
 use crate::base::member::{ClusterId, MEMBER_REPORT, Report, Volume};
 use crate::base::text::escaped;
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target;
 use crate::cli::Failure;
 use crate::controller::operation::OpRequest;
 use crate::controller::render::backup_store;
@@ -198,9 +198,10 @@ async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
     match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
         Err(_) => unseen(&"the store doesn't answer"),
         Ok(Err(error)) => unseen(&error),
-        Ok(Ok(prepared)) => match prepared.history().and_then(|history| {
-            Some((history.id, history.indices()?.1, history.timeline.newest()?))
-        }) {
+        Ok(Ok(prepared)) => match prepared
+            .timeline()
+            .and_then(|timeline| Some((timeline.id, timeline.indices()?.1, timeline.newest()?)))
+        {
             Some((cluster, last, time)) => {
                 format!(
                     "cluster {cluster}, up to entry {last} at {time:.0}; etcd-warden restore uses \

@@ -131,9 +131,11 @@ reasons! {
     BackupFailed: False, [BackupReady], BACKUP_PAGE,
         "The backups of all members fail, or the newest backup is over 15 minutes late. Later \
          writes can't be restored.";
-    OtherBackupsFound: False, [BackupReady], "back-up.md#retention",
-        "This cluster began empty, and its prefix has the backups of another cluster. Restore \
-         those, or back up to another prefix.";
+    OtherBackupsFound: False, [BackupReady], "back-up.md#timelines",
+        "Backups go on, but the prefix has another head, so a restore asks which to use. Restore \
+         the other one, or keep this cluster's.";
+    EncryptionKeyMissing: False, [BackupReady], "backup-stores.md#encrypt-backups",
+        "Backups go on, but earlier ones need a key that the Secret no longer has. Add that key.";
     NotSupported: False, [BackupReady], "backup-stores.md",
         "No backups are taken, because the controller doesn't support or allow this store.";
     BackupVerified: True, [BackupVerified], "",

@@ -5,7 +5,7 @@ use super::print::count_keys;
 use crate::backup::keys::deletions::Deletions;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::state::Reader;
-use crate::backup::timeline::Target;
+use crate::base::util::moment::Target;
 use crate::cli::Failure;
 
 impl OpenedSource {

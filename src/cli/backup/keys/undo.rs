@@ -21,9 +21,9 @@ use crate::backup::plan::Refusal;
 use crate::backup::prepared::Prepared;
 use crate::backup::replay::create_private;
 use crate::backup::store::Store;
-use crate::backup::timeline::Target;
 use crate::base::text::{escaped, in_shell, printable};
 use crate::base::util::moment::Moment;
+use crate::base::util::moment::Target;
 use crate::cli::backup::damage::{SalvageArgs, conclude, describe_suspect, refuse_corrupt, verify};
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{BackupSource, describe_source, prepare, unprepared};
@@ -355,7 +355,7 @@ impl Args {
         let moment = Moment { target, cluster: self.interval.cluster()? };
         let prepared = match Prepared::read(store, moment, /* of_druid */ false).await {
             Ok(prepared) => prepared,
-            Err(RecoveryError::Refused(Refusal::Ambiguous { .. } | Refusal::Rivals { .. }))
+            Err(RecoveryError::Refused(Refusal::Ambiguous { .. } | Refusal::Heads { .. }))
                 if moment.cluster.is_none() =>
             {
                 prepare(store, Moment { target, cluster: Some(running.cluster) }).await?
@@ -363,7 +363,7 @@ impl Args {
             Err(error) => return Err(unprepared(error, target)),
         };
 
-        if let Some(history) = prepared.history().filter(|history| !history.is_imported()) {
+        if let Some(history) = prepared.timeline().filter(|history| !history.is_imported()) {
             running.check_id(history.id.cluster).map_err(failed)?;
         }
         Ok(prepared)

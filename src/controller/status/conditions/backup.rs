@@ -55,6 +55,9 @@ fn check_reports(observed: &Observed) -> Assessment {
     if let Some(notice) = reports().find_map(|report| report.notice()) {
         return finding(Reason::OtherBackupsFound, notice);
     }
+    if let Some(fault) = reports().find_map(|report| report.key_fault.as_ref()) {
+        return finding(Reason::EncryptionKeyMissing, fault);
+    }
 
     let fault = reports().find_map(|report| report.failure());
     let because = fault.map_or_default(|fault| format!(": {fault}"));

@@ -1,0 +1,209 @@
+//! Empty objects whose names state a fact about a timeline. A release ignores the notes that it
+//! doesn't know.
+
+use jiff::Timestamp;
+
+use super::lineage::{Extent, Parent, Replacement};
+use super::marks::Unmarked;
+use super::object::OWN;
+use super::origin::MemberData;
+use super::snapshot::Check;
+use crate::base::member::ClusterId;
+use crate::etcd_client::endpoint::KeyHash;
+
+/// A fact about a timeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Note {
+    /// The timeline is a later timeline of this cluster.
+    TimelineOf(ClusterId),
+    /// The timeline consists of a snapshot file, and its id is no cluster's id.
+    Imported,
+    /// This data directory has had the timeline's data.
+    Member(MemberData),
+    /// The timeline's first data came from this timeline.
+    Parent(Parent),
+    /// The timeline's cluster took the place of that of another timeline, or continues its WAL.
+    Replaces(Replacement),
+    /// A person has chosen the timeline over another one.
+    Retires(Replacement),
+    /// A person has chosen the timeline. That counts like a backup of this time, in milliseconds.
+    Kept(Timestamp),
+    /// The timeline's entries of this time have no marks.
+    Unmarked(Unmarked),
+    /// The cluster had this hash.
+    Hash(Check),
+    /// A full snapshot was asked for at this time, in seconds.
+    FullWanted(Timestamp),
+    /// A backup process has exited at this time, in seconds, after uploading everything.
+    Ended(Timestamp),
+    /// The member whose WAL is uploaded has led the cluster since this time, in seconds. A follower
+    /// takes over.
+    Leads(Timestamp),
+    /// The backup was recovered, and matched the cluster's content.
+    Verified {
+        /// The newest moment that was recovered, in seconds.
+        until: Timestamp,
+        /// When the backup was verified, in seconds.
+        at: Timestamp,
+    },
+    /// A kind of note that only releases up to 0.8.0 write, with its time in seconds.
+    Stored(&'static str, Timestamp),
+}
+
+impl Note {
+    /// Returns the directory of a timeline's notes, except hashes and unmarked times.
+    pub(crate) fn directory(id: ClusterId) -> String {
+        format!("{OWN}/{id}/note")
+    }
+
+    /// Returns the note's object name, in the directory of a timeline.
+    pub(crate) fn name(&self, id: ClusterId) -> String {
+        let file = match self {
+            Self::TimelineOf(cluster) => format!("timeline-of-{cluster}"),
+            Self::Imported => "imported".to_owned(),
+            Self::Member(MemberData { id, created, etcd }) => {
+                format!("member-{id}-{created}-{etcd}")
+            }
+            Self::Parent(Parent { replacement, index, moment }) => {
+                format!("parent-{}-{index}-{moment}", show_replacement(replacement))
+            }
+            Self::Replaces(replacement) => format!("replaces-{}", show_replacement(replacement)),
+            Self::Retires(replacement) => format!("retires-{}", show_replacement(replacement)),
+            Self::Kept(at) => format!("kept-{}", at.as_millisecond()),
+            Self::FullWanted(at) => format!("full-wanted-{}", at.as_second()),
+            Self::Ended(at) => format!("ended-{}", at.as_second()),
+            Self::Leads(at) => format!("leads-{}", at.as_second()),
+            Self::Verified { until, at } => {
+                format!("verified-{}-{}", until.as_second(), at.as_second())
+            }
+            Self::Stored(kind, at) => format!("{kind}-{}", at.as_second()),
+            Self::Unmarked(Unmarked { from, until, before, after }) => {
+                let from = from.as_millisecond();
+                let until = until.as_millisecond();
+                return format!("{OWN}/{id}/unmarked/{before}-{after}-{from}-{until}");
+            }
+            Self::Hash(Check { index, hash: KeyHash { revision, hash, compacted } }) => {
+                // etcd says -1 before the first compaction.
+                return format!("{OWN}/{id}/hash/{index}-{revision}-{}-{hash}", compacted.max(&0));
+            }
+        };
+        format!("{}/{file}", Self::directory(id))
+    }
+
+    /// Parses the last two components of a name. `words` are the file's, split at hyphens.
+    pub(super) fn parse(folder: &str, words: &[&str]) -> Option<Self> {
+        Some(match (folder, words) {
+            ("note", ["timeline", "of", cluster]) => Self::TimelineOf(cluster.parse().ok()?),
+            ("note", ["imported"]) => Self::Imported,
+            ("note", ["member", id, created, etcd]) => Self::Member(MemberData {
+                id: id.parse().ok()?,
+                created: created.parse().ok()?,
+                etcd: etcd.parse().ok()?,
+            }),
+            ("note", ["parent", replacement @ .., index, moment]) => Self::Parent(Parent {
+                replacement: parse_replacement(replacement)?,
+                index: index.parse().ok()?,
+                moment: moment.parse().ok()?,
+            }),
+            ("note", ["replaces", rest @ ..]) => Self::Replaces(parse_replacement(rest)?),
+            ("note", ["retires", rest @ ..]) => Self::Retires(parse_replacement(rest)?),
+            ("note", ["kept", at]) => Self::Kept(parse_millisecond(at)?),
+            ("note", ["full", "wanted", at]) => Self::FullWanted(parse_second(at)?),
+            ("note", ["ended", at]) => Self::Ended(parse_second(at)?),
+            ("note", ["leads", at]) => Self::Leads(parse_second(at)?),
+            ("note", ["verified", until, at]) => {
+                Self::Verified { until: parse_second(until)?, at: parse_second(at)? }
+            }
+            ("note", [kind, at]) => {
+                let kind = super::stored_notes::KINDS.into_iter().find(|known| known == kind)?;
+                Self::Stored(kind, parse_second(at)?)
+            }
+            ("unmarked", [before, after, from, until]) => Self::Unmarked(Unmarked {
+                from: parse_millisecond(from)?,
+                until: parse_millisecond(until)?,
+                before: before.parse().ok()?,
+                after: after.parse().ok()?,
+            }),
+            ("hash", [index, revision, compacted, hash]) => Self::Hash(Check {
+                index: index.parse().ok()?,
+                hash: KeyHash {
+                    revision: revision.parse().ok()?,
+                    hash: hash.parse().ok()?,
+                    compacted: compacted.parse().ok()?,
+                },
+            }),
+            _ => return None,
+        })
+    }
+
+    /// Returns which other timeline the note replaces, if any.
+    pub(crate) const fn replacement(&self) -> Option<Replacement> {
+        match *self {
+            Self::Parent(Parent { replacement, .. })
+            | Self::Replaces(replacement)
+            | Self::Retires(replacement) => Some(replacement),
+            _ => None,
+        }
+    }
+}
+
+fn show_replacement(Replacement { directory, extent, at }: &Replacement) -> String {
+    format!("{directory}-{}-{}-{}", extent.index, extent.time.as_millisecond(), at.as_second())
+}
+
+fn parse_replacement(words: &[&str]) -> Option<Replacement> {
+    let [directory, index, time, at] = words else { return None };
+    let extent = Extent { index: index.parse().ok()?, time: parse_millisecond(time)? };
+    Some(Replacement { directory: directory.parse().ok()?, extent, at: parse_second(at)? })
+}
+
+pub(super) fn parse_second(text: &str) -> Option<Timestamp> {
+    Timestamp::from_second(text.parse().ok()?).ok()
+}
+
+pub(super) fn parse_millisecond(text: &str) -> Option<Timestamp> {
+    Timestamp::from_millisecond(text.parse().ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::object::Object;
+    use crate::backup::testing::at_second;
+    use crate::base::member::MemberId;
+
+    #[test]
+    fn notes_keep_their_names() {
+        let at = at_second(7);
+        let unmarked = Unmarked { from: at_second(1), until: at_second(9), before: 5, after: 70 };
+        let hash = KeyHash { revision: 640, hash: 77, compacted: 600 };
+        let member = MemberData { id: MemberId(0x8e), created: 15, etcd: 33 };
+        let extent = Extent { index: 90, time: at_second(5) };
+        let replacement = Replacement { directory: ClusterId(0x1f), extent, at };
+        let parent = Parent { replacement, index: 11, moment: 44 };
+
+        for (note, name) in [
+            (Note::TimelineOf(ClusterId(0xcdf6)), "note/timeline-of-cdf6"),
+            (Note::Imported, "note/imported"),
+            (Note::Member(member), "note/member-8e-15-33"),
+            (Note::Parent(parent), "note/parent-1f-90-5000-7-11-44"),
+            (Note::Replaces(replacement), "note/replaces-1f-90-5000-7"),
+            (Note::Retires(replacement), "note/retires-1f-90-5000-7"),
+            (Note::Kept(at), "note/kept-7000"),
+            (Note::Unmarked(unmarked), "unmarked/5-70-1000-9000"),
+            (Note::Hash(Check { index: 812, hash }), "hash/812-640-600-77"),
+            (Note::FullWanted(at), "note/full-wanted-7"),
+            (Note::Ended(at), "note/ended-7"),
+            (Note::Leads(at), "note/leads-7"),
+            (Note::Verified { until: at, at: at_second(12) }, "note/verified-7-12"),
+            (Note::Stored("replaced", at), "note/replaced-7"),
+            (Note::Stored("began", at), "note/began-7"),
+            (Note::Stored("asked", at), "note/asked-7"),
+            (Note::Stored("alive", at), "note/alive-7"),
+        ] {
+            let name = format!("warden/cdf8/{name}");
+            assert_eq!(note.name(ClusterId(0xcdf8)), name);
+            assert_eq!(Object::parse(&name), Some(Object::Note(ClusterId(0xcdf8), note)));
+        }
+    }
+}

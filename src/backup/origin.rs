@@ -1,0 +1,128 @@
+//! What a data directory proves about its data, besides its WAL: which directory it is, and which
+//! restore has made it.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::Path;
+use std::time::UNIX_EPOCH;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+
+use super::data_dir::wal;
+use super::lineage::Extent;
+use crate::base::member::format::{decode, encode};
+use crate::base::member::{ClusterId, MemberId};
+use crate::base::util::moment::{Moment, Target};
+
+/// Where a data directory has its [`Origin`]. etcd warns of unknown files only one level higher.
+const ORIGIN: &str = "member/etcd-warden-origin.json";
+
+/// Identifies a member's data directory. Equal flags give a new cluster the ids of a former one,
+/// but an empty start and `etcdutl snapshot restore` both create the WAL's directory anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemberData {
+    pub(crate) id: MemberId,
+    /// When the WAL's directory was created, in nanoseconds. 0 if that is unknown, and then the
+    /// rest proves nothing.
+    pub(crate) created: u64,
+    /// The digest of the Etcd's namespace and name, or 0 outside a pod. A copy of a volume differs
+    /// in nothing else.
+    pub(crate) etcd: u64,
+}
+
+impl MemberData {
+    /// Identifies the member whose WAL is in the directory `wal`.
+    pub(crate) fn read(id: MemberId, wal: &Path, etcd: u64) -> Self {
+        let birth = fs::metadata(wal).and_then(|metadata| metadata.created()).unwrap_or(UNIX_EPOCH);
+        let nanoseconds = birth.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
+        let created = nanoseconds.try_into().unwrap_or_default();
+        Self { id, created, etcd }
+    }
+}
+
+/// Says which data a restore, recovery or revert has put into a data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    /// The new cluster.
+    pub(crate) cluster: ClusterId,
+    pub(crate) source: DataSource,
+    /// The source's last entry that the data has.
+    pub(crate) index: u64,
+}
+
+/// Where restored data comes from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum DataSource {
+    /// A timeline in a store.
+    Timeline {
+        directory: ClusterId,
+        /// The name of the restored snapshot. Another store may have another history in a directory
+        /// of that name, but not this snapshot.
+        snapshot: String,
+        /// How far the timeline went when the restore was planned.
+        extent: Extent,
+        /// See [`digest_of_moment`].
+        moment: u64,
+    },
+    /// The data directory of a member of this cluster.
+    Volume(ClusterId),
+    /// Backups of etcd-druid.
+    Druid,
+}
+
+impl Origin {
+    /// Records where the data in a new data directory comes from.
+    pub(super) fn write(data: &Path, source: DataSource, index: u64) -> io::Result<()> {
+        let ids = wal::read(data).map_err(io::Error::other)?;
+        let (_, cluster) = ids.ok_or(io::ErrorKind::NotFound)?;
+
+        let mut file = File::create_new(data.join(ORIGIN))?;
+        file.write_all(encode(&Self { cluster, source, index }).as_bytes())?;
+        file.sync_all()
+    }
+
+    /// Returns `None` unless a restore has made this cluster's data in this data directory.
+    pub(super) fn read(data: &Path, cluster: ClusterId) -> Option<Self> {
+        let origin: Self = decode(&fs::read_to_string(data.join(ORIGIN)).ok()?).ok()?;
+        (origin.cluster == cluster).then_some(origin)
+    }
+}
+
+/// Returns the first eight bytes of a text's SHA-256, for an object's name.
+pub(crate) fn digest_of(text: &str) -> u64 {
+    digest(&SHA256, text.as_bytes()).as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes)
+}
+
+/// Returns the digest of a moment that a person has named, or 0 for the default.
+pub(crate) fn digest_of_moment(moment: Moment) -> u64 {
+    if moment.target == Target::Latest && moment.cluster.is_none() {
+        return 0;
+    }
+    // The parent says which cluster was meant, however it was written.
+    digest_of(&Moment { cluster: None, ..moment }.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::testing::at_second;
+
+    #[test]
+    fn origin_keeps_its_json_and_counts_for_one_cluster() {
+        let text = concat!(
+            r#"{"format":1,"cluster":"9","source":{"timeline":{"directory":"7","snapshot":"s","#,
+            r#""extent":{"index":90,"time":"1970-01-01T00:00:05Z"},"moment":0}},"index":11}"#
+        );
+        let data = tempfile::tempdir().unwrap();
+        fs::create_dir(data.path().join("member")).unwrap();
+        fs::write(data.path().join(ORIGIN), text).unwrap();
+
+        let origin = Origin::read(data.path(), ClusterId(9)).unwrap();
+        let expected = Extent { index: 90, time: at_second(5) };
+        assert!(matches!(origin.source, DataSource::Timeline { extent, .. } if extent == expected));
+        assert_eq!(encode(&origin), text);
+        assert_eq!(Origin::read(data.path(), ClusterId(8)), None);
+    }
+}

@@ -1,0 +1,202 @@
+//! Decides which timeline a member's data belongs to, and which timelines that one replaces.
+//!
+//! A timeline is continued only on proof, since an equal cluster id is none: an empty start,
+//! `etcdutl snapshot restore` and `--force-new-cluster` all keep the id.
+
+use jiff::Timestamp;
+
+use crate::backup::catalog::Catalog;
+use crate::backup::lineage::{Extent, Parent, Replacement};
+use crate::backup::note::Note;
+use crate::backup::origin::{DataSource, MemberData, Origin};
+use crate::backup::timeline::Timeline;
+use crate::base::member::ClusterId;
+use crate::base::util::moment::TimelineId;
+
+/// What the member's WAL shows about a timeline with the id of the member's cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Connection {
+    /// The WAL has the timeline's last request.
+    Continues,
+    /// The WAL has the last request of the newest snapshot. Later ones can't be compared.
+    SharesSnapshot,
+    /// The WAL begins later, or the timeline can't be read.
+    Unknown,
+    /// The timeline has an entry that the member will never have.
+    Diverges,
+}
+
+/// The timeline that the backup process has uploaded to last.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Previous {
+    pub(crate) timeline: TimelineId,
+    /// Whether the process has watched the same data ever since.
+    pub(crate) is_same_data: bool,
+}
+
+/// What a backup process knows about its member.
+#[derive(Clone, Debug)]
+pub(crate) struct Uploader {
+    pub(crate) cluster: ClusterId,
+    pub(crate) member: MemberData,
+    pub(crate) origin: Option<Origin>,
+    /// The data that a restore, recovery or revert has set aside on the member's volume.
+    pub(crate) set_aside: Vec<MemberData>,
+    pub(crate) previous: Option<Previous>,
+    /// One for each timeline of the cluster's id that has backups.
+    pub(crate) connections: Vec<(TimelineId, Connection)>,
+}
+
+/// Where a member's backup goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Choice {
+    /// The WAL follows the timeline's end.
+    Continue(TimelineId),
+    /// The timeline is the member's, but needs a snapshot before the WAL can go on.
+    Resume(TimelineId),
+    /// No timeline is proved to be the member's.
+    Begin(TimelineId),
+}
+
+impl Choice {
+    pub(crate) const fn timeline(self) -> TimelineId {
+        let (Self::Continue(timeline) | Self::Resume(timeline) | Self::Begin(timeline)) = self;
+        timeline
+    }
+}
+
+impl Uploader {
+    /// Chooses the latest timeline that is proved to be the member's, or else a new one.
+    pub(crate) fn choose(&self, catalog: &Catalog) -> Choice {
+        let proved = self.connections.iter().filter_map(|&(id, connection)| match connection {
+            Connection::Continues => Some(Choice::Continue(id)),
+            Connection::SharesSnapshot => Some(Choice::Resume(id)),
+            Connection::Unknown if self.had_data_of(catalog, id) => Some(Choice::Resume(id)),
+            Connection::Unknown | Connection::Diverges => None,
+        });
+        let latest = proved.max_by_key(|choice| choice.timeline().number);
+        latest.unwrap_or_else(|| Choice::Begin(catalog.next_timeline(self.cluster)))
+    }
+
+    /// Whether the member's very data directory has had a timeline's data.
+    fn had_data_of(&self, catalog: &Catalog, id: TimelineId) -> bool {
+        let Some(timeline) = catalog.find(id.directory()) else { return false };
+        if self.has_watched(id) || timeline.has_member(self.member) {
+            return true;
+        }
+
+        // Releases up to 0.8.0 noted no members, and continued whatever nothing contradicted. A
+        // directory that was created after the newest snapshot can't have had its data.
+        let created = i128::from(self.member.created);
+        timeline.members().next().is_none()
+            && timeline.described().any(|full| (1..full.taken.as_nanosecond()).contains(&created))
+    }
+
+    fn has_watched(&self, id: TimelineId) -> bool {
+        self.previous.is_some_and(|previous| previous.timeline == id && previous.is_same_data)
+    }
+
+    /// Whether the store has no backups of this member, nor of a cluster that it has replaced in
+    /// place.
+    pub(crate) fn is_newcomer(&self, catalog: &Catalog) -> bool {
+        !catalog.select(None).iter().any(|timeline| timeline.has_member(self.member))
+            && self.find_predecessors(catalog).is_empty()
+    }
+
+    /// Returns the notes that the chosen timeline lacks.
+    pub(crate) fn notes(&self, catalog: &Catalog, id: TimelineId, now: Timestamp) -> Vec<Note> {
+        let own = catalog.find(id.directory());
+        let mut notes = Vec::new();
+        if id.number > 1 {
+            notes.push(Note::TimelineOf(id.cluster));
+        }
+        notes.push(Note::Member(self.member));
+        if own.and_then(Timeline::parent).is_none() {
+            notes.extend(self.find_parent(catalog, now).map(Note::Parent));
+        }
+
+        let mut replaced = self.find_newly_replaced(catalog);
+        replaced.extend(self.find_continued(catalog, id));
+        notes.extend(replaced.iter().map(|timeline| Note::Replaces(timeline.replacement(now))));
+
+        notes.retain(|note| own.is_none_or(|own| !own.notes.contains(note)));
+        notes
+    }
+
+    /// Returns the timeline in this store that the member's data was made of.
+    fn find_parent(&self, catalog: &Catalog, now: Timestamp) -> Option<Parent> {
+        let Origin { source, index, .. } = self.origin.as_ref()?;
+        let (parent, extent, moment) = match source {
+            DataSource::Timeline { directory, snapshot, extent, moment } => {
+                let parent = catalog.find(*directory)?;
+                parent.described().find(|full| full.snapshot_name() == *snapshot)?;
+                // The original of a copy may only be hibernated.
+                let extent = if self.is_other_etcd(parent) { Extent::default() } else { *extent };
+                (parent, extent, *moment)
+            }
+            DataSource::Volume(cluster) => {
+                let mut predecessors = self.find_predecessors(catalog).into_iter();
+                (predecessors.find(|it| it.id.cluster == *cluster)?, Extent::default(), 0)
+            }
+            DataSource::Druid => return None,
+        };
+
+        let replacement = Replacement { directory: parent.directory(), extent, at: now };
+        Some(Parent { replacement, index: *index, moment })
+    }
+
+    /// Whether this member and a timeline belong to Etcds with different namespaces or names.
+    fn is_other_etcd(&self, timeline: &Timeline) -> bool {
+        let mut etcds = timeline.members().map(|member| member.etcd).filter(|etcd| *etcd != 0);
+        let own = self.member.etcd;
+        own != 0 && etcds.next().is_some_and(|first| first != own) && etcds.all(|etcd| etcd != own)
+    }
+
+    /// Returns the timelines whose data this member had until a restore took its place. Their
+    /// clusters ran on during the restore, and the person gave those writes up.
+    fn find_predecessors<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
+        let timelines = catalog.select(None);
+        let last_with = |data: &MemberData| {
+            let having = timelines.iter().filter(|timeline| timeline.has_member(*data));
+            having.max_by_key(|timeline| timeline.id.number).copied()
+        };
+        let mut found: Vec<&Timeline> = self.set_aside.iter().filter_map(last_with).collect();
+
+        // Outside a pod, a person swaps the directories while the backup runs.
+        if let Some(Previous { timeline, .. }) = self.previous
+            && timeline.cluster != self.cluster
+            && self.origin.is_some()
+        {
+            found.extend(timelines.iter().filter(|previous| previous.id == timeline));
+        }
+        found
+    }
+
+    /// Returns the predecessors whose replacement isn't noted yet. It is noted once, so that a
+    /// predecessor that has returned stays a head.
+    fn find_newly_replaced<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
+        let mut predecessors = self.find_predecessors(catalog);
+        let own = catalog.timelines.iter().filter(|timeline| timeline.id.cluster == self.cluster);
+        let family = catalog.with_ancestors(own.chain(predecessors.clone()).collect());
+
+        for note in family.iter().flat_map(|timeline| &timeline.notes) {
+            if let Note::Replaces(noted) = note {
+                predecessors.retain(|predecessor| predecessor.directory() != noted.directory);
+            }
+        }
+        predecessors
+    }
+
+    /// Returns the other heads that the member's WAL continues. A member that had no proof has then
+    /// begun a second timeline of one history.
+    fn find_continued<'c>(&self, catalog: &'c Catalog, chosen: TimelineId) -> Vec<&'c Timeline> {
+        let is_continued = |&&(id, connection): &&(TimelineId, Connection)| match connection {
+            Connection::Continues => true,
+            Connection::SharesSnapshot | Connection::Unknown => self.has_watched(id),
+            Connection::Diverges => false,
+        };
+        let others = self.connections.iter().filter(|(id, _)| *id != chosen).filter(is_continued);
+        let others = others.filter_map(|(id, _)| catalog.find(id.directory()));
+        others.filter(|other| catalog.replaced_at(other).is_none()).collect()
+    }
+}

@@ -1,0 +1,62 @@
+//! Stores hashes of the member's keys, which `backup verify` compares with the replayed WAL.
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::observer::Look;
+use super::{Link, ShipError, UploadPlace};
+use crate::backup::note::Note;
+use crate::backup::snapshot::{self, Check, SnapshotError};
+
+pub(super) struct Hashes {
+    task: JoinSet<Result<Check, SnapshotError>>,
+    /// When the last task started, and the revision of that time.
+    started_at: Instant,
+    revision: i64,
+    /// A hash whose entries aren't in the store yet. If the entries never get there, other entries
+    /// can take their indices.
+    waiting: Option<Check>,
+}
+
+impl Hashes {
+    pub(super) fn new() -> Self {
+        Self { task: JoinSet::new(), started_at: Instant::now(), revision: 0, waiting: None }
+    }
+
+    pub(super) fn begin_if_due(&mut self, link: &Link, look: &Look) {
+        let backup = &link.backup;
+        let revision = look.header().revision;
+        let is_due = backup.hash_every.is_some_and(|every| self.started_at.elapsed() >= every);
+        let is_idle = self.task.is_empty() && self.waiting.is_none();
+        if !is_due || !is_idle || revision == self.revision || backup.period.is_none() {
+            return;
+        }
+
+        self.started_at = Instant::now();
+        self.revision = revision;
+        let endpoint = backup.endpoint.clone();
+        let database = backup.data.join("member/snap/db");
+        self.task.spawn(async move { snapshot::check(&endpoint, database).await });
+    }
+
+    /// Stores a finished hash, once the store's last entry `stored` has reached it.
+    pub(super) async fn finish(
+        &mut self,
+        link: &Link,
+        place: UploadPlace,
+        stored: u64,
+    ) -> Result<(), ShipError> {
+        match self.task.try_join_next().transpose()? {
+            Some(Ok(check)) if link.observer.fresh().await.era == place.era => {
+                self.waiting = Some(check);
+            }
+            Some(Err(fault)) => tracing::info!(%fault, "the member has given no hash"),
+            _ => {}
+        }
+
+        if let Some(check) = self.waiting.take_if(|check| check.index <= stored) {
+            link.write_note(place.timeline, Note::Hash(check)).await?;
+        }
+        Ok(())
+    }
+}

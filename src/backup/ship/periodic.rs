@@ -1,0 +1,193 @@
+//! The work of a backup next to uploading the WAL: reads the notes, lists the store, and runs the
+//! jobs for [snapshots](super::snapshots), [hashes](super::hashes) and the
+//! [handover](super::handover).
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use tokio::time::Instant;
+
+use super::handover::Handover;
+use super::hashes::Hashes;
+use super::observer::Look;
+use super::snapshots::Snapshots;
+use super::{Link, ShipError, UploadPlace};
+use crate::backup::catalog::{Catalog, Listing};
+use crate::backup::note::Note;
+use crate::backup::store::Mounted;
+use crate::backup::timeline::Timeline;
+
+/// The notes are read after this number of uploads. Reading the notes also shows whether the store
+/// works.
+const UPLOADS_PER_NOTES: u32 = 3;
+/// Longest time between two readings of the notes.
+const NOTES_PERIOD_MAX: Duration = Duration::from_secs(30);
+/// The whole store is listed after this number of readings of the notes.
+const NOTES_PER_LISTING: u32 = 5;
+/// The next listing waits this much longer for each part, so that a large store is listed less
+/// often.
+const LISTING_DELAY_PER_PART: Duration = Duration::from_millis(50);
+
+/// What the upload does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Turn {
+    Keep,
+    /// The upload takes over from the leader's upload.
+    TakeOver,
+    /// The upload compares the store with the member again.
+    Detach,
+    /// The upload connects with new credentials.
+    Reconnect,
+}
+
+/// How far the upload of the WAL is.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct UploadProgress {
+    /// Whether this member was the last to upload. The other members are its stand-ins.
+    pub(super) is_working: bool,
+    /// The last entry in the store.
+    pub(super) stored: u64,
+}
+
+pub(super) struct PeriodicWork {
+    link: Link,
+    place: UploadPlace,
+    pub(super) snapshots: Snapshots,
+    hashes: Hashes,
+    handover: Handover,
+    notes_read_at: Instant,
+    listed_at: Instant,
+    /// How much later the next listing is due, because of the store's size.
+    listing_delay: Duration,
+    /// Why the last request to the store has failed.
+    store_fault: Option<String>,
+}
+
+impl PeriodicWork {
+    pub(super) fn new(
+        link: &Link,
+        place: UploadPlace,
+        last_snapshot_at: Option<Timestamp>,
+    ) -> Self {
+        Self {
+            link: link.clone(),
+            place,
+            snapshots: Snapshots::new(link, place, last_snapshot_at),
+            hashes: Hashes::new(),
+            handover: Handover::new(),
+            notes_read_at: Instant::now(),
+            listed_at: Instant::now(),
+            listing_delay: Duration::ZERO,
+            store_fault: None,
+        }
+    }
+
+    /// Does what is due.
+    pub(super) async fn run(&mut self, look: &Look, progress: UploadProgress) -> Turn {
+        self.run_jobs(look, progress).await.unwrap_or_else(|error| {
+            tracing::error!(%error, "the store has failed, and is tried again soon");
+            self.store_fault = Some(error.to_string());
+            Turn::Keep
+        })
+    }
+
+    /// Returns the fault that keeps snapshots from being taken.
+    pub(super) fn fault(&self) -> Option<String> {
+        self.store_fault.clone().or_else(|| self.snapshots.fault.clone())
+    }
+
+    async fn run_jobs(&mut self, look: &Look, progress: UploadProgress) -> Result<Turn, ShipError> {
+        let UploadProgress { is_working, stored } = progress;
+        self.snapshots.read_request(stored).await;
+
+        let mut turn = Turn::Keep;
+        if self.notes_read_at.elapsed() >= self.notes_period() {
+            let credentials = self.link.backup.credentials.as_ref();
+            if !self.snapshots.is_running() && credentials.is_some_and(Mounted::has_changed) {
+                tracing::info!("the credentials for the store have changed");
+                return Ok(Turn::Reconnect);
+            }
+
+            let notes = self.read_notes().await?;
+            self.snapshots.read_notes(&notes);
+            turn = self.handover.step(&self.link, self.place, look, is_working, &notes).await?;
+        }
+
+        self.snapshots.finish().await;
+        if self.snapshots.is_running() {
+            self.hashes.finish(&self.link, self.place, stored).await?;
+            return Ok(turn);
+        }
+
+        // Another member may have taken the snapshot. After a failure of the store, that listing
+        // waits for the next notes.
+        let may_be_due = self.snapshots.is_due(is_working) && self.store_fault.is_none();
+        if (may_be_due || self.is_listing_due()) && self.list(progress).await? == Turn::Detach {
+            return Ok(Turn::Detach);
+        }
+        if self.snapshots.is_requested() || (may_be_due && self.snapshots.is_due(is_working)) {
+            self.snapshots.begin();
+        }
+
+        self.hashes.finish(&self.link, self.place, stored).await?;
+        if is_working && !self.snapshots.is_running() {
+            self.hashes.begin_if_due(&self.link, look);
+        }
+        Ok(turn)
+    }
+
+    fn notes_period(&self) -> Duration {
+        self.link.backup.period.map_or(NOTES_PERIOD_MAX, |period| {
+            period.saturating_mul(UPLOADS_PER_NOTES).min(NOTES_PERIOD_MAX)
+        })
+    }
+
+    fn is_listing_due(&self) -> bool {
+        // A person who has chosen between two heads waits for the report.
+        let period = if self.link.backup.state.borrow().other_backups.is_some() {
+            self.notes_period() + self.listing_delay / NOTES_PER_LISTING
+        } else {
+            self.notes_period() * NOTES_PER_LISTING + self.listing_delay
+        };
+        self.listed_at.elapsed() >= period
+    }
+
+    /// Lists the store, and reports what can be recovered.
+    async fn list(&mut self, progress: UploadProgress) -> Result<Turn, ShipError> {
+        self.listed_at = Instant::now();
+        let catalog = Catalog::read(self.link.store()).await?;
+        let parts: usize = catalog.timelines.iter().map(|timeline| timeline.parts.len()).sum();
+        self.listing_delay =
+            LISTING_DELAY_PER_PART.saturating_mul(parts.try_into().unwrap_or(u32::MAX));
+
+        let UploadPlace { timeline: id, compared, .. } = self.place;
+        let timeline = catalog.find(id.directory());
+        self.link.report(&catalog, id).await;
+        self.snapshots.read_listing(timeline);
+
+        let last = timeline.map_or_default(|timeline| timeline.extent().index);
+        let has_lost_parts =
+            progress.is_working && self.link.backup.period.is_some() && last < progress.stored;
+        // Another member of this cluster may have begun it.
+        let has_new_timeline = catalog.next_timeline(id.cluster).number > compared + 1;
+        Ok(if has_lost_parts || has_new_timeline { Turn::Detach } else { Turn::Keep })
+    }
+
+    /// Reads the timeline's notes, and reports a verification.
+    async fn read_notes(&mut self) -> Result<Vec<Note>, ShipError> {
+        self.notes_read_at = Instant::now();
+        let directory = Note::directory(self.place.timeline.directory());
+        let mut listing = Listing::default();
+        self.link.store().visit(&directory, None, |name, size| listing.add(name, size)).await?;
+        self.store_fault = None;
+
+        let timeline = listing.finish(String::new()).timelines.pop();
+        let verified = timeline.as_ref().and_then(Timeline::verified);
+        self.link.backup.state.send_if_modified(|state| {
+            let is_newer = verified > state.verified;
+            state.verified = state.verified.max(verified);
+            is_newer
+        });
+        Ok(timeline.map_or_default(|timeline| timeline.notes))
+    }
+}

@@ -1,0 +1,187 @@
+//! Decides when a full snapshot is taken: by the schedule, on a request, or because the store has
+//! lost one. A snapshot can take minutes, so it runs in a task while the upload of the WAL goes on.
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::requests::Requests;
+use super::{BETWEEN_FULLS, Link, ShipError, UploadPlace};
+use crate::backup::note::Note;
+use crate::backup::object::Full;
+use crate::backup::plan::choose_fulls;
+use crate::backup::timeline::Timeline;
+use crate::base::util::moment::Target;
+
+/// Time until a snapshot that the controller has requested is tried again.
+const RETRY_DELAY: Duration = Duration::from_secs(15);
+/// How much later than the working member another member takes a full snapshot.
+const STAND_IN_DELAY: SignedDuration = SignedDuration::from_mins(2);
+
+/// The notes of `backup now` that no snapshot has answered.
+struct Wanted {
+    times: Vec<Timestamp>,
+    seen_at: Instant,
+}
+
+pub(super) struct Snapshots {
+    link: Link,
+    place: UploadPlace,
+    attached_at: Timestamp,
+    /// When the timeline's newest snapshot was taken. `None` if the store needs one now.
+    last_snapshot_at: Option<Timestamp>,
+    task: JoinSet<Result<Full, ShipError>>,
+    stop: CancellationToken,
+    /// When the task started. `None` once it has succeeded.
+    started_at: Option<Instant>,
+    /// Why the last snapshot has failed.
+    pub(super) fault: Option<String>,
+    /// The controller's requests.
+    requests: Requests,
+    wanted: Option<Wanted>,
+    /// The last note of `backup now` that was answered. It stays if the credentials can't delete.
+    last_answered: Option<Timestamp>,
+    /// The time of a new snapshot, until the WAL in the store has reached it.
+    wal_needed_until: Option<Timestamp>,
+}
+
+impl Snapshots {
+    pub(super) fn new(
+        link: &Link,
+        place: UploadPlace,
+        last_snapshot_at: Option<Timestamp>,
+    ) -> Self {
+        Self {
+            link: link.clone(),
+            place,
+            attached_at: Timestamp::now(),
+            last_snapshot_at,
+            task: JoinSet::new(),
+            stop: CancellationToken::new(),
+            started_at: None,
+            fault: None,
+            requests: Requests::default(),
+            wanted: None,
+            last_answered: None,
+            wal_needed_until: None,
+        }
+    }
+
+    /// Reads the controller's request. `stored` is the last entry in the store.
+    pub(super) async fn read_request(&mut self, stored: u64) {
+        self.requests.read(&self.link).await;
+        self.requests.wal_is_stored(&self.link, stored);
+    }
+
+    /// Finds the requests of `backup now` among the timeline's notes.
+    pub(super) fn read_notes(&mut self, notes: &[Note]) {
+        let is_open = |at| Some(at) > self.last_answered && Some(at) >= self.last_snapshot_at;
+        let times = notes.iter().filter_map(|note| match *note {
+            Note::FullWanted(at) if is_open(at) => Some(at),
+            _ => None,
+        });
+
+        let times: Vec<Timestamp> = times.collect();
+        if times.is_empty() {
+            self.wanted = None;
+        } else if self.wanted.as_ref().is_none_or(|wanted| wanted.times != times) {
+            self.wanted = Some(Wanted { times, seen_at: Instant::now() });
+        }
+    }
+
+    /// Finds the snapshot from which a restore would start.
+    pub(super) fn read_listing(&mut self, timeline: Option<&Timeline>) {
+        let fulls = timeline.map(|timeline| choose_fulls(timeline, Target::Latest));
+        if let Some(Err(refusal)) = &fulls {
+            tracing::warn!(%refusal, "the store has lost an object, so a full snapshot is due");
+        }
+
+        let mut newest = fulls.and_then(|fulls| Some(fulls.ok()?.first()?.taken));
+        // The snapshot that was there at the start may be one that this key can't read.
+        if self.last_snapshot_at.is_none() && newest <= Some(self.attached_at) {
+            newest = None;
+        }
+        if newest > self.last_snapshot_at {
+            self.fault = None;
+        }
+        self.last_snapshot_at = newest;
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        !self.task.is_empty()
+    }
+
+    /// Whether the controller waits for a snapshot of this member.
+    pub(super) fn is_requested(&self) -> bool {
+        self.requests.wants_full(self.started_at.filter(|at| at.elapsed() < RETRY_DELAY))
+    }
+
+    /// Whether any member should take a snapshot, and it is this member's turn.
+    pub(super) fn is_due(&self, is_working: bool) -> bool {
+        if self.started_at.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
+            return false;
+        }
+        let Some(last) = self.last_snapshot_at else { return true };
+
+        let delay = if is_working { SignedDuration::ZERO } else { STAND_IN_DELAY };
+        let is_wanted = self.wanted.as_ref().is_some_and(|Wanted { times, seen_at }| {
+            times.iter().any(|at| *at >= last) && seen_at.elapsed() >= delay.unsigned_abs()
+        });
+        let scheduled = self.link.backup.fulls.after(last).saturating_add(delay);
+        is_wanted || scheduled.is_ok_and(|due| Timestamp::now() >= due)
+    }
+
+    pub(super) fn begin(&mut self) {
+        let link = self.link.clone();
+        let place = self.place;
+        let stop = self.stop.clone();
+        self.started_at = Some(Instant::now());
+        self.task.spawn(async move { link.take_full(place, &stop).await });
+    }
+
+    /// Takes the task's result, if there is one, and answers the requests from before its start.
+    pub(super) async fn finish(&mut self) {
+        let Some(result) = self.task.try_join_next() else { return };
+        let full = match result.unwrap_or_else(|error| Err(error.into())) {
+            Ok(full) => full,
+            Err(error) => {
+                tracing::error!(%error, "no full snapshot can be taken, it is tried again soon");
+                self.fault = Some(error.to_string());
+                return;
+            }
+        };
+
+        let started_at = self.started_at.take();
+        self.requests.full_is_stored(&self.link, started_at, &full);
+        self.last_snapshot_at = Some(full.taken);
+        self.wal_needed_until = Some(full.taken);
+        self.fault = None;
+
+        if let Some(wanted) = self.wanted.take_if(|wanted| Some(wanted.seen_at) <= started_at) {
+            self.last_answered = wanted.times.iter().copied().max();
+            let directory = self.place.timeline.directory();
+            let names = wanted.times.iter().map(|at| Note::FullWanted(*at).name(directory));
+            if let Err(error) = self.link.store().delete(names.collect()).await {
+                tracing::info!(%error, "the request for this snapshot stays in the store");
+            }
+        }
+    }
+
+    /// Aborts a snapshot that is being taken, and deletes the incomplete upload.
+    pub(super) async fn abort(&mut self) {
+        self.stop.cancel();
+        while self.task.join_next().await.is_some() {}
+    }
+
+    /// Whether the WAL must be uploaded ahead of schedule.
+    pub(super) const fn wants_wal(&self) -> bool {
+        self.wal_needed_until.is_some() || self.requests.wants_wal()
+    }
+
+    pub(super) fn wal_is_stored(&mut self, until: Timestamp) {
+        self.wal_needed_until.take_if(|needed| *needed <= until);
+    }
+}
