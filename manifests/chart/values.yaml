@@ -7,24 +7,25 @@ webhookOnly: false
 
 # etcd-warden's own image.
 image: etcd-warden:0.8.0
-# Members use the Secrets of these names in their own namespace.
+# Pull Secrets. The members' pods use them too, so create Secrets with these names in each namespace that has Etcds.
 imagePullSecrets: []
 
-# Names no user and no group in any pod: OpenShift assigns them.
+# Sets no user id and no group id in any pod, so that OpenShift can assign them.
 openshift: false
 
 # amd64 or arm64, if the image has only one architecture. Servers, controllers and members then run only on such nodes.
 architecture: ""
 
-# The image of Etcds without spec.etcd.image, with etcd 3.5.20 or a later 3.5, 3.6 or 3.7. A change restarts their members,
-# one at a time. Not with nextToDruid.
+# The image of Etcds without spec.etcd.image, with etcd 3.5.20 or a later 3.5, 3.6 or 3.7. If you change it, the Etcds that run
+# the new image's minor version restart their members, one at a time. The others keep their image. Not with nextToDruid.
 etcdImage: gcr.io/etcd-development/etcd:v3.6.18
 
 # Limits the controller and its permissions to these namespaces. Default: all. The Etcds of a namespace that you take off the
 # list keep running, but get no changes, repairs or renewed certificates. Not with nextToDruid.
 namespaces: []
 
-# Turns rejections into warnings, and allows changes while no server answers. For the first days.
+# Turns rejections into warnings, and allows changes while no server answers. For the first days next to etcd-druid. With the
+# controller, it also admits Etcds without TLS, and the deletion of a hibernated Etcd's PVCs.
 warnOnly: false
 
 # Levels of rules: entries [NAMESPACE/[NAME/]]ID=LEVEL[@YYYY-MM-DD], with reject, warn or off. A list, or a string that
@@ -57,7 +58,7 @@ networkPolicy: false
 webhooks:
   # Label selectors. The server doesn't see the Etcds that they exclude, so a user who may set the label can bypass it.
   namespaceSelector: {}
-  # A Scale has no labels. If this selector needs one, `kubectl scale` isn't checked: prefer namespaceSelector.
+  # Prefer namespaceSelector. If this selector requires a label, `kubectl scale` isn't checked, since its request has no labels.
   objectSelector: {}
   # The CA of your own certificate, in PEM. Only with `certificates: files` in server.flags, and without certManager.
   caBundle: ""
@@ -69,7 +70,8 @@ server:
   flags: {}
   # More environment variables, each with `name`, and `value` or `valueFrom`. Flags can refer to them as $(NAME).
   env: []
-  # Merged with yours; null removes an entry. No CPU limit: a throttled server misses the API server's deadline.
+  # Your values are merged with these, and null removes an entry. There is no CPU limit, since a throttled server would miss
+  # the API server's deadline.
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 512Mi}
@@ -100,5 +102,5 @@ controller:
     annotations: {}
   pod: {}
 
-# Don't set or copy this. It tells the chart whether these defaults are its own: `--reuse-values` keeps an earlier chart's.
+# Don't set or copy this. The chart uses it to detect `--reuse-values`, which would keep the defaults of an earlier chart.
 defaultsChecksum: ""
