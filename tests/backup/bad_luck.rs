@@ -406,29 +406,18 @@ async fn two_clusters_never_share_a_place() {
     until("the second one is rejected", || other.log().contains("a prefix of its own"));
     put_and_wait(&first, &store, "still there").await;
     let clusters = || {
-        let listed = succeed(&first, &["list", &text]);
+        let listed = String::from_utf8(run(&first, &["list", &text]).stdout).unwrap();
         listed.lines().filter(|line| line.starts_with("Cluster ")).count()
     };
 
     assert_eq!(clusters(), 1);
-    // Only a cluster that starts later takes the place of one that has ended.
+    // Once the first one has ended, another cluster gets a timeline next to it.
     backup.stop();
     drop(other);
     let second = Cluster::start("3.6", 1);
     let other = Backup::start(&second, 0, &text, &[]);
     until("the later one begins", || clusters() == 2);
-
-    // A lost node notes no end. The member that is recovered has set the data of that cluster
-    // aside.
-    drop(other);
-    let third = Cluster::start("3.6", 1);
-    let recovered = Backup::start(&third, 0, &text, &[]);
-    until("the third one is rejected", || recovered.log().contains("a prefix of its own"));
-
-    let lost = second.endpoint(0).list(None).await.unwrap().cluster;
-    fs::create_dir(third.directory().join(format!("former-{lost}"))).unwrap();
-    until("the third one begins", || clusters() == 3);
-    recovered.stop();
+    other.stop();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -211,6 +211,12 @@ impl Cluster {
         self.start_member(0);
     }
 
+    /// Ends all members, and deletes their data. With the same flags, they get the same ids again.
+    pub fn lose_data(&mut self) {
+        self.members.iter_mut().for_each(end);
+        (0..self.count()).for_each(|member| std::fs::remove_dir_all(self.data(member)).unwrap());
+    }
+
     pub fn peer_url(&self, member: usize) -> String {
         format!("http://{}:2380", self.network.address(member))
     }

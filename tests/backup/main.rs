@@ -33,6 +33,8 @@ mod files;
 #[path = "../agent/gateway.rs"]
 mod gateway;
 #[cfg(test)]
+mod heads;
+#[cfg(test)]
 mod history;
 #[cfg(test)]
 mod import;
@@ -43,8 +45,6 @@ mod independent;
 mod listener;
 #[cfg(test)]
 mod members;
-#[cfg(test)]
-mod owners;
 #[cfg(test)]
 #[path = "../support/pem.rs"]
 #[allow(dead_code, reason = "each test program uses its part of what is shared")]

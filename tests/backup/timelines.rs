@@ -14,6 +14,7 @@ use super::client::{Client, number};
 use super::cluster::Cluster;
 use super::druid::etcdctl;
 use super::exact::{export, put, recovered_revision, start_backup, wait_until};
+use super::heads::id;
 use super::program::{Backup, count_fulls, fail, last_entry, objects, run, succeed, until};
 
 fn list(cluster: &Cluster, store: &str) -> Value {
@@ -55,6 +56,8 @@ async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
         (&listed["timelines"][1]["cluster"], &listed["timelines"][1]["timeline"]),
         (&json!(id), &json!(2))
     );
+    assert!(export(&cluster, &text, &[]).unwrap_err().contains("that none replaces"));
+    succeed(&cluster, &["keep", &text, "--cluster", &id, "--timeline=2"]);
     let index = format!("--before={}", abandoned.index + 1);
     let error = export(&cluster, &text, &[&index, "--cluster", &id]).unwrap_err();
     assert!(error.contains(&format!("--cluster {id} --timeline 1")), "{error}");
@@ -87,6 +90,7 @@ fn revision_that_only_the_abandoned_timeline_has_is_refused() {
     let newest = (0..20).map(|_| put(&cluster)).max().unwrap();
     backup.stop();
 
+    succeed(&cluster, &["keep", &text, "--cluster", &id(&cluster), "--timeline=2"]);
     let revision = format!("--revision={abandoned}");
     let error = export(&cluster, &text, &[&revision]).unwrap_err();
     assert!(error.contains("--timeline 1") && error.contains("--timeline 2"), "{error}");
@@ -117,6 +121,7 @@ fn rewind_right_after_the_attach_starts_a_timeline() {
 
     let first = list(&cluster, &text)["timelines"][0]["cluster"].as_str().unwrap().to_owned();
     assert_eq!(recovered_revision(&cluster, &text, &["--cluster", &first, "--timeline=1"]), 3);
+    succeed(&cluster, &["keep", &text, "--cluster", &first, "--timeline=2"]);
     let data = cluster.directory().join("recovered");
     succeed(&cluster, &["restore", &text, data.to_str().unwrap()]);
     cluster.replace_by(&data);
@@ -146,8 +151,8 @@ fn small_snapshot_under_a_new_id_asks_for_the_cluster() {
     let data = cluster.directory().join("recovered");
     let restore = ["restore", &text, data.to_str().unwrap()];
     let error = fail(&cluster, &restore);
-    assert!(error.contains("may have begun empty"), "{error}");
-    assert!(error.contains(&format!("--cluster {id} --timeline 1 for the newest")), "{error}");
+    assert!(error.contains("that none replaces"), "{error}");
+    assert!(error.contains(&format!("--cluster {id} --timeline 1   (")), "{error}");
     succeed(&cluster, &[&restore[..], &["--cluster", &id, "--timeline=1"]].concat());
     cluster.replace_by(&data);
     assert!(get(&cluster, "saved"));
@@ -427,6 +432,7 @@ fn forced_member_fills_a_gap_but_goes_no_further() {
 
     let id = list(&cluster, &text)["timelines"][0]["cluster"].as_str().unwrap().to_owned();
     assert_eq!(recovered_revision(&cluster, &text, &["--cluster", &id, "--timeline=1"]), revision);
+    succeed(&cluster, &["keep", &text, "--cluster", &id, "--timeline=2"]);
     succeed(&cluster, &["verify", &text, "--scratch-dir", cluster.directory().to_str().unwrap()]);
 }
 

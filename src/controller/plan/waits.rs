@@ -63,7 +63,7 @@ impl Mechanism {
                 WayOut::repair(Cause::RejectedRequest)
             }
             Self::Bootstrap if observed.is_joining() => {
-                WayOut::repair(Cause::Manual("migrate.md#if-the-move-waits"))
+                WayOut::repair(Cause::Manual("migrate.md#if-the-migration-waits"))
             }
             Self::SnapshotFirst => WayOut::repair(Cause::BackupStore),
             Self::Image if observed.target.pods == 0 => correct("spec.replicas"),

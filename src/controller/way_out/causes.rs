@@ -154,7 +154,7 @@ impl WayOut {
     /// Returns the way out that leaves all objects of the source as they are.
     pub(crate) fn spare_source(observed: &Derived) -> Self {
         if observed.has_members {
-            return Self::repair(Cause::Manual("migrate.md#cancel-a-move")).saying(
+            return Self::repair(Cause::Manual("migrate.md#cancel-a-migration")).saying(
                 "It may be the source's, so keep it until the source has left. If the move waits \
                  for it, cancel the move, and create the Etcd under another name",
             );

@@ -305,7 +305,9 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::SourceMismatch if report.stamp.cluster.misnames_source => {
             WayOut::edit(&observed.etcd, Edit::ImportAgain)
         }
-        WaitReason::SourceMismatch => WayOut::repair(Cause::Manual("migrate.md#if-the-move-waits")),
+        WaitReason::SourceMismatch => {
+            WayOut::repair(Cause::Manual("migrate.md#if-the-migration-waits"))
+        }
         WaitReason::OtherLearner => {
             let mut learners = report.members.iter().filter(|member| member.learner);
             remove(observed, learners.find(|learner| !is_own(observed, learner))?)
@@ -341,7 +343,10 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::Configuration if pod.has_failing_disk() => WayOut::repair(Cause::Storage),
         WaitReason::Configuration => correct(observed, "spec.etcd")
             .saying("Correct the spec, or the image, Secret or storage that it names"),
-        WaitReason::Restoring | WaitReason::RestoreFailed => WayOut::repair(Cause::BackupStore),
+        WaitReason::Restoring => WayOut::repair(Cause::BackupStore),
+        WaitReason::RestoreFailed => WayOut::repair(Cause::BackupStore).saying(
+            "Correct the annotation etcd-warden.dev/restore, the store, or its credentials",
+        ),
         WaitReason::Other => WayOut::repair(Cause::Release),
     };
     Some(Stall::new(cause, way_out))

@@ -269,7 +269,7 @@ impl Cause {
             Self::Network | Self::Member | Self::Voters(_) | Self::BackupStore => {
                 format!("kubectl logs {own} -c {CONTAINER} --prefix --tail 30")
             }
-            Self::Source => explain("migrate.md#if-the-move-waits"),
+            Self::Source => explain("migrate.md#if-the-migration-waits"),
             Self::OtherEtcd(_) => "etcd-warden status -A".to_owned(),
             Self::Storage => format!("kubectl describe pvc {own}"),
             Self::RetentionPolicy => {

@@ -196,7 +196,7 @@ reasons! {
         "The members of the source are leaving, one at a time.";
     BootstrapSucceeded: True, [Bootstrapped], "",
         "Every new member has a vote in the source's cluster.";
-    BootstrapInProgress: False, [Bootstrapped], "migrate.md#if-the-move-waits",
+    BootstrapInProgress: False, [Bootstrapped], "migrate.md#if-the-migration-waits",
         "The message counts the members that have joined, and says what each of the others waits \
          for.";
     HashesEqual: True, [MembersAgree], "",
@@ -219,10 +219,10 @@ reasons! {
     SourceMembersRemoved: True, [SourcesLeft], "",
         "The source's members have left, and the cluster belongs to this Etcd alone. Until then \
          the condition is absent, and `etcd-warden status` says what the migration waits for.";
-    LeaveInProgress: False, [Left], "migrate.md#cancel-a-move",
+    LeaveInProgress: False, [Left], "migrate.md#cancel-a-migration",
         "The Etcd is being deleted, and its members first leave the cluster that they share with \
          others.";
-    GivingUp: False, [Left], "migrate.md#cancel-a-move",
+    GivingUp: False, [Left], "migrate.md#cancel-a-migration",
         "The Etcd is deleted although some members can't leave. If their cluster still exists, \
          remove them with `etcdctl member remove`.";
     ObjectsBeingDeleted: True, [Left], "",

@@ -30,9 +30,10 @@ pub struct World {
     pub is_damaged: bool,
     /// Whether a backup has uploaded everything at the end.
     pub is_complete: bool,
-    /// Whether etcdutl has given the cluster another id, as it does for other members. That can
-    /// look like an empty cluster.
-    pub is_rewound_as_other: bool,
+    /// Whether a second history has begun, which nothing may prove to replace the first.
+    pub has_forked: bool,
+    /// The ids of the clusters that were restored as copies.
+    pub copies: Vec<String>,
     /// What has happened when, for a failed test.
     events: Vec<String>,
     backups: Vec<Option<Backup>>,
@@ -57,7 +58,8 @@ impl World {
             tally: Tally::default(),
             is_damaged: false,
             is_complete: false,
-            is_rewound_as_other: false,
+            has_forked: false,
+            copies: Vec::new(),
             events: Vec::new(),
             backups: (0..cluster.count()).map(|_| None).collect(),
             keys: Vec::new(),
@@ -249,6 +251,7 @@ impl World {
         if goes_on_alone {
             let since = Timestamp::now();
             self.cluster.force_new_cluster();
+            self.has_forked = true;
             self.backups.truncate(1);
             self.record.branch(since);
         }
@@ -259,10 +262,9 @@ impl World {
 
     fn rewind(&mut self) {
         let (Some(saved), since) = (self.saved.clone(), Timestamp::now()) else { return };
-        let former = self.record.client.status()["header"]["cluster_id"].clone();
         self.cluster.rewind(&saved);
         self.record.branch(since);
-        self.is_rewound_as_other |= self.record.client.status()["header"]["cluster_id"] != former;
+        self.has_forked = true;
 
         // The new history soon has more entries than the old one.
         if self.dice.one_in(2) {
@@ -272,6 +274,7 @@ impl World {
 
     /// Replaces the cluster by a recovery of a random time, and writes a little.
     fn recover(&mut self) {
+        self.keep_if_asked();
         let (data, since) = (self.path("next"), Timestamp::now());
         let (store, peer, keys) = (self.s3.directory(), self.cluster.peer_url(0), self.key_flags());
         let time = self.dice.pick(&self.record.steps).unwrap().acknowledged.to_string();
@@ -294,6 +297,8 @@ impl World {
 
         let highest = self.record.steps.iter().map(|step| step.state.revision).max().unwrap();
         self.cluster.recover_in_place(Path::new(&data));
+        // Only a backup process that has seen the swap knows that the writes until then are given up.
+        self.has_forked = true;
         self.backups.truncate(1);
         self.record.branch(since);
 
@@ -322,16 +327,19 @@ impl World {
         holds(self)
     }
 
-    /// Restores the newest state as a second cluster, which gets a key of its own and the same
-    /// prefix. The first cluster is backed up at that time.
-    fn start_copy(&mut self) {
+    fn write_until_backed_up(&mut self) -> bool {
         let since = Timestamp::now() + Duration::from_secs(1);
-        let is_backed_up = |world: &Self| {
+        self.write_until(|world| {
             let listed = world.run_with_store("list", &["--output=json"]).stdout;
             let listed: Value = serde_json::from_slice(&listed).unwrap_or_default();
             listed["newest"].as_str().is_some_and(|newest| newest.parse().ok() > Some(since))
-        };
-        if !self.write_until(is_backed_up) {
+        })
+    }
+
+    /// Restores the newest state as a second cluster, which gets a key of its own and the same
+    /// prefix. The first cluster is backed up at that time.
+    fn start_copy(&mut self) {
+        if !self.write_until_backed_up() {
             return;
         }
 
@@ -340,28 +348,32 @@ impl World {
         let peer = format!("--initial-advertise-peer-urls={}", copy.peer_url(0));
         let restored =
             self.run_with_store("restore", &[data.to_str().unwrap(), "--name=m0", &peer]);
-        if !restored.status.success() {
+        // Unless the original uploads again, nothing distinguishes a copy from a successor.
+        if !restored.status.success() || !self.write_until_backed_up() {
             return;
         }
 
         copy.recover_in_place(&data);
+        copy.until_writable();
+        self.copies.push(crate::heads::id(&copy));
+        self.has_forked = true;
         Client::new(copy.client(0)).insist("/v3/kv/put", &json!({"key": STANDARD.encode("copy")}));
         self.copy = Some((self.back_up(&copy, 0, &mut Dice(0)), copy));
         self.tally.count("copy: runs with the same prefix");
         self.write_for(30);
     }
 
-    /// Gives the copy its chance, now that the first cluster is silent.
+    /// Gives the copy its chance, now that the first cluster is silent. No default restore may
+    /// return its key.
     fn end_copy(&mut self) {
         let Some((backup, copy)) = self.copy.take() else { return };
         drop(backup);
         let backup = self.back_up(&copy, 0, &mut Dice(0));
         until("the copy has tried", || {
-            let endings = ["uploads the log", "interrupted", "belongs to cluster"];
-            endings.iter().any(|line| backup.log().contains(line))
+            ["uploads the log", "interrupted"].iter().any(|line| backup.log().contains(line))
         });
         if backup.log().contains("uploads the log") {
-            self.tally.wrong.push("the copy has taken the prefix".to_owned());
+            self.tally.count("copy: has become a second head");
         }
     }
 

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Output;
 
 use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
 
 use super::faults::World;
 use super::record::Step;
@@ -15,12 +16,13 @@ use crate::s3::URL;
 const EXACT: SignedDuration = SignedDuration::from_secs(3);
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
-/// What a refusal says about rivals. No copy gets a backup here, so only damage can cause it.
-const RIVALS: &str = "ran at the same time";
+/// What a refusal says if a person has to choose the default.
+const CHOICES: [&str; 2] = ["that none replaces", "belongs to no timeline"];
 
 /// What a refusal may say, and the cause that this names.
-const CAUSES: [(&str, &str); 13] = [
-    (RIVALS, "an object is missing"),
+const CAUSES: [(&str, &str); 14] = [
+    (CHOICES[0], "an object is missing"),
+    (CHOICES[1], "an object is missing"),
     ("in several timelines", "several timelines have the moment"),
     ("the backup has no times", "no marks at that time"),
     ("is missing in the store", "an object is missing"),
@@ -93,51 +95,49 @@ impl World {
         )
     }
 
-    fn list(&mut self) -> Vec<(Timestamp, Timestamp)> {
-        let listed = String::from_utf8(self.command("list", &[]).stdout).unwrap();
-        // A warning about rivals also has periods, each after its flag.
-        let rows = listed.lines().filter_map(|line| line.strip_prefix("  "));
-        let periods =
-            rows.filter(|row| !row.starts_with("--")).filter_map(|row| row.split_once(" to "));
-        periods.map(|(from, until)| (parse_time(from), parse_time(until))).collect()
+    /// Returns the timelines that `list` shows, except those of copies.
+    fn timelines(&mut self) -> Vec<Value> {
+        let listed = self.command("list", &["--output=json"]).stdout;
+        let listed: Value = serde_json::from_slice(&listed).unwrap();
+        let mut timelines = listed["timelines"].as_array().cloned().unwrap_or_default();
+        timelines.retain(|timeline| self.copies.iter().all(|copy| timeline["cluster"] != *copy));
+        timelines
     }
 
-    /// Returns the flags of the former and of the newest cluster, if a refusal has a reason to ask
-    /// which one is meant.
-    fn clusters_to_choose(&self, refusal: &str) -> Option<[Vec<String>; 2]> {
-        if refusal.contains(RIVALS) && self.is_damaged {
-            let mut choices = refusal.lines().skip(1).filter_map(|line| line.split('(').next());
-            return Some([choices.next()?, choices.last()?].map(words));
+    fn list(&mut self) -> Vec<(Timestamp, Timestamp)> {
+        let timelines = self.timelines();
+        let periods = timelines.iter().flat_map(|timeline| timeline["periods"].as_array().unwrap());
+        let time = |text: &Value| text.as_str().unwrap().parse().unwrap();
+        periods.map(|period| (time(&period["from"]), time(&period["until"]))).collect()
+    }
+
+    /// Keeps the timeline that was backed up last, if a restore has a reason to ask for that.
+    pub fn keep_if_asked(&mut self) {
+        let refusal = String::from_utf8(self.command("list", &[]).stderr).unwrap();
+        if !CHOICES.iter().any(|words| refusal.contains(words)) {
+            return;
         }
 
-        let (_, choices) =
-            refusal.split_once("may have begun empty").filter(|_| self.is_rewound_as_other)?;
-        let (former, newest) = choices.split_once(": give ")?.1.split_once(" for those, or ")?;
-        let choices = [former, newest.split_once(" for the newest")?.0];
-        Some(choices.map(words))
+        // A backup process that is killed can leave a snapshot without its description.
+        if refusal.contains(CHOICES[0]) && !self.has_forked && !self.is_damaged {
+            self.tally.wrong.push(format!("one history has several heads: {refusal}"));
+        }
+        self.tally.count("asked to keep a timeline first");
+        let Some(last) = self.timelines().pop() else { return };
+        let number = format!("--timeline={}", last["timeline"]);
+        self.command("keep", &["--cluster", last["cluster"].as_str().unwrap(), &number]);
     }
 
     /// Returns whether `verify` has passed the whole store.
     fn verify(&mut self) -> bool {
         let scratch = self.cluster.directory().to_str().unwrap().to_owned();
-        let verify = |world: &mut Self, choice: &[String]| {
-            let flags =
-                ["--scratch-dir", &scratch].into_iter().chain(choice.iter().map(String::as_str));
-            let output = world.command("verify", &flags.collect::<Vec<_>>());
-            if output.status.success() {
-                Ok(())
-            } else {
-                Err(String::from_utf8_lossy(&output.stderr).into_owned())
-            }
+        let output = self.command("verify", &["--scratch-dir", &scratch]);
+        let is_whole = output.status.success();
+        let result = if is_whole {
+            Ok(())
+        } else {
+            Err(String::from_utf8_lossy(&output.stderr).into_owned())
         };
-
-        let mut result = verify(self, &[]);
-        let is_whole = result.is_ok();
-        if let Some(choices) =
-            result.as_ref().err().and_then(|refusal| self.clusters_to_choose(refusal))
-        {
-            result = choices.iter().try_for_each(|choice| verify(self, choice));
-        }
 
         self.tally.count(match (&result, self.is_damaged) {
             (Ok(()), false) => "verify: passes a sound store",
@@ -152,6 +152,7 @@ impl World {
     }
 
     pub fn judge(&mut self, recoveries: usize) {
+        self.keep_if_asked();
         let is_promised = self.verify() || !self.is_damaged;
         let offered = self.list();
         for number in 0..recoveries {
@@ -229,16 +230,8 @@ impl World {
 
         self.tally.count(if is_offered { "moments: offered by list" } else { "moments: others" });
         let mut result = self.recover_moment(&flags);
-        if let (Wanted::Latest, Err(refusal)) = (wanted, &result)
-            && let Some([_, newest]) = self.clusters_to_choose(refusal)
-        {
-            self.tally.count("asked to choose a cluster first");
-            result = self.recover_moment(&newest);
-        }
-
         if let Err(refusal) = &result
-            && (refusal.contains("in several timelines")
-                || refusal.contains(RIVALS) && self.is_damaged)
+            && refusal.contains("in several timelines")
         {
             // A person takes the choice whose period has the time that they mean.
             let meant = match *wanted {
@@ -254,7 +247,8 @@ impl World {
                     let (from, until) = period.trim_end_matches(')').split_once(" to ").unwrap();
                     from.parse::<Timestamp>().unwrap() <= meant && meant <= until.parse().unwrap()
                 });
-            let choices: Vec<Vec<String>> = choices.map(|(flags, _)| words(flags)).collect();
+            let mut choices: Vec<Vec<String>> = choices.map(|(flags, _)| words(flags)).collect();
+            choices.retain(|flags| !flags.iter().any(|word| self.copies.contains(word)));
             if let Some(choice) = choices.last() {
                 self.tally.count("asked to choose a timeline first");
                 result = self.recover_moment(&[flags.clone(), choice.clone()].concat());

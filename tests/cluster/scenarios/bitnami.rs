@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::harness::{Etcd, Follow, IMAGE_3_6, Installed, Output, Shell, Writer, eventually};
 
 const SOON: Duration = Duration::from_mins(2);
-const PAGE: &str = "Move from Bitnami's chart";
+const PAGE: &str = "Migrate from Bitnami's chart";
 const ROOT: &str = "root:4fXq81LmZt";
 
 #[test]

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::backups::{backed_up, without_proxy};
 use crate::harness::{
-    ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Output, Writer, eventually, secure, spec,
+    ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, secure, spec,
 };
 
 const ROLLOUTS: Duration = Duration::from_mins(6);
@@ -127,8 +127,13 @@ fn an_empty_cluster_over_the_backups_of_a_restored_one_is_never_green() {
     eventually(ROLLOUTS, "the other backups are named", || {
         let (status, message) = main.condition("BackupReady");
         assert_ne!(status, "True", "{message}");
-        message.contains("this cluster began empty")
+        message.contains("the store also has backups")
     });
+
+    let (_, message) = main.condition("BackupReady");
+    let advised: Vec<&str> = message.split_once("run etcd-warden ").unwrap().1.split(' ').collect();
+    Output::run(&mut without_proxy(main.program(&advised)), "").ok();
+    main.until("BackupReady", "True", "every second from ");
 }
 
 /// Loses the Etcd with its volume, and applies a manifest with this value of the annotation.
@@ -136,7 +141,10 @@ fn apply_after_disaster(main: &Etcd<'_>, spec: &Value, restore: Option<&str>) {
     main.delete();
     main.until_gone();
     main.shop.kubectl(&["delete", "pvc", &main.claim(0)]).ok();
+    apply_manifest(main.shop, spec, restore);
+}
 
+fn apply_manifest(shop: &Namespace<'_>, spec: &Value, restore: Option<&str>) {
     let mut annotations = json!({ALLOW_INSECURE: "true"});
     json_patch::merge(&mut annotations, &json!({"etcd-warden.dev/restore": restore}));
     let manifest = json!({
@@ -145,7 +153,7 @@ fn apply_after_disaster(main: &Etcd<'_>, spec: &Value, restore: Option<&str>) {
         "metadata": {"name": "main", "annotations": annotations},
         "spec": spec,
     });
-    main.shop.apply(&manifest.to_string());
+    shop.apply(&manifest.to_string());
 }
 
 /// Waits for a stall with this cause, and runs the command of the way out at this position.
@@ -170,6 +178,82 @@ fn repaint(main: &Etcd<'_>, expected: &str, next: &str) {
     main.etcdctl(0, &["put", "color", next]).ok();
     let now = main.program(&["backup", "now", "main", "--namespace", &main.shop.name]);
     Output::run(&mut without_proxy(now), "").ok();
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn one_manifest_survives_three_disasters() {
+    let shop = Installed::with_controller().namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    let main = Etcd::create(&shop, "main", &wanted);
+    repaint(&main, "", "blue");
+
+    for [expected, next] in ["blue", "red", "green", "grey"].array_windows() {
+        apply_after_disaster(&main, &wanted, Some("latest-or-empty"));
+        repaint(&main, expected, next);
+    }
+
+    // A named moment works only once.
+    let named = format!("latest of {:x}", main.members(0).0);
+    apply_after_disaster(&main, &wanted, Some(&named));
+    repaint(&main, "grey", "white");
+    apply_after_disaster(&main, &wanted, Some(&named));
+    eventually(ROLLOUTS, "the Etcd waits", || {
+        assert_ne!(main.condition("Ready").0, "True", "a cluster has started");
+        main.shown().contains("has already been restored from there")
+    });
+    println!("{}", main.shown());
+    shop.kubectl(&["annotate", "--overwrite", "etcd", "main", "etcd-warden.dev/restore=latest"])
+        .ok();
+    repaint(&main, "white", "black");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn copy_of_a_hibernated_etcd_replaces_nothing() {
+    let installed = Installed::with_controller();
+    let [shop, staging] = [installed.namespace(), installed.namespace()];
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    let main = Etcd::create(&shop, "main", &wanted);
+    repaint(&main, "", "blue");
+    let original = main.members(0).0;
+    main.change(&json!({"replicas": 0}));
+    shop.kubectl(&["wait", "--for=delete", "pod/main-0", "--timeout=3m"]).ok();
+
+    let secret = shop.kubectl(&["get", "secret", "backups", "--output=json"]).ok();
+    let mut secret: Value = serde_json::from_str(&secret).unwrap();
+    secret["metadata"] = json!({"name": "backups"});
+    staging.apply(&secret.to_string());
+    apply_manifest(&staging, &wanted, Some("latest-or-empty"));
+    let copy = main.in_namespace(&staging);
+    copy.until("BackupReady", "False", &format!("also has backups of cluster {original:x}"));
+
+    let list = main.program(&["backup", "list", "main", "--namespace", &shop.name]);
+    let refusal = Output::run(&mut without_proxy(list), "").rejected();
+    assert!(refusal.contains("that none replaces"), "{refusal}");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn replaced_encryption_key_shows_in_the_status() {
+    let shop = Installed::with_controller().namespace();
+    let set_keys = |keys: &str| {
+        let patch = json!({"stringData": {"encryptionKey": keys}}).to_string();
+        shop.kubectl(&["patch", "secret", "backups", "--patch", &patch]).ok();
+    };
+    let [former, new] = ["A", "B"].map(|letter| letter.repeat(42) + "A=");
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    set_keys(&former);
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until("BackupReady", "True", "every second from ");
+
+    set_keys(&new);
+    main.until_within(ROLLOUTS, "BackupReady", "False", "add the key of that time");
+    set_keys(&format!("{new}\n{former}"));
+    main.until_within(ROLLOUTS, "BackupReady", "True", "every second from ");
 }
 
 #[test]

@@ -313,8 +313,8 @@ fn recovered_copy_leaves_the_originals_backups_alone() {
     recover_copy(&staging);
     let original = format!("belongs to cluster {:x}", main.members(0).0);
     copy.until("BackupReady", "False", &original);
-    let directory = format!("/data/backups/shop/main/warden/{:x}", copy.members(0).0);
-    assert_eq!(shop.exec("s3", &["ls", &directory]).ok().trim(), "note");
+    let directories = shop.exec("s3", &["ls", "/data/backups/shop/main/warden"]).ok();
+    assert_eq!(directories.trim(), format!("{:x}", main.members(0).0));
     main.until("BackupReady", "True", "every second from ");
 }
 
