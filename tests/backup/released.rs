@@ -14,7 +14,7 @@ use super::client::Client;
 use super::cluster::Cluster;
 use super::etcds::etcd;
 use super::exact::{put, recovered_revision, start_backup};
-use super::program::{command, count_fulls, fail, succeed};
+use super::program::{self, command, count_fulls, fail, succeed};
 
 /// Stores of a cluster that was rewound. `tests/compat/README.md` describes them.
 const TIMELINES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/0.1.0/timelines.tar.gz");
@@ -192,9 +192,11 @@ fn timelines_of_0_8_0_are_recovered_and_continued() {
         let run =
             |cluster: &Cluster, arguments: &[&str]| succeed(cluster, &[arguments, &flags].concat());
 
-        let listed: Value =
-            serde_json::from_str(&run(&cluster, &["list", &store, "--output=json"])).unwrap();
-        assert_eq!(listed["timelines"].as_array().unwrap().len(), timelines.len(), "{listed}");
+        let list = [&["list", &store, "--output=json"], &flags[..]].concat();
+        let listed: Value = serde_json::from_slice(&program::run(&cluster, &list).stdout).unwrap();
+        let heads: Vec<_> =
+            listed["timelines"].as_array().unwrap().iter().map(|it| &it["head"]).collect();
+        assert_eq!(heads, [false, false, true, true], "{listed}");
 
         for (role, timeline) in timelines {
             let id = read_cluster_id(&expected(role));
@@ -230,6 +232,8 @@ fn timelines_of_0_8_0_are_recovered_and_continued() {
 
         let of_successor = [&flags[..], &["--cluster", &successor]].concat();
         assert_eq!(recovered_revision(&cluster, &store, &of_successor), last);
+        run(&cluster, &["keep", &store, "--cluster", &successor]);
+        assert_eq!(recovered_revision(&cluster, &store, &flags), last);
         assert_eq!(
             count_fulls(Path::new(&store)),
             fulls,
