@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 
-use super::leaf::{self, Fields, Revision};
+pub(crate) use super::leaf::Pair;
+use super::leaf::{self, Revision};
 use super::page::{
     self, BRANCH, BucketRoot, DEPTH_MAX, Entry, LEAF, MetaPage, PAGE_MAX, PageBuffer, bytes,
 };
@@ -157,10 +158,9 @@ pub(crate) struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    pub(crate) fn decode(self) -> io::Result<Fields<'a>> {
-        let fields =
-            Fields::decode(self.pair).filter(|fields| fields.fit(self.revision, self.is_deletion));
-        fields.ok_or_else(|| {
+    pub(crate) fn decode(self) -> io::Result<Pair<'a>> {
+        let pair = Pair::decode(self.pair).filter(|pair| pair.fit(self.revision, self.is_deletion));
+        pair.ok_or_else(|| {
             io::Error::other(format!("the key of revision {} is unreadable", self.revision))
         })
     }
@@ -190,17 +190,9 @@ pub(crate) struct Revisions {
 
 /// Visits the changes after a revision, the newest first. Returns `None` if etcd has written
 /// meanwhile, so that the visits must be discarded.
-pub(crate) fn visit_changes(
-    path: &Path,
-    after: i64,
-    visit: impl FnMut(Change<'_>) -> io::Result<()>,
-) -> Result<Option<Revisions>, DatabaseError> {
-    visit_checked(path, after, /* is_strict */ false, visit)
-}
-
-/// Visits the changes like [`visit_changes`]. With `is_strict`, also fails at everything that a
-/// salvage would call damaged, apart from suspect values.
-pub(super) fn visit_checked(
+///
+/// With `is_strict`, also fails at all that a salvage would call damaged, except suspect values.
+pub(super) fn visit_changes(
     path: &Path,
     after: i64,
     is_strict: bool,

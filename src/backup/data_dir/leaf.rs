@@ -61,50 +61,50 @@ pub(super) fn is_bump(entry: &Entry<'_>) -> bool {
     entry.value.is_empty() && !is_deletion(entry)
 }
 
-/// The fields of an `mvccpb.KeyValue`.
-#[derive(Default, PartialEq, Eq)]
-pub(crate) struct Fields<'a> {
+/// An `mvccpb.KeyValue` that isn't copied.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Pair<'a> {
     pub(crate) key: &'a [u8],
     pub(crate) value: &'a [u8],
-    pub(crate) created: u64,
-    pub(crate) written: u64,
-    pub(super) version: u64,
-    pub(crate) lease: u64,
+    pub(crate) create_revision: i64,
+    pub(crate) mod_revision: i64,
+    pub(crate) version: i64,
+    pub(crate) lease: i64,
 }
 
-impl<'a> Fields<'a> {
+impl<'a> Pair<'a> {
     /// Accepts only what etcd writes: known fields, each once and in ascending order.
     pub(super) fn decode(mut rest: &'a [u8]) -> Option<Self> {
-        let mut fields = Self::default();
+        let mut pair = Self::default();
         let mut previous = 0;
         while !rest.is_empty() {
             let (field, kind) =
                 decode_key(&mut rest).ok().filter(|(field, _)| *field > previous)?;
-            let number = decode_varint(&mut rest).ok()?;
+            let number = decode_varint(&mut rest).ok()?.cast_signed();
             match (field, kind) {
                 (1, WireType::LengthDelimited) => {
-                    fields.key = rest.split_off(..number.try_into().ok()?)?;
+                    pair.key = rest.split_off(..number.try_into().ok()?)?;
                 }
-                (2, WireType::Varint) => fields.created = number,
-                (3, WireType::Varint) => fields.written = number,
-                (4, WireType::Varint) => fields.version = number,
+                (2, WireType::Varint) => pair.create_revision = number,
+                (3, WireType::Varint) => pair.mod_revision = number,
+                (4, WireType::Varint) => pair.version = number,
                 (5, WireType::LengthDelimited) => {
-                    fields.value = rest.split_off(..usize::try_from(number).ok()?)?;
+                    pair.value = rest.split_off(..usize::try_from(number).ok()?)?;
                 }
-                (6, WireType::Varint) => fields.lease = number,
+                (6, WireType::Varint) => pair.lease = number,
                 _ => return None,
             }
 
             previous = field;
         }
 
-        Some(fields)
+        Some(pair)
     }
 
     /// Whether etcd can have written these fields at a revision.
     pub(super) fn fit(&self, revision: i64, is_deletion: bool) -> bool {
         let is_write =
-            self.written == revision.unsigned_abs() && (1..=self.written).contains(&self.created);
+            self.mod_revision == revision && (1..=revision).contains(&self.create_revision);
         !self.key.is_empty() && if is_deletion { self.version == 0 } else { is_write }
     }
 }
@@ -112,8 +112,8 @@ impl<'a> Fields<'a> {
 /// Returns the revision of an entry that etcd can have written.
 fn parse(entry: &Entry<'_>) -> Option<Revision> {
     let revision = Revision::parse(entry.key)?;
-    let fields = Fields::decode(entry.value)?;
-    let is_plausible = is_bump(entry) || fields.fit(revision.main, is_deletion(entry));
+    let pair = Pair::decode(entry.value)?;
+    let is_plausible = is_bump(entry) || pair.fit(revision.main, is_deletion(entry));
     (is_plausible && !entry.is_bucket).then_some(revision)
 }
 

@@ -65,7 +65,7 @@ impl Changes for Path {
         after: i64,
         visit: impl FnMut(Change<'_>) -> io::Result<()>,
     ) -> Result<Option<Revisions>, DatabaseError> {
-        database::visit_changes(self, after, visit)
+        database::visit_changes(self, after, /* is_strict */ false, visit)
     }
 }
 
@@ -322,7 +322,7 @@ impl Changes for SnapshotFile {
             let visited = salvage.visit_changes(after, visit).map(|()| Some(salvage.revisions));
             return visited.map_err(|cause| DatabaseError::unreadable(&self.original, cause));
         }
-        database::visit_checked(&self.database, after, /* is_strict */ true, visit)
+        database::visit_changes(&self.database, after, /* is_strict */ true, visit)
             .map_err(|error| error.of_original(&self.original))
     }
 

@@ -14,7 +14,7 @@ use std::sync::{Arc, LazyLock};
 use super::details::Details;
 use super::edit::intent;
 use super::object::Object;
-use crate::backup::data_dir::database::{Change, DatabaseError, Revisions};
+use crate::backup::data_dir::database::{Change, DatabaseError, Pair, Revisions};
 use crate::backup::data_dir::salvage::Loss;
 use crate::backup::data_dir::snapshot::Changes;
 use crate::etcd_client::Fault;
@@ -168,33 +168,17 @@ pub(crate) enum KeysError {
     Busy,
 }
 
-/// An `mvccpb.KeyValue` that isn't copied.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Pair<'a> {
-    pub(super) key: &'a [u8],
-    pub(super) value: &'a [u8],
-    pub(super) create_revision: i64,
-    pub(super) mod_revision: i64,
-    pub(super) lease: i64,
-}
-
 impl<'a> From<&'a KeyValue> for Pair<'a> {
     fn from(pair: &'a KeyValue) -> Self {
         let KeyValue { create_revision, mod_revision, lease, .. } = *pair;
-        Self { key: &pair.key, value: &pair.value, create_revision, mod_revision, lease }
-    }
-}
-
-impl<'a> Pair<'a> {
-    pub(super) fn decode(change: Change<'a>) -> io::Result<Self> {
-        let fields = change.decode()?;
-        Ok(Self {
-            key: fields.key,
-            value: fields.value,
-            create_revision: fields.created.cast_signed(),
-            mod_revision: fields.written.cast_signed(),
-            lease: fields.lease.cast_signed(),
-        })
+        Self {
+            key: &pair.key,
+            value: &pair.value,
+            create_revision,
+            mod_revision,
+            lease,
+            version: 0,
+        }
     }
 }
 
@@ -275,7 +259,7 @@ impl Reader<'_> {
             let mut found = T::default();
             let mut added = Ok(());
             let visited = database.visit(after, |change| {
-                let pair = Pair::decode(change)?;
+                let pair = change.decode()?;
                 if added.is_ok() && (self.reads)(pair.key) {
                     database.inspect(change);
                     added = add(&mut found, change, pair);

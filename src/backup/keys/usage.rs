@@ -10,8 +10,8 @@ use super::layout::{Layout, shows_prefix};
 use super::names::API_SERVICES;
 use super::object::Object;
 use super::place::{self, ControlPlane};
-use super::state::{KeysError, Pair};
-use crate::backup::data_dir::database::Revisions;
+use super::state::KeysError;
+use crate::backup::data_dir::database::{Pair, Revisions};
 use crate::backup::data_dir::snapshot::Changes;
 
 /// The space that some keys take. Bytes count both keys and values.
@@ -79,7 +79,7 @@ impl Tally {
         let mut tally =
             Self { prefix: prefix.to_vec(), keys: HashMap::default(), objects: HashMap::default() };
         let revisions = database.visit(0, |change| {
-            let pair = Pair::decode(change)?;
+            let pair = change.decode()?;
             let is_selected = pair.key.starts_with(prefix);
             if is_selected {
                 tally.add(pair, change.is_deletion);

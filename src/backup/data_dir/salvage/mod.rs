@@ -25,7 +25,7 @@ pub(crate) use self::tree::Buckets;
 use self::tree::{BUCKETS, DamagedPage, TreeSurvey};
 pub(crate) use self::write::{Alarms, LEASE_SECONDS, Repairs, mark_as_salvaged, write_empty};
 use super::database::{self, Change, Position, Revisions};
-use super::leaf::{self, Fields, Revision};
+use super::leaf::{self, Pair, Revision};
 use super::page::{self, Entry, MetaPage, PAGE_SIZES, PageBuffer, SEARCHED_BYTES};
 
 /// The readable part of a database.
@@ -151,7 +151,7 @@ impl Salvage {
             return Ok(None);
         }
 
-        let key = Fields::decode(entry.value).unwrap_or_default().key;
+        let key = Pair::decode(entry.value).unwrap_or_default().key;
         Ok(Some((key.to_vec(), revision.main)))
     }
 

@@ -9,7 +9,7 @@ use prost::encoding::uint64;
 
 use super::Salvage;
 use super::tree::{BUCKETS, FoundBucket};
-use crate::backup::data_dir::leaf::Fields;
+use crate::backup::data_dir::leaf::Pair;
 use crate::backup::data_dir::page::{self, BRANCH, HEADER_BYTES, LEAF, MetaPage, PAGE_SIZES};
 
 const PAGE_BYTES: usize = PAGE_SIZES[0];
@@ -46,7 +46,7 @@ impl Salvage {
         let mut keys = TreeBuilder::default();
         let mut orphans = HashMap::new();
         self.visit_runs(&self.runs, |entry, _| {
-            let Fields { key, lease, .. } = Fields::decode(entry.value).unwrap_or_default();
+            let Pair { key, lease, .. } = Pair::decode(entry.value).unwrap_or_default();
             if lease == 0 || leases.contains_key(&lease.to_be_bytes()[..]) {
                 orphans.remove(key);
             } else {
@@ -58,7 +58,7 @@ impl Salvage {
         // Without a lease, a lock would be held for ever.
         for lease in orphans.values() {
             let mut encoded = Vec::new();
-            uint64::encode(1, lease, &mut encoded);
+            uint64::encode(1, &lease.cast_unsigned(), &mut encoded);
             uint64::encode(2, &LEASE_SECONDS, &mut encoded);
             leases.insert(lease.to_be_bytes().into(), encoded);
         }

@@ -14,7 +14,7 @@ use super::puts::{PutFingerprint, PutMatcher};
 use super::request::{Compare, DISARM, LoggedRequest, Operation, RequestKind, Txn};
 use crate::backup::data_dir::database::DatabaseError;
 use crate::backup::data_dir::doubt::DoubtedPart;
-use crate::backup::data_dir::leaf::Fields;
+use crate::backup::data_dir::leaf::Pair;
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::base::pb::walpb::{DeleteRange, UserHeader};
 
@@ -229,25 +229,25 @@ impl<'a> TxnComparison<'a> {
         let hasher = RandomState::new();
         let mut seen = HashSet::new();
         self.file.visit(0, |change| {
-            let fields = change.decode()?;
-            if !seen.insert(hasher.hash_one(fields.key)) {
+            let pair = change.decode()?;
+            if !seen.insert(hasher.hash_one(pair.key)) {
                 return Ok(());
             }
 
             for KeyRequest { conditions, success, failure } in &mut self.attempts {
                 for (condition, held) in
-                    conditions.iter_mut().filter(|(condition, _)| condition.key == fields.key)
+                    conditions.iter_mut().filter(|(condition, _)| condition.key == pair.key)
                 {
                     // A key that was deleted since the anchor may have existed at the time of the
                     // request.
                     *held = if change.revision > anchor {
                         None
                     } else {
-                        evaluate_condition(condition, &fields)
+                        evaluate_condition(condition, &pair)
                     };
                 }
                 for effect in [success, failure] {
-                    effect.is_missing |= !change.is_deletion && effect.deletes(&fields);
+                    effect.is_missing |= !change.is_deletion && effect.deletes(&pair);
                 }
             }
 
@@ -262,9 +262,9 @@ impl<'a> TxnComparison<'a> {
 }
 
 impl BranchEffect {
-    fn deletes(&self, fields: &Fields<'_>) -> bool {
-        self.revoked == Some(fields.lease.cast_signed())
-            || self.deleted.iter().any(|range| range_contains(range, fields.key))
+    fn deletes(&self, pair: &Pair<'_>) -> bool {
+        self.revoked == Some(pair.lease)
+            || self.deleted.iter().any(|range| range_contains(range, pair.key))
     }
 }
 
@@ -277,16 +277,16 @@ fn range_contains(range: &DeleteRange, key: &[u8]) -> bool {
 
 /// Pairs a condition with the result for a key that doesn't exist.
 fn evaluate_for_absent_key(condition: Compare) -> (Compare, Option<bool>) {
-    let held = evaluate_condition(&condition, &Fields::default());
+    let held = evaluate_condition(&condition, &Pair::default());
     (condition, held)
 }
 
 /// Evaluates the kinds of conditions that Kubernetes and locks use.
-fn evaluate_condition(condition: &Compare, fields: &Fields<'_>) -> Option<bool> {
+fn evaluate_condition(condition: &Compare, pair: &Pair<'_>) -> Option<bool> {
     let is_equal = match condition.target {
-        0 => condition.version == fields.version,
-        1 => condition.created == fields.created,
-        2 => condition.written == fields.written,
+        0 => condition.version == pair.version,
+        1 => condition.created == pair.create_revision,
+        2 => condition.written == pair.mod_revision,
         _ => return None,
     };
     (condition.result == 0 && condition.range_end.is_empty()).then_some(is_equal)

@@ -56,10 +56,10 @@ impl PutMatcher {
         for after in [file.position.revision.saturating_sub(STORED_MAX.into()), 0] {
             file.visit(after, |change| {
                 if !change.is_deletion && stored.len() < STORED_MAX.into() {
-                    let fields = change.decode()?;
+                    let pair = change.decode()?;
                     stored.push((
                         change.revision,
-                        PutFingerprint { key: hash(fields.key), value: Some(hash(fields.value)) },
+                        PutFingerprint { key: hash(pair.key), value: Some(hash(pair.value)) },
                     ));
                 }
                 Ok(())

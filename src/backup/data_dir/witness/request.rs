@@ -110,12 +110,12 @@ pub(super) struct Compare {
     pub(super) target: i32,
     #[prost(bytes = "vec", tag = "3")]
     pub(super) key: Vec<u8>,
-    #[prost(uint64, tag = "4")]
-    pub(super) version: u64,
-    #[prost(uint64, tag = "5")]
-    pub(super) created: u64,
-    #[prost(uint64, tag = "6")]
-    pub(super) written: u64,
+    #[prost(int64, tag = "4")]
+    pub(super) version: i64,
+    #[prost(int64, tag = "5")]
+    pub(super) created: i64,
+    #[prost(int64, tag = "6")]
+    pub(super) written: i64,
     #[prost(bytes = "vec", tag = "64")]
     pub(super) range_end: Vec<u8>,
 }

@@ -5,8 +5,9 @@ use super::filter::Filter;
 use super::layout::Layout;
 use super::object::Object;
 use super::plan::{KeyVerdict, Options, States, choose_values, plan};
-use super::state::{Keys, Pair, State, Version};
+use super::state::{Keys, State, Version};
 use super::trail::Trail;
+use crate::backup::data_dir::database::Pair;
 use crate::base::text::printable;
 
 mod layouts;
@@ -21,7 +22,7 @@ fn pair(key: &str, value: &[u8], revision: i64) -> Stored {
         value: &value,
         create_revision: revision,
         mod_revision: revision,
-        lease: 0,
+        ..Pair::default()
     });
     (key, version)
 }
