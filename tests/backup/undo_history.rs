@@ -1,10 +1,14 @@
 //! What `undo` learns from the history after its moment: the last values, and whether the cluster
 //! is the right one.
 
+use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
+
 use serde_json::{Value, json};
 
 use super::bad_luck::store_in;
-use super::client::Client;
+use super::client::{Client, PASSWORD};
 use super::cluster::Cluster;
 use super::dice::Dice;
 use super::druid::etcdctl;
@@ -15,6 +19,8 @@ use super::seed::seed;
 use super::undo::{
     Pairs, act, assert_fails, bytes, contents, delete, empty, items, put, run, upload,
 };
+
+const MISSED: &str = "may have missed keys";
 
 fn undo(cluster: &Cluster, line: &str) -> std::process::Output {
     let line = format!("undo {line} --endpoints {} --yes", cluster.url(0));
@@ -78,16 +84,175 @@ fn default_restores_the_last_values_or_stops() {
     // The only trace of a key that is younger than the snapshot is compacted.
     delete(&mut client, b"/orders/2", b"");
     etcdctl(&cluster, &["compact", &put(&mut client, b"other", b"").to_string()]);
-    assert_fails(&undo(&cluster, "s.db --prefix /orders/"), "add --earlier-if-unknown");
+    assert_fails(&undo(&cluster, "s.db --prefix /orders/"), MISSED);
 
-    // A compaction before the mistake hides nothing.
+    // A compaction before the mistake hides no value.
     delete(&mut client, b"/orders/1", b"");
-    assert!(undo(&cluster, "s.db --prefix /orders/").status.success());
+    assert_fails(&undo(&cluster, "s.db --prefix /orders/"), MISSED);
     assert_eq!(contents(&mut client)[&b"/orders/1"[..]], b"paid");
 
     delete(&mut client, b"/orders/1", b"");
     assert!(undo(&cluster, "s.db --prefix /orders/ --earlier-values").status.success());
     assert_eq!(contents(&mut client)[&b"/orders/1"[..]], b"open");
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn undo_that_may_have_missed_a_key_exits_with_1() {
+    let cluster = Cluster::start("3.6", 1);
+    let mut client = Client::new(cluster.client(0));
+    put(&mut client, b"/old", b"1");
+    save(&cluster, "s.db");
+    put(&mut client, b"/missed", b"1");
+    delete(&mut client, b"/missed", b"");
+    etcdctl(&cluster, &["compact", &put(&mut client, b"other", b"").to_string()]);
+
+    for flags in ["--dry-run", "--dry-run -o json", "", "-o json", "--earlier-if-unknown"] {
+        delete(&mut client, b"/old", b"");
+        let output = undo(&cluster, &format!("s.db --prefix / {flags}"));
+        assert_eq!(output.status.code(), Some(1), "{flags}: {output:?}");
+        assert_fails(&output, MISSED);
+        assert_eq!(contents(&mut client).contains_key(&b"/old"[..]), !flags.contains("dry"));
+    }
+
+    // These values are all in the file.
+    assert!(undo(&cluster, "s.db --earlier-values").status.success());
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn omitted_key_makes_undo_exit_with_1() {
+    const KEY: &[u8] = b"/registry/deployments/shop/web";
+
+    let cluster = Cluster::start("3.6", 1);
+    let mut client = Client::new(cluster.client(0));
+    save(&cluster, "s.db");
+    put(&mut client, KEY, b"k8s:enc:aesgcm:v1:a:first");
+    put(&mut client, KEY, b"k8s:enc:aesgcm:v1:a:second");
+    delete(&mut client, KEY, b"");
+
+    assert_fails(&undo(&cluster, "s.db --earlier-if-unknown"), "create such keys again");
+    assert!(undo(&cluster, "s.db --earlier-values").status.success());
+}
+
+/// Writes more revisions than a watch goes back. Returns the last one.
+fn write_many(client: &Client) -> i64 {
+    std::thread::scope(|threads| {
+        for mut client in vec![client.clone(); 10] {
+            threads.spawn(move || (0..1001).for_each(|_| _ = put(&mut client, b"other", b"")));
+        }
+    });
+    put(&mut client.clone(), b"other", b"")
+}
+
+/// Counts the snapshots that a member has sent, in its metrics.
+fn count_snapshots(cluster: &Cluster) -> usize {
+    let mut stream = TcpStream::connect(cluster.client(0)).unwrap();
+    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    let metrics = std::io::read_to_string(stream).unwrap();
+    let line = metrics
+        .lines()
+        .find(|line| line.starts_with(r#"grpc_server_started_total{grpc_method="Snapshot""#));
+    line.unwrap().rsplit(' ').next().unwrap().parse().unwrap()
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn undo_takes_a_snapshot_only_for_old_revisions() {
+    for minor in ["3.5", "3.7"] {
+        let cluster = Cluster::start_with(minor, 1, &["--unsafe-no-fsync"]);
+        let mut client = Client::new(cluster.client(0));
+        put(&mut client, b"/orders/1", b"open");
+        save(&cluster, "s.db");
+        put(&mut client, b"/orders/1", b"paid");
+        put(&mut client, b"/orders/2", b"paid");
+        delete(&mut client, b"/orders/", b"/orders0");
+        assert!(undo(&cluster, "s.db --dry-run").status.success());
+
+        let many = write_many(&client);
+        assert!(undo(&cluster, "s.db --earlier-values --dry-run").status.success());
+        assert_eq!(count_snapshots(&cluster), 1, "only that of the file");
+
+        let output = undo(&cluster, "s.db --prefix /orders/");
+        assert!(output.status.success(), "{output:?}");
+        let now = contents(&mut client);
+        assert_eq!([b"/orders/1", b"/orders/2"].map(|key| &now[&key[..]]), [b"paid"; 2]);
+        assert_eq!(count_snapshots(&cluster), 2);
+
+        // A watch reads the few revisions that a compaction leaves.
+        etcdctl(&cluster, &["compact", &many.to_string()]);
+        delete(&mut client, b"/orders/2", b"");
+        assert_fails(&undo(&cluster, "s.db --prefix /orders/"), MISSED);
+        assert_eq!(contents(&mut client), now);
+        assert_eq!(count_snapshots(&cluster), 2);
+    }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn undo_as_root_finds_what_a_damaged_file_has_lost() {
+    let cluster = Cluster::start_with("3.6", 1, &["--unsafe-no-fsync"]);
+    let mut client = Client::new(cluster.client(0));
+    put(&mut client, b"/lost", b"outdated");
+    put(&mut client, b"/gone", b"on purpose");
+    delete(&mut client, b"/gone", b"");
+    let fill = |client: &mut Client| (0..40).for_each(|it| _ = put(client, &[b'f', it], &[1; 300]));
+    fill(&mut client);
+    put(&mut client, b"/lost", b"in the damaged leaf");
+    fill(&mut client);
+
+    let path = save(&cluster, "s.db");
+    let mut file = fs::read(&path).unwrap();
+    let is_hit = |page: &&mut [u8]| memchr::memmem::find(page, b"in the damaged leaf").is_some();
+    file.chunks_mut(4096).filter(is_hit).for_each(|page| page.fill(0));
+    fs::write(path, file).unwrap();
+    delete(&mut client, b"/lost", b"");
+    write_many(&client);
+
+    for line in [
+        &format!("user add root:{PASSWORD}"),
+        "user add all:a",
+        "role add all",
+        "role grant-permission all readwrite  --from-key",
+        "user grant-role all all",
+        "auth enable",
+    ] {
+        etcdctl(&cluster, &line.split(' ').collect::<Vec<_>>());
+    }
+    let line = "s.db --salvage --prefix / --user";
+    assert_fails(&undo(&cluster, &format!("{line} all:a --earlier-if-unknown")), "connect as root");
+    assert_fails(&undo(&cluster, &format!("{line} root:{PASSWORD}")), "s.db is damaged");
+
+    let now = contents(&mut client);
+    assert_eq!(now[&b"/lost"[..]], b"in the damaged leaf");
+    assert!(!now.contains_key(&b"/gone"[..]));
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn undo_and_diff_read_nothing_under_the_alarm_corrupt() {
+    for minor in ["3.5", "3.6", "3.7"] {
+        let cluster = Cluster::start(minor, 1);
+        let mut client = Client::new(cluster.client(0));
+        put(&mut client, b"key", b"1");
+        save(&cluster, "s.db");
+        delete(&mut client, b"key", b"");
+        let member = client.status()["header"]["member_id"].take();
+        let mut alarm = |action: &str| {
+            let request = json!({"action": action, "memberID": member, "alarm": "CORRUPT"});
+            client.ask("/v3/maintenance/alarm", &request).unwrap();
+        };
+
+        alarm("ACTIVATE");
+        let diff = run(&cluster, &["diff", "s.db", "--values", "--endpoints", &cluster.url(0)]);
+        for output in [undo(&cluster, "s.db --dry-run"), diff] {
+            assert_fails(&output, "the alarm CORRUPT");
+            assert!(output.stdout.is_empty(), "{output:?}");
+        }
+
+        alarm("DEACTIVATE");
+        assert!(undo(&cluster, "s.db").status.success());
+    }
 }
 
 #[test]

@@ -2,32 +2,16 @@
 //! because etcd derives the id from peer URLs and token.
 
 use super::live::Running;
-use super::state::{Keys, State, Version};
+use super::state::{Keys, KeysError, State, Version};
 use super::trail::Trail;
+use super::undo::Moments;
 use crate::base::member::ClusterId;
 use crate::base::text::printable;
+use crate::etcd_client::Kind;
 use crate::etcd_client::kv::KeyValue;
-use crate::etcd_client::{Fault, Kind};
 
 /// Number of keys that are looked up outside of the selected prefix.
 const SAMPLED_KEYS: usize = 32;
-
-/// Why an undo must not write to a cluster.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Discontinuity {
-    #[error(
-        "{0}: undo writes only to the cluster that was backed up. Check --endpoints; backup get \
-         --values reads any backup"
-    )]
-    Other(String),
-    #[error(
-        "nothing shows that this is the cluster that was backed up: no key of the backup was found \
-         in it or in its history. Check --endpoints and --from, and then add --unchecked"
-    )]
-    Unproven,
-    #[error("{}", .0.to_person())]
-    Etcd(#[from] Fault),
-}
 
 /// Compares a moment with some or all keys of a later moment. Returns whether a key proves that
 /// both moments have one history.
@@ -76,22 +60,16 @@ fn agrees(earlier: &State, key: &[u8], now: &Version) -> bool {
 }
 
 /// Fills each key that a damaged file has lost with the key's present version. The key then counts
-/// as neither deleted nor created, and an undo leaves the key unchanged. Returns the filled keys
-/// that have been written since the moment.
-pub(crate) fn complete(moment: &mut State, live: &Keys) -> Vec<Vec<u8>> {
-    let mut changed = Vec::new();
+/// as neither deleted nor created, and an undo leaves the key unchanged.
+pub(super) fn complete(moment: &mut State, live: &Keys) {
     for (key, now) in live {
         if !moment.loss.is_empty()
             && now.create_revision <= moment.revision
             && !agrees(moment, key, now)
         {
-            if now.mod_revision > moment.revision {
-                changed.push(key.clone());
-            }
             moment.keys.insert(key.clone(), now.clone());
         }
     }
-    changed
 }
 
 fn describe_difference(key: &[u8], revision: i64) -> String {
@@ -100,14 +78,14 @@ fn describe_difference(key: &[u8], revision: i64) -> String {
 
 impl Running {
     /// Checks the id, for a backup that names its cluster.
-    pub(crate) fn check_id(&self, backed_up: ClusterId) -> Result<(), Discontinuity> {
+    pub(crate) fn check_id(&self, backed_up: ClusterId) -> Result<(), KeysError> {
         let url = self.endpoint.url();
         let running = self.cluster;
         if backed_up == running {
             return Ok(());
         }
 
-        Err(Discontinuity::Other(format!(
+        Err(KeysError::OtherHistory(format!(
             "that moment is of cluster {backed_up}, and {url} belongs to {running}"
         )))
     }
@@ -117,18 +95,18 @@ impl Running {
     ///
     /// If the cluster was rewound to a later moment, the backup's further writes aren't the
     /// cluster's, and the trail begins again.
-    pub(crate) async fn check_history(
+    pub(super) async fn check_history(
         &self,
-        (from, to): (&State, Option<&State>),
-        trail: &mut Trail,
-        (live, prefix): (&State, &[u8]),
-    ) -> Result<(), Discontinuity> {
+        Moments { from, to, trail }: &mut Moments,
+        live: &State,
+        prefix: &[u8],
+    ) -> Result<(), KeysError> {
         let mut is_proven = self.once_had(from, live, prefix).await?;
         // A file has only one moment.
         if to.is_some() || trail.end.revision != from.revision {
-            match self.once_had(to.unwrap_or(&trail.end), live, prefix).await {
+            match self.once_had(to.as_ref().unwrap_or(&trail.end), live, prefix).await {
                 Ok(proves) => is_proven |= proves,
-                Err(Discontinuity::Other(_)) if to.is_none() => *trail = Trail::begin(from),
+                Err(KeysError::OtherHistory(_)) if to.is_none() => *trail = Trail::begin(from),
                 Err(error) => return Err(error),
             }
         }
@@ -151,12 +129,12 @@ impl Running {
         {
             match self.remembers(key, version, revision).await {
                 Ok(true) => return Ok(()),
-                Err(Discontinuity::Other(_)) if from.loss.affects_any_value() => {}
+                Err(KeysError::OtherHistory(_)) if from.loss.affects_any_value() => {}
                 found => _ = found?,
             }
         }
 
-        Err(Discontinuity::Unproven)
+        Err(KeysError::Unproven)
     }
 
     /// Checks a key at an earlier revision. Returns `false` if that revision can't be read.
@@ -165,7 +143,7 @@ impl Running {
         key: &[u8],
         version: &Version,
         revision: i64,
-    ) -> Result<bool, Discontinuity> {
+    ) -> Result<bool, KeysError> {
         let found = match self.endpoint.get_at(key, revision).await {
             Err(fault) if fault.is(Kind::Authentication) || fault.is(Kind::Compacted) => {
                 return Ok(false);
@@ -177,7 +155,7 @@ impl Running {
         });
         is_same
             .then_some(true)
-            .ok_or_else(|| Discontinuity::Other(describe_difference(key, revision)))
+            .ok_or_else(|| KeysError::OtherHistory(describe_difference(key, revision)))
     }
 
     async fn once_had(
@@ -185,9 +163,9 @@ impl Running {
         moment: &State,
         live: &State,
         prefix: &[u8],
-    ) -> Result<bool, Discontinuity> {
+    ) -> Result<bool, KeysError> {
         let check =
-            |keys: &Keys| compare(moment, keys, live.revision).map_err(Discontinuity::Other);
+            |keys: &Keys| compare(moment, keys, live.revision).map_err(KeysError::OtherHistory);
         let mut is_proven = check(&live.keys)?;
         if let Some(page) = self.endpoint.page_at(prefix, moment.revision).await? {
             let count = moment.keys.keys().filter(|key| key.starts_with(prefix)).count();
@@ -196,7 +174,7 @@ impl Running {
                     "at revision {}, the cluster had {} keys where the backup has {count}",
                     moment.revision, page.count
                 );
-                return Err(Discontinuity::Other(why));
+                return Err(KeysError::OtherHistory(why));
             }
 
             is_proven |= check(&versions(&page.pairs))?;

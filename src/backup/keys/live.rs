@@ -1,15 +1,32 @@
-//! Reads the keys and the latest changes of the running cluster.
+//! Reads the keys and the history of the running cluster.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
 
 use super::state::{Keys, KeysError, Reader, State};
 use super::trail::Trail;
+use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::base::member::ClusterId;
+use crate::base::pb::etcdserverpb::AlarmType;
 use crate::base::text::tail;
 use crate::etcd_client::watch::{WatchEvent, WatchEvents};
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, Fault, Kind};
 
 /// Maximum number of revisions that a watch goes back. etcd reads all these revisions again for
 /// each thousand that it sends, and blocks writes meanwhile.
-const WATCHED_REVISIONS_MAX: i64 = 10_000;
+pub(super) const WATCHED_REVISIONS_MAX: i64 = 10_000;
+
+/// Is told how much of a stage is done, and the total.
+pub(crate) type Progress<'a> = &'a dyn Fn(Stage, u64, u64);
+
+/// What progress counts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Stage {
+    Keys,
+    SnapshotBytes,
+    Writes,
+}
 
 /// A member that has a quorum.
 #[derive(Debug)]
@@ -31,19 +48,30 @@ impl Running {
         Err(faults)
     }
 
+    /// Fails while the alarm CORRUPT is raised, which stops writes, but no wrong reads.
+    pub(super) async fn refuse_corrupt(&self) -> Result<(), KeysError> {
+        let alarms = self.endpoint.alarms().await?;
+        if alarms.iter().any(|alarm| alarm.kind == AlarmType::Corrupt.as_str_name()) {
+            return Err(KeysError::Corrupt);
+        }
+        Ok(())
+    }
+
     /// Reads the keys with a prefix, page by page. The pages needn't have one revision, since each
     /// write of an undo has its own conditions.
     pub(crate) async fn read(
         &self,
         reader: Reader<'_>,
         prefix: &[u8],
-        progress: &dyn Fn(u64, u64),
+        progress: Progress<'_>,
     ) -> Result<State, KeysError> {
+        self.refuse_corrupt().await?;
         let mut keys = Keys::new();
         let mut next = prefix.to_vec();
         loop {
             let page = self.endpoint.page(&next, prefix).await?;
-            progress(keys.len() as u64, (keys.len() as u64).saturating_add_signed(page.count));
+            let done = keys.len() as u64;
+            progress(Stage::Keys, done, done.saturating_add_signed(page.count));
             for pair in &page.pairs {
                 keys.insert(pair.key.clone(), reader.version(pair.into())?);
             }
@@ -55,14 +83,37 @@ impl Running {
         }
     }
 
+    /// Saves a snapshot in a private directory.
+    pub(super) async fn snapshot(
+        &self,
+        scratch: &Path,
+        progress: Progress<'_>,
+    ) -> Result<SnapshotFile, KeysError> {
+        self.refuse_corrupt().await?;
+        let size = self.endpoint.status().await.map_err(explain_denial)?.db_size.unsigned_abs();
+        let path = scratch.join("running.db");
+        let mut file = File::create_new(&path).map_err(KeysError::Scratch)?;
+
+        let mut pieces = self.endpoint.snapshot().await.map_err(explain_denial)?;
+        let mut done = 0;
+        while let Some(piece) = pieces.next().await.map_err(explain_denial)? {
+            file.write_all(&piece).map_err(KeysError::Scratch)?;
+            done += piece.len() as u64;
+            progress(Stage::SnapshotBytes, done.min(size), size);
+        }
+
+        let snapshot = SnapshotFile::open(&path, scratch)?;
+        snapshot.verify()?;
+        Ok(snapshot)
+    }
+
     /// Continues a trail up to a revision, with the changes that the cluster still has.
-    pub(crate) async fn follow(
+    pub(super) async fn watch(
         &self,
         trail: &mut Trail,
         reader: Reader<'_>,
         until: i64,
     ) -> Result<(), KeysError> {
-        trail.skip_to(until - WATCHED_REVISIONS_MAX);
         'watch: while trail.end.revision < until {
             // Some releases send nothing for a deletion at the compacted revision. A watch from an
             // earlier revision is answered with the compacted revision.
@@ -106,4 +157,8 @@ impl Running {
 
         Ok(())
     }
+}
+
+fn explain_denial(fault: Fault) -> KeysError {
+    if fault.is(Kind::PermissionDenied) { KeysError::NoSnapshot } else { fault.into() }
 }

@@ -1,8 +1,8 @@
 //! The keys of an etcd at a moment, the difference between two moments, and the undo of that
 //! difference.
 //!
-//! Only `continuity`, `live` and `undo` talk to the running cluster. The other modules are pure, or
-//! only use files.
+//! Only `continuity`, `live`, `undo` and `write` talk to the running cluster. The other modules are
+//! pure, or only use files. Begin with `undo`.
 
 mod built_in;
 pub(crate) mod continuity;
@@ -27,3 +27,4 @@ mod tests;
 pub(crate) mod trail;
 pub(crate) mod undo;
 pub(crate) mod usage;
+pub(crate) mod write;

@@ -16,7 +16,7 @@ use super::edit::intent;
 use super::object::Object;
 use crate::backup::data_dir::database::{Change, DatabaseError, Pair, Revisions};
 use crate::backup::data_dir::salvage::Loss;
-use crate::backup::data_dir::snapshot::Changes;
+use crate::backup::data_dir::snapshot::{Changes, FileError};
 use crate::etcd_client::Fault;
 use crate::etcd_client::kv::KeyValue;
 
@@ -151,6 +151,8 @@ impl Values {
 pub(crate) enum KeysError {
     #[error(transparent)]
     Database(#[from] DatabaseError),
+    #[error(transparent)]
+    Snapshot(#[from] FileError),
     #[error("{}", .0.to_person())]
     Etcd(#[from] Fault),
     #[error(transparent)]
@@ -164,6 +166,26 @@ pub(crate) enum KeysError {
          keys. For the values of the backup, add --earlier-values"
     )]
     NoWatch(String),
+    #[error(
+        "the last values are too many revisions back for a watch, and only etcd's root may take a \
+         snapshot: connect as root. For the values of the backup, add --earlier-values"
+    )]
+    NoSnapshot,
+    #[error(
+        "etcd has raised the alarm CORRUPT, so the cluster's values may be wrong: replace the \
+         member whose data differs, and run this again"
+    )]
+    Corrupt,
+    #[error(
+        "{0}: undo writes only to the cluster that was backed up. Check --endpoints; backup get \
+         --values reads any backup"
+    )]
+    OtherHistory(String),
+    #[error(
+        "nothing shows that this is the cluster that was backed up: no key of the backup was found \
+         in it or in its history. Check --endpoints and --from, and then add --unchecked"
+    )]
+    Unproven,
     #[error("etcd doesn't stop writing to the database")]
     Busy,
 }

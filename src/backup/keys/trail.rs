@@ -1,6 +1,6 @@
 //! Follows the keys from a moment on, to find the last value of each deleted key.
 //!
-//! A trail reads the replayed database before every compaction, and then watches the cluster.
+//! A trail reads the replayed database before every compaction, and then the cluster's history.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -31,9 +31,9 @@ pub(crate) struct Trail {
     /// The revision after which the history has no gap.
     pub(crate) complete_since: i64,
     /// What the file of the moment has lost.
-    pub(super) loss: Arc<Loss>,
+    pub(crate) loss: Arc<Loss>,
     /// The revision of the moment.
-    pub(super) start: i64,
+    pub(crate) start: i64,
 }
 
 impl Trail {
@@ -84,16 +84,18 @@ impl Trail {
         };
 
         let (mut changes, mut has) = read(self.end.revision)?;
-        if has.compacted > self.end.revision {
+        let is_more_complete = !self.end.loss.is_empty() && database.loss().is_empty();
+        if has.compacted > self.end.revision || is_more_complete {
             self.skip_to(has.compacted);
+            self.end = State { revision: self.end.revision, ..State::default() };
             (changes, has) = read(0)?;
         }
 
         for (key, revision, version) in changes.into_iter().rev() {
             match version {
                 Some(version) => self.put(key, version),
-                // The version before the deletion may be compacted.
-                None if revision <= has.compacted => _ = self.end.keys.remove(&key),
+                // The deletion precedes the trail, and the version before it may be compacted.
+                None if revision <= self.end.revision => _ = self.end.keys.remove(&key),
                 None => {
                     self.forget_if_outdated(&key, revision);
                     self.delete(key);
@@ -101,12 +103,12 @@ impl Trail {
             }
         }
 
-        self.end.revision = until.unwrap_or(has.last);
+        self.end.revision = until.map_or(has.last, |until| until.min(has.last));
         Ok(())
     }
 
     /// Continues at a revision, without the changes up to that revision.
-    pub(crate) fn skip_to(&mut self, revision: i64) {
+    pub(super) fn skip_to(&mut self, revision: i64) {
         if revision > self.end.revision {
             self.end = State { revision, ..State::default() };
             self.has_gap = true;
@@ -127,7 +129,7 @@ impl Trail {
             .end
             .keys
             .get(key)
-            .is_some_and(|version| self.loss.may_be_outdated(version.mod_revision, revision))
+            .is_some_and(|version| self.end.loss.may_be_outdated(version.mod_revision, revision))
         {
             self.end.keys.remove(key);
         }

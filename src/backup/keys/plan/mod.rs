@@ -12,10 +12,10 @@ mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::harm::TooLate;
+pub(crate) use self::harm::TooLate;
 use self::needs::{Cluster, DERIVED, companions, is_replaceable};
 pub(super) use self::needs::{Prerequisite, Role};
-pub(crate) use self::values::{Later, RestoredValues, UnknownValues, choose_values};
+pub(crate) use self::values::{Later, RestoredValues, Shortfall, choose_values};
 use super::details::Details;
 use super::filter::{ChangedKey, Filter};
 use super::names::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, SERVICES, VOLUMES};
@@ -34,6 +34,8 @@ pub(crate) struct Options {
     pub(crate) values: RestoredValues,
     /// Whether kube-controller-manager has restarted since the deletion, or is stopped.
     pub(crate) controllers_restarted: bool,
+    /// Whether to write to a cluster that has nothing left to be compared with the backup.
+    pub(crate) unchecked: bool,
     /// Names of encryption keys that the API server has, although no stored value uses these keys.
     pub(crate) encryption_keys: Vec<String>,
     /// API versions that the API server can read, although no stored value uses these versions.
@@ -89,6 +91,7 @@ pub(crate) struct UndoPlan<'k> {
     /// The selected keys that were created after the earlier moment and then deleted, and that have
     /// no step.
     pub(crate) omitted: Vec<&'k [u8]>,
+    pub(crate) trail: &'k Trail,
 }
 
 /// The inputs of a plan.
@@ -171,7 +174,7 @@ pub(crate) fn plan<'k>(
 
     let omitted = deleted.iter().filter(|(key, last)| is_omitted(&cluster, filter, key, last));
     let omitted = omitted.map(|(key, _)| key.as_slice()).collect();
-    Ok(UndoPlan { steps: order::sorted(steps), kept: kept.len(), omitted })
+    Ok(UndoPlan { steps: order::sorted(steps), kept: kept.len(), omitted, trail: states.trail })
 }
 
 /// Whether a deleted key is selected and worth restoring, but is in none of the states.

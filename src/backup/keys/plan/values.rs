@@ -5,9 +5,8 @@
 
 use super::needs::is_replaceable;
 use super::{Options, UndoPlan, UndoStep};
-use crate::backup::keys::filter::{ChangedKey, Filter};
+use crate::backup::keys::filter::ChangedKey;
 use crate::backup::keys::state::{Keys, Version};
-use crate::backup::keys::trail::Trail;
 
 /// Which value a deleted key gets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,38 +20,38 @@ pub(crate) enum RestoredValues {
     Earlier,
 }
 
-/// Why a plan may not restore the last values.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum UnknownValues<'k> {
-    /// The last values of these keys are compacted, lost or encrypted.
-    Keys(Vec<&'k [u8]>),
-    /// The known history has no deletion of a selected key, so the mistake may be in its gap.
-    History,
-}
-
 impl<'k> UndoPlan<'k> {
-    /// Returns what keeps the plan from restoring every last value.
-    pub(crate) fn find_unknown_values(
-        &self,
-        trail: &Trail,
-        filter: &Filter,
-    ) -> Option<UnknownValues<'k>> {
+    /// Returns the keys whose last value is compacted, lost or encrypted.
+    fn unknown_values(&self) -> Vec<&'k [u8]> {
         let is_unknown = |step: &&UndoStep<'k>| {
             step.change.was_deleted()
                 && !step.object().is_some_and(is_replaceable)
-                && (step.later == Later::Hidden || !trail.knows_last_value(step.change.key))
+                && (step.later == Later::Hidden || !self.trail.knows_last_value(step.change.key))
         };
         let written = self.writes().filter(is_unknown).map(|step| step.change.key);
-        let keys: Vec<_> = written.chain(self.omitted.iter().copied()).collect();
-        if !keys.is_empty() {
-            return Some(UnknownValues::Keys(keys));
-        }
-
-        let mut deleted = trail.deleted.iter();
-        let has_deletion =
-            deleted.any(|(key, last)| trail.knows_last_value(key) && filter.takes(key, last));
-        (trail.has_gap && !has_deletion).then_some(UnknownValues::History)
+        written.chain(self.omitted.iter().copied()).collect()
     }
+
+    /// Returns why the plan may not restore all selected keys as the options ask.
+    pub(crate) fn shortfall(&self, options: &Options) -> Option<Shortfall<'k>> {
+        match (options.values, self.unknown_values()) {
+            (RestoredValues::Earlier, _) => None,
+            (RestoredValues::Last, keys) if !keys.is_empty() => Some(Shortfall::Values(keys)),
+            _ if !self.omitted.is_empty() => Some(Shortfall::Omitted),
+            _ => (self.trail.complete_since > self.trail.start).then_some(Shortfall::Gap),
+        }
+    }
+}
+
+/// What an undo can't restore.
+#[derive(Debug)]
+pub(crate) enum Shortfall<'k> {
+    /// The last values of these keys are unknown, so nothing may be written.
+    Values(Vec<&'k [u8]>),
+    /// The omitted keys have neither a known last value nor an earlier one.
+    Omitted,
+    /// Keys may have been created and deleted in revisions that can't be read.
+    Gap,
 }
 
 /// What happened to a key between the restored version and the key's deletion.

@@ -6,12 +6,13 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use super::print::{keyed, kind, print_document, print_line, print_table, version_json};
-use super::read::{MomentKeys, Read};
+use super::read::{MomentKeys, Read, revisions};
 use super::{KeyArgs, OUTPUT, OpenedSource, RunningArgs};
 use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::keys::continuity;
 use crate::backup::keys::filter::{ChangedKey, Filter};
 use crate::backup::keys::state::{Reader, Values};
+use crate::backup::keys::undo::Moments;
 use crate::backup::timeline::Target;
 use crate::base::text::printable;
 use crate::base::util::moment::Moment;
@@ -74,7 +75,8 @@ async fn print_changes(
 
     let earlier = &read.earlier;
     let later = read.later.as_ref().unwrap_or(earlier);
-    let changes = filter.compare(&earlier.state.keys, &later.state.keys);
+    let Moments { from, to, .. } = &read.moments;
+    let changes = filter.compare(&from.keys, &to.as_ref().unwrap_or(from).keys);
 
     let written =
         changes.iter().filter_map(|change| Some((change.key, change.before?.mod_revision)));
@@ -179,7 +181,7 @@ impl Args {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {
                 let later = MomentKeys::in_file(other, to.unwrap_or(Target::Latest), reader)?;
-                if let Some(suspect) = describe_suspect(Some(other), later.revisions()) {
+                if let Some(suspect) = describe_suspect(Some(other), revisions(&later.state)) {
                     warn(&suspect);
                 }
                 later
@@ -190,17 +192,17 @@ impl Args {
             }
         };
 
-        if continuity::compare(&read.earlier.state, &later.state.keys, later.state.revision)
-            .is_err()
+        if continuity::compare(&read.moments.from, &later.state.keys, later.state.revision).is_err()
         {
             warn(&format!(
-                "{later} doesn't follow from {}: it is older or of another cluster, or a file is \
+                "{} doesn't follow from {}: it is older or of another cluster, or a file is \
                  damaged",
-                read.earlier
+                later.name, read.earlier
             ));
         }
 
-        read.later = Some(later);
+        read.moments.to = Some(later.state);
+        read.later = Some(later.name);
         Ok(read)
     }
 }

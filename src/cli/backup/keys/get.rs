@@ -85,13 +85,8 @@ pub(crate) async fn get(args: Args) -> Result<(), Failure> {
     let filter = read
         .resolve(&filter, None)
         .map_err(|failure| opened.or_earlier(failure, target, &filter, "--revision "))?;
-    let found: Vec<_> = read
-        .earlier
-        .state
-        .keys
-        .iter()
-        .filter(|(key, version)| filter.takes(key, version))
-        .collect();
+    let found: Vec<_> =
+        read.moments.from.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
     print_keys(&args, &found, &read, values)?;
 
@@ -107,7 +102,7 @@ fn print_keys(
     read: &Read,
     values: &Values,
 ) -> Result<(), Failure> {
-    let state = &read.earlier.state;
+    let state = &read.moments.from;
     if args.raw
         && let Some((key, version)) = found.first()
     {

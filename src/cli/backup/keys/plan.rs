@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
-use super::read::{MomentKeys, Read};
+use super::read::MomentName;
 use crate::backup::keys::plan::{KeyVerdict, Later, UndoPlan, UndoStep};
 use crate::base::member::ClusterId;
 use crate::base::text::printable;
@@ -13,6 +13,9 @@ use crate::cli::format::Output;
 
 const OMITTED_REASON: &str = "was created after that moment, and then deleted";
 const UNREADABLE_REASON: &str = "is in a lost part of the file, and was deleted since";
+
+/// The moments of an undo. Without a later one, the undo reaches up to now.
+type Interval<'a> = (&'a MomentName, Option<&'a MomentName>);
 
 /// Returns the action for a key, and the reason.
 fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
@@ -58,11 +61,11 @@ fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(),
 
 pub(super) fn print_plan(
     plan: &UndoPlan<'_>,
-    read: &Read,
+    (from, to): Interval<'_>,
     running: ClusterId,
 ) -> Result<(), Failure> {
-    let to = read.later.as_ref().map_or_else(|| "now".to_owned(), MomentKeys::to_string);
-    print_line(&format!("Cluster {running}, from {} to {to}.\n", read.earlier))?;
+    let to = to.map_or_else(|| "now".to_owned(), MomentName::to_string);
+    print_line(&format!("Cluster {running}, from {from} to {to}.\n"))?;
 
     let writes: Vec<_> = plan.writes().collect();
     let failing: Vec<_> = plan.steps.iter().filter(|step| step.has_failed()).collect();
@@ -70,7 +73,7 @@ pub(super) fn print_plan(
         .omitted
         .iter()
         .map(|&key| {
-            (key, if existed_earlier(read, key) { UNREADABLE_REASON } else { OMITTED_REASON })
+            (key, if existed_earlier(plan, key) { UNREADABLE_REASON } else { OMITTED_REASON })
         })
         .collect();
     print_steps(&[&writes[..], &failing].concat(), &omitted)?;
@@ -107,7 +110,7 @@ pub(super) fn print_plan(
         ))?;
     }
 
-    let created = plan.omitted.iter().filter(|key| !existed_earlier(read, key)).count();
+    let created = plan.omitted.iter().filter(|key| !existed_earlier(plan, key)).count();
     let outdated = writes.iter().filter(|step| step.is_outdated()).count() + created;
     if outdated > 0 {
         print_line(&format!(
@@ -117,17 +120,17 @@ pub(super) fn print_plan(
     }
 
     let unknown = writes.iter().filter(|step| step.later == Later::Unknown).count();
-    if read.trail.has_gap {
+    if plan.trail.has_gap {
         print_line(
             "Some later revisions are compacted or out of reach, so keys that were created and \
-             deleted in them are missing.",
+             deleted in them may be missing.",
         )?;
     }
 
-    if read.trail.has_gap && unknown > 0 {
+    if plan.trail.has_gap && unknown > 0 {
         print_line(&format!(
             "Known only as of revision {}, although they may have been written since: {}.",
-            read.earlier.state.revision,
+            plan.trail.start,
             count_keys(unknown)
         ))?;
     }
@@ -135,11 +138,8 @@ pub(super) fn print_plan(
 }
 
 /// Whether a deleted key already existed at the earlier moment.
-fn existed_earlier(read: &Read, key: &[u8]) -> bool {
-    read.trail
-        .deleted
-        .get(key)
-        .is_some_and(|last| last.create_revision <= read.earlier.state.revision)
+fn existed_earlier(plan: &UndoPlan<'_>, key: &[u8]) -> bool {
+    plan.trail.deleted.get(key).is_some_and(|last| last.create_revision <= plan.trail.start)
 }
 
 pub(super) fn print_result(plan: &UndoPlan<'_>, planned: &[KeyVerdict]) -> Result<(), Failure> {
@@ -158,13 +158,13 @@ pub(super) fn print_plan_json(
     output: Output,
     plan: &UndoPlan<'_>,
     planned: &[KeyVerdict],
-    read: &Read,
+    (from, to): Interval<'_>,
 ) -> Result<(), Failure> {
     let head = json!({
-        "from": read.earlier.to_json(),
-        "to": read.later.as_ref().map(MomentKeys::to_json),
+        "from": from.to_json(),
+        "to": to.map(MomentName::to_json),
         "kept": plan.kept,
-        "historyComplete": !read.trail.has_gap,
+        "historyComplete": !plan.trail.has_gap,
         "omitted": plan.omitted.iter().map(|key| keyed(key, json!({}))).collect::<Vec<_>>(),
     });
 
@@ -182,5 +182,5 @@ pub(super) fn print_plan_json(
             }),
         ))
     });
-    print_document(output, &add_to_json(head, &read.earlier.state.loss), items)
+    print_document(output, &add_to_json(head, &plan.trail.loss), items)
 }

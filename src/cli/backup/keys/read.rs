@@ -14,10 +14,11 @@ use crate::backup::error::RecoveryError;
 use crate::backup::interval::{Visited, Visitor};
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::layout::Layout;
-use crate::backup::keys::live::Running;
+use crate::backup::keys::live::{Running, Stage};
 use crate::backup::keys::place::ControlPlane;
 use crate::backup::keys::state::{Keys, Reader, State};
 use crate::backup::keys::trail::Trail;
+use crate::backup::keys::undo::Moments;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
@@ -26,12 +27,18 @@ use crate::base::text::{escaped, in_shell, quoted};
 use crate::cli::backup::damage::failed_in;
 use crate::cli::backup::recover::describe_time;
 use crate::cli::backup::{failed, warn};
-use crate::cli::progress::{end_progress, show_items, show_progress};
+use crate::cli::progress::{end_progress, show_bytes, show_items, show_progress};
 use crate::cli::{Failure, usage};
 
 /// The keys of a moment.
 pub(super) struct MomentKeys {
     pub(super) state: State,
+    pub(super) name: MomentName,
+}
+
+/// Names a moment in the output.
+pub(super) struct MomentName {
+    revision: i64,
     origin: KeySource,
 }
 
@@ -42,6 +49,10 @@ enum KeySource {
 }
 
 impl MomentKeys {
+    const fn new(state: State, origin: KeySource) -> Self {
+        Self { name: MomentName { revision: state.revision, origin }, state }
+    }
+
     pub(super) fn in_file(
         file: &SnapshotFile,
         target: Target,
@@ -57,7 +68,7 @@ impl MomentKeys {
             }
         };
         let state = reader.state(file, revision).map_err(failed_in(file))?;
-        Ok(Self { state, origin: KeySource::Named(escaped(&file.original.to_string_lossy())) })
+        Ok(Self::new(state, KeySource::Named(escaped(&file.original.to_string_lossy()))))
     }
 
     pub(super) async fn in_cluster(
@@ -65,46 +76,52 @@ impl MomentKeys {
         prefix: &[u8],
         reader: Reader<'_>,
     ) -> Result<Self, Failure> {
-        let state = running
-            .read(reader, prefix, &|done, all| show_items("reading the cluster's keys", done, all))
-            .await;
+        let state = running.read(reader, prefix, &show_stage).await;
         end_progress();
-        Ok(Self {
-            state: state.map_err(failed)?,
-            origin: KeySource::Named("the running cluster".to_owned()),
-        })
+        Ok(Self::new(state.map_err(failed)?, KeySource::Named("the running cluster".to_owned())))
     }
 
     fn in_store(visited: Visited<State>) -> Self {
         for damage in &visited.skipped {
             warn(&format!("{damage}; an older snapshot was used instead"));
         }
-        Self { state: visited.content, origin: KeySource::Store(visited.time) }
+        Self::new(visited.content, KeySource::Store(visited.time))
     }
+}
 
-    /// Returns each key with the revision of its last write.
-    pub(super) fn revisions(&self) -> impl Iterator<Item = (&[u8], i64)> {
-        self.state.keys.iter().map(|(key, version)| (key.as_slice(), version.mod_revision))
+/// Returns each key with the revision of its last write.
+pub(super) fn revisions(state: &State) -> impl Iterator<Item = (&[u8], i64)> {
+    state.keys.iter().map(|(key, version)| (key.as_slice(), version.mod_revision))
+}
+
+/// Shows the progress of the work in the running cluster.
+pub(super) fn show_stage(stage: Stage, done: u64, all: u64) {
+    match stage {
+        Stage::Keys => show_items("reading the cluster's keys", done, all),
+        Stage::SnapshotBytes => show_bytes("reading the cluster's snapshot", done, all),
+        Stage::Writes => show_items("writing keys", done, all),
     }
+}
 
+impl MomentName {
     pub(super) fn to_json(&self) -> Value {
         let time = if let KeySource::Store(time) = self.origin {
             Some(format!("{:.0}", time.from))
         } else {
             None
         };
-        json!({"revision": self.state.revision, "time": time})
+        json!({"revision": self.revision, "time": time})
     }
 }
 
-impl fmt::Display for MomentKeys {
+impl fmt::Display for MomentName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.origin {
             KeySource::Store(time) => {
-                write!(formatter, "revision {} ({} UTC)", self.state.revision, describe_time(*time))
+                write!(formatter, "revision {} ({} UTC)", self.revision, describe_time(*time))
             }
             KeySource::Named(name) => {
-                write!(formatter, "revision {} of {name}", self.state.revision)
+                write!(formatter, "revision {} of {name}", self.revision)
             }
         }
     }
@@ -112,13 +129,18 @@ impl fmt::Display for MomentKeys {
 
 /// The keys of one or two moments.
 pub(super) struct Read {
-    pub(super) earlier: MomentKeys,
-    pub(super) later: Option<MomentKeys>,
-    /// The later history of the earlier keys. Empty unless the keys were followed.
-    pub(super) trail: Trail,
+    /// The trail is empty unless the keys were followed.
+    pub(super) moments: Moments,
+    pub(super) earlier: MomentName,
+    pub(super) later: Option<MomentName>,
 }
 
 impl Read {
+    fn new(earlier: MomentKeys, later: Option<MomentKeys>, trail: Trail) -> Self {
+        let (to, later) = later.map(|later| (later.state, later.name)).unzip();
+        Self { moments: Moments { from: earlier.state, to, trail }, earlier: earlier.name, later }
+    }
+
     /// Recovers the moments from a store. With `follows`, follows the keys up to the later moment,
     /// or to the end of the backup.
     pub(super) async fn from_store(
@@ -151,11 +173,8 @@ impl Read {
         end_progress();
 
         let (earlier, later) = found.map_err(failed)?;
-        Ok(Self {
-            earlier: MomentKeys::in_store(earlier),
-            later: later.map(MomentKeys::in_store),
-            trail: lock().take().unwrap_or_default(),
-        })
+        let trail = lock().take().unwrap_or_default();
+        Ok(Self::new(MomentKeys::in_store(earlier), later.map(MomentKeys::in_store), trail))
     }
 
     /// Reads the moments from a file. With `follows`, follows the keys up to the later moment, or
@@ -178,13 +197,13 @@ impl Read {
             trail = Trail::begin(&earlier.state);
             trail.read_on(reader, file, until).map_err(failed_in(file))?;
         }
-        Ok(Self { earlier, later, trail })
+        Ok(Self::new(earlier, later, trail))
     }
 
     fn states(&self) -> Vec<&Keys> {
-        [&self.earlier.state.keys, &self.trail.deleted]
+        [&self.moments.from.keys, &self.moments.trail.deleted]
             .into_iter()
-            .chain(self.later.as_ref().map(|later| &later.state.keys))
+            .chain(self.moments.to.as_ref().map(|to| &to.keys))
             .collect()
     }
 
@@ -195,9 +214,9 @@ impl Read {
         filter: &Filter,
         live: Option<&mut Keys>,
     ) -> Result<Filter, Failure> {
-        let later = self.later.as_mut().map(|later| &mut later.state.keys);
+        let later = self.moments.to.as_mut().map(|to| &mut to.keys);
         let states =
-            [Some(&mut self.earlier.state.keys), Some(&mut self.trail.deleted), later, live];
+            [Some(&mut self.moments.from.keys), Some(&mut self.moments.trail.deleted), later, live];
         Layout::apply(
             &mut states.into_iter().flatten().collect::<Vec<_>>(),
             filter.is_about_objects(),
@@ -275,7 +294,7 @@ impl Read {
                 None => return Ok(()),
             };
 
-        Err(Failure::Failed(if self.earlier.state.loss.is_empty() {
+        Err(Failure::Failed(if self.moments.from.loss.is_empty() {
             format!(
                 "no {what} at {}: check the spelling, or choose an earlier moment. {remedy}",
                 self.earlier

@@ -1,4 +1,4 @@
-//! `backup undo`: writes keys of an earlier moment to the running cluster.
+//! `backup undo`: shows the plan of an undo, asks, and reports the result.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -7,16 +7,15 @@ use jiff::Timestamp;
 
 use super::plan::{print_plan, print_plan_json, print_result};
 use super::print::{count_keys, print_line};
-use super::read::{MomentKeys, Read};
+use super::read::{MomentName, Read, revisions, show_stage};
 use super::{KeyArgs, OpenedSource, RunningArgs};
 use crate::backup::error::RecoveryError;
-use crate::backup::keys::continuity::{Discontinuity, complete};
+use crate::backup::keys::filter::Filter;
 use crate::backup::keys::live::Running;
-use crate::backup::keys::plan::{
-    KeyVerdict, Options, RestoredValues, States, UndoPlan, UnknownValues, choose_values, plan,
-};
+use crate::backup::keys::plan::{KeyVerdict, Options, RestoredValues, Shortfall, UndoPlan};
 use crate::backup::keys::state::{KeysError, Reader, State};
 use crate::backup::keys::undo::Undo;
+use crate::backup::keys::write::Writer;
 use crate::backup::plan::Refusal;
 use crate::backup::prepared::Prepared;
 use crate::backup::replay::create_private;
@@ -30,7 +29,7 @@ use crate::cli::backup::source::{BackupSource, describe_source, prepare, unprepa
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
-use crate::cli::progress::{end_progress, show_items};
+use crate::cli::progress::end_progress;
 use crate::cli::{Failure, usage};
 use crate::etcd_client::Kind;
 
@@ -53,8 +52,8 @@ Examples:
 
 A deleted key gets its last value. If one is unknown, nothing is written. It never
 overwrites a write made after --to, and can run again. It exits with status 1 if a key
-is in conflict or refused. With --to now, --changed and --created revert every selected
-write since --from."
+is in conflict or refused, or may have been missed. With --to now, --changed and --created
+revert every selected write since --from."
 )]
 #[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct Args {
@@ -130,9 +129,18 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
         reads: &|_| true,
         keeps: &|key, version| options.may_write(&filter, key, version),
     };
+    let scratch = &opened.scratch.path;
+    let undo =
+        Undo { running: &running, options: &options, reader, scratch, progress: &show_stage };
+
     let mut read = args.read_backup(&opened, from, &running, reader).await?;
+    let live = undo.read_cluster(&mut read.moments, &filter).await;
+    end_progress();
     let State { keys: mut live, revision, .. } =
-        args.read_cluster(&mut read, &opened, &running, reader).await?;
+        live.map_err(|error| describe_unread(&error, &opened, &read.moments.from, from, &filter))?;
+    if args.changed {
+        warn_of_lost_values(&read.moments.from);
+    }
 
     let asked = read
         .resolve(&filter, Some(&mut live))
@@ -143,15 +151,14 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
         asked.clone()
     };
 
-    choose_values(&mut read.earlier.state.keys, &read.trail.deleted, &options);
-    let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
-    let states = States { from: &read.earlier.state.keys, to, live: &live, trail: &read.trail };
-    let mut plan = plan(states, &filter, &options).map_err(failed)?;
+    let mut plan = undo.plan(&mut read.moments, &live, &filter).map_err(failed)?;
     let planned: Vec<KeyVerdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
+    let shortfall = plan.shortfall(&options);
     check_values(&plan, &opened)?;
 
+    let interval = (&read.earlier, read.later.as_ref());
     if !is_json {
-        print_plan(&plan, &read, running.cluster)?;
+        print_plan(&plan, interval, running.cluster)?;
     }
     if plan.steps.is_empty() {
         // The deleted keys can be in a control plane that has no selected key left.
@@ -163,13 +170,9 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
         }
     }
 
-    let unknown = match options.values {
-        RestoredValues::Last => plan.find_unknown_values(&read.trail, &filter),
-        RestoredValues::LastOrEarlier | RestoredValues::Earlier => None,
-    };
-
     let mut stopped = Ok(());
-    if planned.contains(&KeyVerdict::Write) && !args.dry_run && unknown.is_none() {
+    let may_write = !args.dry_run && !matches!(shortfall, Some(Shortfall::Values(_)));
+    if may_write && planned.contains(&KeyVerdict::Write) {
         if !args.yes {
             let confirmed =
                 tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
@@ -178,8 +181,8 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
 
         let replaces = plan.writes().any(|step| live.contains_key(step.change.key));
         let saved = replaces.then(|| args.create_saved()).transpose()?;
-        let undo = Undo { running: &running, live: &live, values: &opened.values, saved };
-        stopped = undo.write(&mut plan, &|done, all| show_items("writing keys", done, all)).await;
+        let writer = Writer { running: &running, live: &live, values: &opened.values, saved };
+        stopped = writer.write(&mut plan, &show_stage).await;
         end_progress();
 
         if !is_json {
@@ -188,44 +191,101 @@ pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
     }
 
     if is_json {
-        print_plan_json(args.common.output, &plan, &planned, &read)?;
-    }
-
-    if let Some(unknown) = unknown {
-        return Err(describe_unknown(&unknown, &read.earlier));
+        print_plan_json(args.common.output, &plan, &planned, interval)?;
     }
 
     stopped.map_err(|error| {
         let needs_cluster = opened.source.file().is_some() && read.later.is_none();
-        args.describe_stop(&error, revision, needs_cluster.then_some(read.trail.complete_since))
+        args.describe_stop(&error, revision, needs_cluster.then_some(plan.trail.complete_since))
     })?;
-    match plan.steps.iter().filter(|step| step.has_failed()).count() {
-        0 => conclude(opened.source.file()),
-        count => Err(Failure::Failed(format!(
-            "{} can't be undone. backup get --raw prints an earlier value",
-            count_keys(count)
-        ))),
+    conclude_undo(&plan, shortfall, &opened, &read.earlier)
+}
+
+/// Fails with all reasons why a selected key may not be as it should be.
+fn conclude_undo(
+    plan: &UndoPlan<'_>,
+    shortfall: Option<Shortfall<'_>>,
+    opened: &OpenedSource,
+    earlier: &MomentName,
+) -> Result<(), Failure> {
+    let mut reasons = Vec::new();
+    let failures = plan.steps.iter().filter(|step| step.has_failed()).count();
+    if failures > 0 {
+        let count = count_keys(failures);
+        reasons.push(format!("{count} can't be undone. backup get --raw prints an earlier value"));
+    }
+    reasons.extend(shortfall.map(|shortfall| describe_shortfall(&shortfall, plan, earlier)));
+    reasons.extend(conclude(opened.source.file()).err().map(|damage| damage.to_string()));
+
+    if reasons.is_empty() { Ok(()) } else { Err(Failure::Failed(reasons.join(". Also, "))) }
+}
+
+/// Says what the undo can't restore, and what to do.
+fn describe_shortfall(
+    shortfall: &Shortfall<'_>,
+    plan: &UndoPlan<'_>,
+    earlier: &MomentName,
+) -> String {
+    let name = |keys: &[&[u8]]| {
+        let first = printable(keys.first().copied().unwrap_or_default());
+        format!("{}, such as {first}", count_keys(keys.len()))
+    };
+
+    match shortfall {
+        Shortfall::Values(keys) => format!(
+            "the last value is compacted, lost or encrypted for {}. Nothing was written. Use a \
+             later backup, or add --earlier-if-unknown: a key whose last value is unknown then \
+             gets an earlier one, such as that of {earlier}",
+            name(keys)
+        ),
+        Shortfall::Omitted => format!(
+            "neither a last value nor an earlier one is known for {}: use a later backup, or \
+             create such keys again",
+            name(&plan.omitted)
+        ),
+        Shortfall::Gap => format!(
+            "revisions between {} and {} are compacted or out of reach, so undo may have missed \
+             keys that were created and deleted in them. Check that the plan has all your keys. \
+             If it lacks one, run undo again with a backup store, or with a snapshot that has the \
+             key",
+            plan.trail.start, plan.trail.complete_since
+        ),
     }
 }
 
-/// Says why nothing is written, and names the flag for the values of the `earlier` moment.
-fn describe_unknown(unknown: &UnknownValues<'_>, earlier: &MomentKeys) -> Failure {
-    let why = match unknown {
-        UnknownValues::Keys(keys) => format!(
-            "the last value is compacted, lost or encrypted for {}, such as {}",
-            count_keys(keys.len()),
-            printable(keys.first().copied().unwrap_or_default())
-        ),
-        UnknownValues::History => {
-            "the selected keys may have been written and deleted in revisions that are compacted \
-             or lost"
-                .to_owned()
+/// Says why the running cluster can't be used. If it doesn't seem to continue the backup, the cause
+/// may be the file, or the `moment` that has given the `earlier` keys.
+fn describe_unread(
+    error: &KeysError,
+    opened: &OpenedSource,
+    earlier: &State,
+    moment: Target,
+    filter: &Filter,
+) -> Failure {
+    match error {
+        KeysError::Unproven if earlier.keys.is_empty() => {
+            opened.or_earlier(failed(error), moment, filter, FROM_REVISION_FLAG)
         }
-    };
-    Failure::Failed(format!(
-        "{why}. Nothing was written. Use a later backup, or add --earlier-if-unknown: a key whose \
-         last value is unknown then gets an earlier one, such as that of {earlier}"
-    ))
+        KeysError::OtherHistory(_)
+            if let Some(suspect) = describe_suspect(opened.source.file(), revisions(earlier)) =>
+        {
+            failed(format!("{error}. Also, {suspect}"))
+        }
+        _ => failed(error),
+    }
+}
+
+/// Warns of the changed keys that a damaged file has lost, and whose present versions stand in.
+fn warn_of_lost_values(earlier: &State) {
+    let lost: Vec<_> =
+        revisions(earlier).filter(|(_, written)| *written > earlier.revision).collect();
+    if let Some((key, _)) = lost.first() {
+        warn(&format!(
+            "the earlier values of {} are lost, such as {}: they stay as they are",
+            count_keys(lost.len()),
+            printable(key)
+        ));
+    }
 }
 
 /// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list
@@ -298,13 +358,14 @@ impl Args {
     }
 
     fn options(&self) -> Options {
-        let Self { changed, created, transient, controllers_restarted, .. } = *self;
+        let Self { changed, created, transient, controllers_restarted, unchecked, .. } = *self;
         Options {
             changed,
             created,
             transient,
             values: self.values(),
             controllers_restarted,
+            unchecked,
             encryption_keys: self.api_server_key.clone(),
             api_versions: self.api_server_version.clone(),
         }
@@ -367,69 +428,6 @@ impl Args {
             running.check_id(history.id.cluster).map_err(failed)?;
         }
         Ok(prepared)
-    }
-
-    /// Returns the keys of the running cluster, and adds the cluster's latest changes to the trail.
-    /// Fails unless the cluster continues the backup.
-    async fn read_cluster(
-        &self,
-        read: &mut Read,
-        opened: &OpenedSource,
-        running: &Running,
-        reader: Reader<'_>,
-    ) -> Result<State, Failure> {
-        let filter = self.common.filter();
-        let prefix = filter.scope(&read.earlier.state.keys);
-        let live =
-            MomentKeys::in_cluster(running, prefix, Reader { keeps: &|_, _| false, ..reader })
-                .await?
-                .state;
-
-        let moments = (&read.earlier.state, read.later.as_ref().map(|later| &later.state));
-        match running.check_history(moments, &mut read.trail, (&live, prefix)).await {
-            Err(Discontinuity::Unproven) if self.unchecked => {}
-            Err(error @ Discontinuity::Unproven) if read.earlier.state.keys.is_empty() => {
-                return Err(opened.or_earlier(
-                    failed(error),
-                    opened.earlier(self.interval.earlier())?,
-                    &filter,
-                    FROM_REVISION_FLAG,
-                ));
-            }
-            Err(error @ Discontinuity::Other(_)) => {
-                let suspect = describe_suspect(opened.source.file(), read.earlier.revisions());
-                return Err(failed(suspect.map_or_else(
-                    || error.to_string(),
-                    |suspect| format!("{error}. Also, {suspect}"),
-                )));
-            }
-            checked => checked.map_err(failed)?,
-        }
-
-        if read.later.is_none() {
-            match running.follow(&mut read.trail, reader, live.revision).await {
-                Err(KeysError::NoWatch(_)) if self.values() != RestoredValues::Last => {
-                    read.trail.skip_to(live.revision);
-                }
-                followed => followed.map_err(failed)?,
-            }
-        }
-
-        let unreadable = complete(&mut read.earlier.state, &live.keys);
-        if let Some(later) = &mut read.later {
-            complete(&mut later.state, &live.keys);
-        }
-
-        if self.changed
-            && let Some(key) = unreadable.first()
-        {
-            let count = count_keys(unreadable.len());
-            warn(&format!(
-                "the earlier values of {count} are lost, such as {}: they stay as they are",
-                printable(key)
-            ));
-        }
-        Ok(live)
     }
 
     fn create_saved(&self) -> Result<File, Failure> {
