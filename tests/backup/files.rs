@@ -286,7 +286,8 @@ fn imported_snapshot_is_restored_only_on_request() {
     delete(&mut client, b"/a/old", b"");
     let output =
         alone(directory, &format!("backup undo old.db --yes --endpoints {}", cluster.url(0)));
-    assert!(output.status.success(), "{output:?}");
+    // The restore has marked the skipped revisions as compacted.
+    assert_fails(&output, "may have missed keys");
     assert_eq!(contents(&mut client), expected);
 }
 

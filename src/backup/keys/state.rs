@@ -14,9 +14,9 @@ use std::sync::{Arc, LazyLock};
 use super::details::Details;
 use super::edit::intent;
 use super::object::Object;
-use crate::backup::data_dir::database::{Change, DatabaseError, Revisions};
+use crate::backup::data_dir::database::{Change, DatabaseError, Pair, Revisions};
 use crate::backup::data_dir::salvage::Loss;
-use crate::backup::data_dir::snapshot::Changes;
+use crate::backup::data_dir::snapshot::{Changes, FileError};
 use crate::etcd_client::Fault;
 use crate::etcd_client::kv::KeyValue;
 
@@ -151,6 +151,8 @@ impl Values {
 pub(crate) enum KeysError {
     #[error(transparent)]
     Database(#[from] DatabaseError),
+    #[error(transparent)]
+    Snapshot(#[from] FileError),
     #[error("{}", .0.to_person())]
     Etcd(#[from] Fault),
     #[error(transparent)]
@@ -164,37 +166,41 @@ pub(crate) enum KeysError {
          keys. For the values of the backup, add --earlier-values"
     )]
     NoWatch(String),
+    #[error(
+        "the last values are too many revisions back for a watch, and only etcd's root may take a \
+         snapshot: connect as root. For the values of the backup, add --earlier-values"
+    )]
+    NoSnapshot,
+    #[error(
+        "etcd has raised the alarm CORRUPT, so the cluster's values may be wrong: replace the \
+         member whose data differs, and run this again"
+    )]
+    Corrupt,
+    #[error(
+        "{0}: undo writes only to the cluster that was backed up. Check --endpoints; backup get \
+         --values reads any backup"
+    )]
+    OtherHistory(String),
+    #[error(
+        "nothing shows that this is the cluster that was backed up: no key of the backup was found \
+         in it or in its history. Check --endpoints and --from, and then add --unchecked"
+    )]
+    Unproven,
     #[error("etcd doesn't stop writing to the database")]
     Busy,
-}
-
-/// An `mvccpb.KeyValue` that isn't copied.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Pair<'a> {
-    pub(super) key: &'a [u8],
-    pub(super) value: &'a [u8],
-    pub(super) create_revision: i64,
-    pub(super) mod_revision: i64,
-    pub(super) lease: i64,
 }
 
 impl<'a> From<&'a KeyValue> for Pair<'a> {
     fn from(pair: &'a KeyValue) -> Self {
         let KeyValue { create_revision, mod_revision, lease, .. } = *pair;
-        Self { key: &pair.key, value: &pair.value, create_revision, mod_revision, lease }
-    }
-}
-
-impl<'a> Pair<'a> {
-    pub(super) fn decode(change: Change<'a>) -> io::Result<Self> {
-        let fields = change.decode()?;
-        Ok(Self {
-            key: fields.key,
-            value: fields.value,
-            create_revision: fields.created.cast_signed(),
-            mod_revision: fields.written.cast_signed(),
-            lease: fields.lease.cast_signed(),
-        })
+        Self {
+            key: &pair.key,
+            value: &pair.value,
+            create_revision,
+            mod_revision,
+            lease,
+            version: 0,
+        }
     }
 }
 
@@ -275,7 +281,7 @@ impl Reader<'_> {
             let mut found = T::default();
             let mut added = Ok(());
             let visited = database.visit(after, |change| {
-                let pair = Pair::decode(change)?;
+                let pair = change.decode()?;
                 if added.is_ok() && (self.reads)(pair.key) {
                     database.inspect(change);
                     added = add(&mut found, change, pair);
