@@ -23,6 +23,7 @@ pub mod audit {
 
 pub mod backup {
     pub use crate::backup::cipher::{NoKey, Opener};
+    pub use crate::backup::index::RaftIndex;
     pub use crate::backup::note::Note;
     pub use crate::backup::object::{Object, Part};
     pub use crate::backup::part::PartContent;

@@ -1,13 +1,14 @@
 //! Counts the writes and the deletions in the WAL over time, so that a mistake stands out. The WAL
 //! has requests, not results, so a request that etcd denied counts too.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use prost::Message as _;
 
 use super::cursor::prefetch;
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::object::Part;
 use super::part::PartContent;
 use super::replay::parse_part;
@@ -36,7 +37,7 @@ pub(crate) struct Count {
     /// Deletions of a range, with any number of keys.
     pub(crate) ranges: u64,
     /// Index of the first request.
-    pub(crate) first: Option<u64>,
+    pub(crate) first: Option<RaftIndex>,
 }
 
 impl Count {
@@ -60,22 +61,19 @@ impl Count {
         ];
 
         for operation in all.iter().flatten() {
-            self.add_operation(operation, entry.index);
+            self.add_operation(operation, entry.raft_index());
         }
     }
 
-    fn add_operation(&mut self, operation: &Operation, index: u64) {
+    fn add_operation(&mut self, operation: &Operation, index: RaftIndex) {
         match operation {
             Operation::Put(_) => self.writes += 1,
             Operation::DeleteRange(range) if range.key.starts_with(WRITE_CHECK_PREFIX) => return,
             Operation::DeleteRange(range) if range.range_end.is_empty() => self.deletions += 1,
             Operation::DeleteRange(_) => self.ranges += 1,
             Operation::Txn(txn) => {
-                let all = txn
-                    .success
-                    .iter()
-                    .chain(&txn.failure)
-                    .filter_map(|operation| operation.request.as_ref());
+                let branches = txn.success.iter().chain(&txn.failure);
+                let all = branches.filter_map(|operation| operation.request.as_ref());
                 return all.for_each(|operation| self.add_operation(operation, index));
             }
         }
@@ -87,12 +85,12 @@ impl Count {
 type Counts = Vec<(i64, Count)>;
 
 /// Counts the entries after `skipped`.
-fn count(part: &Part, content: &PartContent, skipped: u64) -> Counts {
+fn count(part: &Part, content: &PartContent, skipped: RaftIndex) -> Counts {
     let mut counts = Vec::new();
     let mut open = Count::default();
     for record in &content.records {
         match &record.content {
-            Some(Content::Entry(entry)) if entry.index > skipped => open.add_entry(entry),
+            Some(Content::Entry(entry)) if entry.raft_index() > skipped => open.add_entry(entry),
             Some(Content::Mark(mark)) => counts.push((mark.time, std::mem::take(&mut open))),
             _ => {}
         }
@@ -126,7 +124,7 @@ pub(crate) struct Activity {
 /// Remembers the counts of parts, which never change.
 #[derive(Debug, Default)]
 pub(crate) struct Counter {
-    parts: HashMap<(String, u64), Result<Counts, String>>,
+    parts: BTreeMap<(String, RaftIndex), Result<Counts, String>>,
     kept: usize,
 }
 
@@ -143,19 +141,17 @@ impl Counter {
         let until = steps.from + steps.length * steps.count;
         for timeline in timelines {
             // Two members may have uploaded the same entries.
-            let mut last = 0;
+            let mut last = RaftIndex::default();
             let mut began = i64::MIN;
             let mut parts = Vec::new();
             for part in &timeline.parts {
                 if part.last > last
-                    && part.first <= part.last
+                    && part.has_entries()
                     && part.until.as_millisecond() >= steps.from
                     && began < until
                 {
-                    parts.push((
-                        part,
-                        (format!("{}/{}", store.location(), part.name(timeline.directory())), last),
-                    ));
+                    let name = format!("{}/{}", store.location(), part.name(timeline.directory()));
+                    parts.push((part, (name, last)));
                 }
                 last = last.max(part.last);
                 began = began.max(part.until.as_millisecond());
@@ -165,14 +161,8 @@ impl Counter {
                 parts.iter().rev().filter(|(_, name)| !self.parts.contains_key(name)).collect();
             missing.retain(|(part, _)| {
                 let is_read = budget > 0;
-                budget = budget.saturating_sub(
-                    timeline
-                        .sizes
-                        .get(part)
-                        .copied()
-                        .unwrap_or(READ_BYTES_MAX)
-                        .max(READ_BYTES_MAX / 500),
-                );
+                let size = timeline.sizes.get(part).copied().unwrap_or(READ_BYTES_MAX);
+                budget = budget.saturating_sub(size.max(READ_BYTES_MAX / 500));
                 is_read
             });
 
@@ -227,20 +217,15 @@ pub(crate) async fn visit_writes(
     let mut fetched = prefetch(store, timeline, parts());
 
     // Two members may have uploaded the same entries.
-    let mut last = 0;
+    let mut last = RaftIndex::default();
     for part in parts() {
         let content = parse_part(timeline.directory(), part, &fetched.next().await?)?;
-        last = content
-            .marks()
-            .filter(|mark| mark.time <= since.as_millisecond())
-            .map(|mark| mark.index)
-            .fold(last, u64::max);
+        let earlier = content.marks().filter(|mark| mark.time <= since.as_millisecond());
+        last = earlier.map(|mark| mark.raft_index()).fold(last, Ord::max);
 
-        for record in &content.records {
-            if let Some(Content::Entry(entry)) = &record.content
-                && entry.index > last
-            {
-                last = entry.index;
+        for entry in content.entries() {
+            if entry.raft_index() > last {
+                last = entry.raft_index();
                 let keys = Description::of(entry).into_iter().flat_map(Description::into_keys);
                 keys.filter(|key| !key.starts_with(WRITE_CHECK_PREFIX)).for_each(|key| visit(&key));
             }

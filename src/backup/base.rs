@@ -11,6 +11,7 @@ use tokio::task::spawn_blocking;
 
 use super::compression::Decoder;
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::object::Full;
 use super::replay::{Progress, Recovered, Recovery, create_private};
 use super::snapshot::{Checked, Metadata};
@@ -51,9 +52,9 @@ impl Recovery<'_> {
         let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
         // Members that take a snapshot of one revision in the same second use the same object name,
         // for different bytes.
-        let entries = full.at_least..=full.at_most.saturating_add(1);
-        let is_of_peer = entries.contains(&base.index)
-            && base.revision.abs_diff(full.revision) <= entries.end() - entries.start();
+        let last = full.at_most + 1;
+        let is_of_peer = (full.at_least..=last).contains(&base.index)
+            && base.revision.abs_diff(full.revision) <= last.entries_since(full.at_least);
         if sha256 != description.sha256 && !is_of_peer {
             return Err(RecoveryError::Snapshot(name));
         }
@@ -107,7 +108,7 @@ impl Recovery<'_> {
         };
 
         let Position { index, revision } = database::position(&path)?;
-        Ok((Recovered { database: path, index, revision }, sha256))
+        Ok((Recovered { database: path, index: RaftIndex(index), revision }, sha256))
     }
 }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::marks::revisions_at;
 use super::object::{Full, Part};
 use super::part::PartError;
@@ -32,11 +33,7 @@ pub(super) struct ScratchDatabase<'r> {
 }
 
 impl<'r> ScratchDatabase<'r> {
-    pub(super) const fn new(recovery: &'r Recovery<'r>, file: PathBuf) -> Self {
-        Self::in_scratch(recovery.tools, recovery.scratch, file)
-    }
-
-    pub(super) const fn in_scratch(tools: &'r Tools, scratch: &'r Path, file: PathBuf) -> Self {
+    pub(super) const fn new(tools: &'r Tools, scratch: &'r Path, file: PathBuf) -> Self {
         Self { tools, scratch, file, replica: None }
     }
 
@@ -114,17 +111,15 @@ pub(crate) fn prefetch<'p>(
 ) -> Prefetch {
     // A part of unknown size is fetched alone.
     let size = |part: &Part| timeline.sizes.get(part).copied().unwrap_or(AHEAD);
-    Prefetch::start(
-        store,
-        parts.into_iter().map(|part| (part.name(timeline.directory()), size(part))),
-    )
+    let objects = parts.into_iter().map(|part| (part.name(timeline.directory()), size(part)));
+    Prefetch::start(store, objects)
 }
 
 /// Returns the parts with the entries from after a snapshot up to `last`.
-pub(crate) fn parts_until(timeline: &Timeline, full: &Full, last: Option<u64>) -> Vec<Part> {
+pub(crate) fn parts_until(timeline: &Timeline, full: &Full, last: Option<RaftIndex>) -> Vec<Part> {
     let mut parts = timeline.chain(full);
     parts.retain(|part| {
-        part.first <= part.last
+        part.has_entries()
             && part.last > full.at_least
             && last.is_none_or(|last| part.first <= last)
     });
@@ -134,7 +129,7 @@ pub(crate) fn parts_until(timeline: &Timeline, full: &Full, last: Option<u64>) -
 /// The WAL after a snapshot, with the downloads of its parts.
 pub(super) struct Wal {
     /// The last entry that the replay reaches.
-    last: u64,
+    last: RaftIndex,
     /// The parts that aren't read yet. `fetched` has their content.
     parts: VecDeque<Part>,
     fetched: Prefetch,
@@ -146,7 +141,7 @@ impl Wal {
         store: &Store,
         timeline: &Timeline,
         full: &Full,
-        last: Option<u64>,
+        last: Option<RaftIndex>,
     ) -> Self {
         let parts = parts_until(timeline, full, last);
         let last = last.unwrap_or_else(|| timeline.reach(full).last);
@@ -162,7 +157,7 @@ pub(super) struct Cursor<'r> {
     recovery: &'r Recovery<'r>,
     database: ScratchDatabase<'r>,
     /// The last entry that the database contains.
-    pub(super) index: u64,
+    pub(super) index: RaftIndex,
     wal: Wal,
     /// The rest of the part that was read last.
     entries: VecDeque<Entry>,
@@ -178,7 +173,7 @@ pub(super) struct Cursor<'r> {
 impl<'r> Cursor<'r> {
     /// Starts at a state that comes from the WAL's snapshot.
     pub(super) fn new(recovery: &'r Recovery<'r>, base: Recovered, wal: Wal) -> Self {
-        let database = ScratchDatabase::new(recovery, base.database);
+        let database = ScratchDatabase::new(recovery.tools, recovery.scratch, base.database);
         Self {
             recovery,
             database,
@@ -216,22 +211,22 @@ impl<'r> Cursor<'r> {
 
             // A request adds one revision at most. So as many requests as revisions are missing
             // never lead too far.
-            self.advance_to(self.index.saturating_add(missing).min(self.wal.last)).await?;
+            self.advance_to((self.index + missing).min(self.wal.last)).await?;
         }
     }
 
     /// Advances to the state after an entry.
-    pub(super) async fn advance_to(&mut self, until: u64) -> Result<(), RecoveryError> {
+    pub(super) async fn advance_to(&mut self, until: RaftIndex) -> Result<(), RecoveryError> {
         while self.index < until {
             let Some(entry) = self.entries.pop_front() else {
                 self.read_part().await?;
                 continue;
             };
-            if entry.index > self.index + 1 {
+            if entry.raft_index() > self.index + 1 {
                 return Err(RecoveryError::Missing(self.index + 1));
             }
 
-            if entry.index > self.index {
+            if entry.raft_index() > self.index {
                 if let Some(harvest) = self.harvest
                     && is_compaction(&entry)
                 {
@@ -240,7 +235,7 @@ impl<'r> Cursor<'r> {
                     harvest(&path).map_err(|cause| RecoveryError::Write { path, cause })?;
                 }
 
-                self.index = entry.index;
+                self.index = entry.raft_index();
                 self.has_dropped_v2 |= is_v2_write(&entry);
                 if is_replayed(&entry) {
                     self.database.apply(entry.data).await?;
@@ -280,13 +275,9 @@ impl<'r> Cursor<'r> {
             return Err(RecoveryError::Part { name: part.name(recovery.cluster), fault });
         }
 
-        let next = self.wal.parts.front().map_or(u64::MAX, |next| next.first);
-        self.overlap = self
-            .entries
-            .iter()
-            .filter(|entry| entry.index >= next)
-            .map(Fingerprint::from_entry)
-            .collect();
+        let next = self.wal.parts.front().map_or(RaftIndex::MAX, |next| next.first);
+        let overlap = self.entries.iter().filter(|entry| entry.raft_index() >= next);
+        self.overlap = overlap.map(Fingerprint::from_entry).collect();
         Ok(())
     }
 
@@ -317,6 +308,11 @@ impl<'r> Cursor<'r> {
         Ok((self.database.path(), revision))
     }
 
+    /// Returns the marks of the parts that were read.
+    pub(super) fn marks(&self) -> Vec<Mark> {
+        self.read.iter().flat_map(|(_, marks)| marks).copied().collect()
+    }
+
     /// Ends the replay, and checks the revision.
     pub(super) async fn finish(self) -> Result<Recovered, RecoveryError> {
         let Self { database, index, read, .. } = self;
@@ -327,9 +323,13 @@ impl<'r> Cursor<'r> {
 }
 
 /// Checks that a replay has led to the revision that the marks have.
-fn check_revision(read: &[(Part, Vec<Mark>)], index: u64, found: i64) -> Result<(), RecoveryError> {
+fn check_revision(
+    read: &[(Part, Vec<Mark>)],
+    index: RaftIndex,
+    found: i64,
+) -> Result<(), RecoveryError> {
     let around = read.iter().rev().find_map(|(_, marks)| {
-        let at = marks.iter().rposition(|mark| mark.index <= index)?;
+        let at = marks.iter().rposition(|mark| mark.raft_index() <= index)?;
         let earlier = at.checked_sub(1).and_then(|before| marks.get(before));
         Some((earlier.copied().unwrap_or_default(), *marks.get(at)?))
     });

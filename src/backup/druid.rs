@@ -64,13 +64,10 @@ pub(crate) enum ChangesError {
     /// The delta isn't compressed as its name says, or is truncated.
     #[error("it is damaged: {0}")]
     Damaged(#[from] std::io::Error),
-    /// The delta's checksum is wrong.
     #[error("it is damaged: its SHA-256 is wrong")]
     Checksum,
-    /// The delta doesn't have the format of etcd-backup-restore.
     #[error("it isn't what etcd-backup-restore writes: {0}")]
     Json(#[from] serde_json::Error),
-    /// A revision is missing.
     #[error("revision {0} is missing: choose an earlier time")]
     Missing(i64),
 }

@@ -8,6 +8,7 @@ use tokio::task::JoinError;
 use super::data_dir::database::DatabaseError;
 use super::data_dir::wal::WalError;
 use super::druid::ChangesError;
+use super::index::RaftIndex;
 use super::part::PartError;
 use super::plan::Refusal;
 use super::store::StoreError;
@@ -27,13 +28,10 @@ pub(crate) enum RecoveryError {
     /// An object is damaged.
     #[error("{name}: {fault}")]
     Part { name: String, fault: PartError },
-    /// The full snapshot is damaged.
     #[error("{0} is damaged: its SHA-256 is wrong")]
     Snapshot(String),
-    /// The files can't be written.
     #[error("can't write {path}: {cause}", path = .path.display())]
     Write { path: PathBuf, cause: io::Error },
-    /// The disk is too small.
     #[error(
         "{path} has {} free, and the recovery needs {}: use a directory on a larger disk, or \
          enlarge the volume",
@@ -49,7 +47,6 @@ pub(crate) enum RecoveryError {
     /// The recovered database can't be read.
     #[error(transparent)]
     Database(#[from] DatabaseError),
-    /// etcd is older than the release that wrote the WAL.
     #[error(
         "the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later"
     )]
@@ -57,15 +54,14 @@ pub(crate) enum RecoveryError {
     /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
-    /// An entry is missing.
     #[error(
         "entry {0} is missing in the store: to accept the loss of all later writes, recover with \
          --before {0}"
     )]
-    Missing(u64),
+    Missing(RaftIndex),
     /// A part of the WAL can't be read. The entries before `before` can.
     #[error("{cause}. To accept the loss of all later writes, recover with --before {before}")]
-    Wal { cause: Box<Self>, before: u64 },
+    Wal { cause: Box<Self>, before: RaftIndex },
     /// A delta of etcd-backup-restore is damaged.
     #[error(
         "{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}"
@@ -75,19 +71,15 @@ pub(crate) enum RecoveryError {
     #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an \
              earlier one", .revision - 1)]
     Full { cause: Box<Self>, revision: i64 },
-    /// The replay has led to another revision than the cluster had.
     #[error(
         "the replay reached revision {found}, but the cluster had {expected}: the backup mixes two \
          histories, or is damaged. Choose an earlier moment"
     )]
     Revision { found: i64, expected: i64 },
-    /// The first of two moments is later than the second.
     #[error("--from is later than --to: swap them")]
     Reversed,
-    /// The keys of a recovered database can't be read.
     #[error("can't read the recovered keys: {0}")]
     Keys(io::Error),
-    /// The replay has led to other keys than the cluster had.
     #[error(
         "the backup differs from the cluster: at revision {revision}, the hash of all keys was \
          {expected:08x}, and is {found:08x}. Take a full snapshot now, and check the members' \
@@ -98,7 +90,7 @@ pub(crate) enum RecoveryError {
 
 impl RecoveryError {
     /// Adds how far a replay has come, if a damaged part has stopped the replay.
-    pub(super) fn after(self, index: u64) -> Self {
+    pub(super) fn after(self, index: RaftIndex) -> Self {
         match self {
             cause @ Self::Part { .. } => Self::Wal { cause: Box::new(cause), before: index + 1 },
             other => other,

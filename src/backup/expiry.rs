@@ -58,7 +58,7 @@ impl Stage {
 /// Whether an expired object that stays would be misread without the object of this name.
 fn needs(staying: &Object, name: &str) -> bool {
     match (Object::parse(name), staying) {
-        (None, _) => describes(staying, name),
+        (None, _) => staying.snapshot_name().is_some_and(|snapshot| snapshot == name),
         (Some(Object::Note(id, Note::Unmarked(unmarked))), Object::Part(of, part)) => {
             *of == id && part.first <= unmarked.after
         }
@@ -68,10 +68,6 @@ fn needs(staying: &Object, name: &str) -> bool {
         }
         (Some(_), _) => false,
     }
-}
-
-fn describes(object: &Object, snapshot: &str) -> bool {
-    matches!(object, Object::Full(_, full) if full.snapshot_name() == snapshot)
 }
 
 /// Deletes as many of these objects as the store allows.
@@ -98,7 +94,7 @@ pub(super) async fn delete_expired(store: &Store, names: Vec<String>) -> Result<
         // Without its description, a snapshot would count as etcd-druid's, and never expire.
         if stage == Stage::Snapshots {
             for (name, object, content) in descriptions.drain(..) {
-                if refused.iter().any(|snapshot| describes(&object, snapshot))
+                if object.snapshot_name().is_some_and(|snapshot| refused.contains(&snapshot))
                     && store.create(&name, content).await.is_ok()
                 {
                     all.names.push(name);

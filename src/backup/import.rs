@@ -9,9 +9,10 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::catalog::Catalog;
 use super::druid;
+use super::index::RaftIndex;
 use super::note::Note;
 use super::object::Full;
-use super::snapshot::{BLOCK, Metadata, SnapshotError, Taken, VERSION, copy};
+use super::snapshot::{BLOCK, Metadata, SnapshotError, Taken, copy};
 use super::store::{Store, StoreError};
 use super::timeline::Timeline;
 use crate::backup::data_dir::database::{self, Position};
@@ -66,7 +67,7 @@ pub(crate) async fn import(
     });
 
     let mut upload = store.upload(&full.snapshot_name())?;
-    let (size, sha256) =
+    let copied =
         match copy(stream::iter(pieces), &mut upload, &file.original.to_string_lossy()).await {
             Ok(copied) => copied,
             Err(error) => {
@@ -80,16 +81,7 @@ pub(crate) async fn import(
     }
 
     let etcd = database::cluster_version(&file.database).ok().flatten().unwrap_or_default();
-    let description = Metadata {
-        version: VERSION,
-        etcd,
-        member: MemberId(0),
-        size,
-        sha256,
-        check: None,
-        entry: None,
-        lacks_v2: false,
-    };
+    let description = Metadata::new(etcd, MemberId(0), copied);
     Taken { cluster: id, full, description }.describe(store, id, None).await?;
     Ok(id)
 }
@@ -100,21 +92,14 @@ pub(crate) async fn import(
 fn latest_date(catalog: &Catalog) -> Option<Timestamp> {
     let foreign =
         catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
-    let own = catalog
-        .timelines
-        .iter()
-        .filter(|timeline| !timeline.is_imported())
-        .filter_map(Timeline::end);
-    foreign.chain(own.max()).min().map(|limit| limit - SignedDuration::from_secs(1))
+    let own = catalog.timelines.iter().filter(|timeline| !timeline.is_imported());
+    let newest = own.filter_map(Timeline::end).max();
+    foreign.chain(newest).min().map(|limit| limit - SignedDuration::from_secs(1))
 }
 
-fn name_snapshot(
-    Position { index, revision }: Position,
-    taken: Timestamp,
-    catalog: &Catalog,
-) -> Full {
+fn name_snapshot(position: Position, taken: Timestamp, catalog: &Catalog) -> Full {
     let taken = Timestamp::from_second(taken.as_second().max(0)).unwrap_or_default();
-    let mut full = Full { at_least: index, at_most: index, revision, taken };
+    let mut full = Full::at(RaftIndex(position.index), position.revision, taken);
     while catalog.snapshots.contains_key(&full.snapshot_name()) {
         full.taken -= SignedDuration::from_secs(1);
     }

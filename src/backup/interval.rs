@@ -9,15 +9,15 @@ use std::path::Path;
 
 use super::cursor::{Cursor, Harvest, Wal};
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::object::Full;
 use super::plan::Refusal;
-use super::prepared::{Prepared, Source, Start};
+use super::prepared::{Outcome, Prepared, Source, Start, time_of_state};
 use super::replay::{Progress, Recovery};
 use super::runs::Period;
 use super::store::Store;
 use super::timeline::Timeline;
 use super::tools::Tools;
-use crate::base::pb::backuppb::Mark;
 use crate::base::util::moment::Target;
 
 /// What was read from the database of a moment.
@@ -44,14 +44,10 @@ impl Visitor<'_> {
         moment: &Prepared,
         read: &mut impl FnMut(&Path) -> io::Result<T>,
     ) -> Result<Visited<T>, RecoveryError> {
-        let outcome = moment.recover(self.store, self.tools, self.scratch, self.progress).await?;
-        let content = read(&outcome.recovered.database).map_err(RecoveryError::Keys)?;
-        Ok(Visited {
-            content,
-            revision: outcome.recovered.revision,
-            time: outcome.time,
-            skipped: outcome.skipped,
-        })
+        let Outcome { recovered, time, skipped, .. } =
+            moment.recover(self.store, self.tools, self.scratch, self.progress).await?;
+        let content = read(&recovered.database).map_err(RecoveryError::Keys)?;
+        Ok(Visited { content, revision: recovered.revision, time, skipped })
     }
 
     /// Reads one or two moments. `harvest` gets the database before each compaction in between.
@@ -67,24 +63,16 @@ impl Visitor<'_> {
             return self.visit_separately(from, to, read).await;
         };
 
+        let leads_on = |later: &[Full]| {
+            let (Some(own), Some(next)) = (fulls.first(), later.first()) else { return false };
+            let reaches = timeline.reach(own).last >= timeline.reach(next).last;
+            own == next || (harvest.is_some() && own.taken < next.taken && reaches)
+        };
         let last = match to.map(|to| &to.source) {
             None if harvest.is_some() => None,
             Some(Source::Wal { timeline: other, fulls: later, last })
-                if timeline.id == other.id =>
+                if timeline.id == other.id && leads_on(later) =>
             {
-                let leads_on = match (fulls.first(), later.first()) {
-                    (Some(own), Some(next)) => {
-                        own == next
-                            || (harvest.is_some()
-                                && own.taken < next.taken
-                                && timeline.reach(own).last >= timeline.reach(next).last)
-                    }
-                    _ => false,
-                };
-
-                if !leads_on {
-                    return self.visit_separately(from, to, read).await;
-                }
                 *last
             }
             _ => return self.visit_separately(from, to, read).await,
@@ -163,7 +151,7 @@ impl SharedReplay<'_> {
         &mut self,
         cursor: &mut Cursor<'_>,
         moment: &Prepared,
-        index: Option<u64>,
+        index: Option<RaftIndex>,
         read: &mut impl FnMut(&Path) -> io::Result<T>,
     ) -> Result<Visited<T>, RecoveryError> {
         let advanced = match index {
@@ -192,15 +180,9 @@ impl SharedReplay<'_> {
                 Err(RecoveryError::Revision { found: revision, expected })
             }
             _ => {
-                let marks: Vec<Mark> =
-                    cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
-                let time = Prepared::time_of_state(
-                    moment.target,
-                    self.timeline,
-                    &self.full,
-                    &marks,
-                    cursor.index,
-                );
+                let marks = cursor.marks();
+                let time =
+                    time_of_state(moment.target, self.timeline, &self.full, &marks, cursor.index);
                 let content = read(&database).map_err(RecoveryError::Keys)?;
                 Ok(Visited { content, revision, time, skipped: std::mem::take(&mut self.skipped) })
             }

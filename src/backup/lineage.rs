@@ -8,6 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::catalog::Catalog;
+use super::index::RaftIndex;
 use super::note::Note;
 use super::plan::newest_foreign;
 use super::timeline::Timeline;
@@ -17,7 +18,7 @@ use crate::base::member::ClusterId;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Extent {
     /// The last entry.
-    pub(crate) index: u64,
+    pub(crate) index: RaftIndex,
     /// The time of the newest backup, which shows that an idle cluster still runs. It is only
     /// compared with other times of the same timeline.
     pub(crate) time: Timestamp,
@@ -45,7 +46,7 @@ pub struct Parent {
     /// The parent, and how much of it the restore knew. The extent of a copy is the default.
     pub(crate) replacement: Replacement,
     /// The parent's last entry that the child has.
-    pub(crate) index: u64,
+    pub(crate) index: RaftIndex,
     /// The digest of the moment that a person has named, or 0 for the default.
     pub(crate) moment: u64,
 }

@@ -72,9 +72,8 @@ mod tests {
 
     use super::*;
     use crate::backup::note::Note;
-    use crate::backup::object::Part;
     use crate::backup::store::Credentials;
-    use crate::backup::testing::{at_second, full_at};
+    use crate::backup::testing::{at_second, full_at, part_of};
     use crate::base::member::ClusterId;
 
     /// etcd-backup-restore has taken it at second 1,700,000,000.
@@ -96,7 +95,7 @@ mod tests {
     fn every_kind_of_backup_is_found() {
         let cluster = ClusterId(7);
         let [file, description] = snapshot(cluster, 100);
-        let part = Part { first: 2, last: 9, until: at_second(200) }.name(cluster);
+        let part = part_of(2, 9, 200).name(cluster);
 
         for (name, until) in
             [(file, 100), (description, 100), (part, 200), (OF_DRUID.to_owned(), 1_700_000_000)]

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use super::index::RaftIndex;
 use crate::base::pb::backuppb::Mark;
 
 /// Longest time that etcd may take to answer. A slower answer makes no mark.
@@ -24,9 +25,9 @@ pub struct Unmarked {
     /// Time of the mark after the gap.
     pub(crate) until: Timestamp,
     /// Index of the mark before the gap.
-    pub(crate) before: u64,
+    pub(crate) before: RaftIndex,
     /// Index of the mark after the gap.
-    pub(crate) after: u64,
+    pub(crate) after: RaftIndex,
 }
 
 impl Unmarked {
@@ -37,8 +38,8 @@ impl Unmarked {
         is_unknown.then_some(Self {
             from: time_of(earlier),
             until: time_of(later),
-            before: earlier.index,
-            after: later.index,
+            before: earlier.raft_index(),
+            after: later.raft_index(),
         })
     }
 
@@ -60,19 +61,16 @@ pub(crate) fn time_of(mark: &Mark) -> Timestamp {
 
 /// Returns the unmarked times among marks that are sorted by time.
 pub(super) fn find_unmarked(marks: &[Mark]) -> impl Iterator<Item = Unmarked> {
-    marks
-        .iter()
-        .zip(marks.iter().skip(1))
-        .filter_map(|(earlier, later)| Unmarked::between(earlier, later))
+    marks.array_windows().filter_map(|[earlier, later]| Unmarked::between(earlier, later))
 }
 
 /// Returns the index of the last entry that was applied at a time. The error is `None` if the marks
 /// don't surround the time.
-pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Unmarked>> {
+pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<RaftIndex, Option<Unmarked>> {
     let (earlier, later): (Vec<Mark>, Vec<Mark>) =
         marks.iter().partition(|mark| time_of(mark) <= time);
-    let index = earlier.iter().map(|mark| mark.index).max().ok_or(None)?;
-    let last = Mark { index, ..*earlier.iter().max_by_key(|mark| mark.time).ok_or(None)? };
+    let index = earlier.iter().map(Mark::raft_index).max().ok_or(None)?;
+    let last = Mark { index: index.0, ..*earlier.iter().max_by_key(|mark| mark.time).ok_or(None)? };
     if time.as_millisecond() - last.time <= SLACK {
         return Ok(index);
     }
@@ -86,10 +84,11 @@ pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Un
 ///
 /// etcd reads a status' revision before its index. The revision can include the entry that is being
 /// applied, and an entry adds one revision at most.
-pub(super) fn revisions_at(index: u64, earlier: &Mark, later: &Mark) -> (i64, i64) {
-    let entries = |from: u64, to: u64| i64::try_from(to.saturating_sub(from)).unwrap_or(i64::MAX);
-    let lowest = later.revision.saturating_sub(entries(index, later.index + 1));
-    (lowest, later.revision.saturating_add(entries(earlier.index, index)))
+pub(super) fn revisions_at(index: RaftIndex, earlier: &Mark, later: &Mark) -> (i64, i64) {
+    let lowest =
+        later.revision.saturating_sub_unsigned((later.raft_index() + 1).entries_since(index));
+    let highest = later.revision.saturating_add_unsigned(index.entries_since(earlier.raft_index()));
+    (lowest, highest)
 }
 
 #[cfg(test)]
@@ -104,7 +103,12 @@ mod tests {
     #[test]
     fn time_needs_a_recent_mark_or_an_idle_cluster() {
         let marks = [mark(10, 5), mark(11, 7), mark(300, 7), mark(301, 8), mark(400, 90)];
-        let outage = Unmarked { from: at_second(301), until: at_second(400), before: 8, after: 90 };
+        let outage = Unmarked {
+            from: at_second(301),
+            until: at_second(400),
+            before: RaftIndex(8),
+            after: RaftIndex(90),
+        };
         assert_eq!(find_unmarked(&marks).collect::<Vec<_>>(), [outage]);
 
         for (second, expected) in [
@@ -117,19 +121,16 @@ mod tests {
             (400, Ok(90)),
             (403, Err(None)),
         ] {
-            assert_eq!(index_at(&marks, at_second(second)), expected, "{second}");
-            assert_eq!(
-                outage.contains(at_second(second)),
-                expected == Err(Some(outage)),
-                "{second}"
-            );
+            let time = at_second(second);
+            assert_eq!(index_at(&marks, time), expected.map(RaftIndex), "{second}");
+            assert_eq!(outage.contains(time), expected == Err(Some(outage)), "{second}");
         }
     }
 
     #[test]
     fn marks_limit_the_revision_of_an_entry() {
-        assert_eq!(revisions_at(7, &mark(1, 7), &mark(2, 7)), (106, 107));
-        assert_eq!(revisions_at(9, &mark(1, 5), &mark(2, 7)), (107, 111));
-        assert_eq!(revisions_at(5, &mark(1, 5), &mark(2, 9)), (104, 109));
+        assert_eq!(revisions_at(RaftIndex(7), &mark(1, 7), &mark(2, 7)), (106, 107));
+        assert_eq!(revisions_at(RaftIndex(9), &mark(1, 5), &mark(2, 7)), (107, 111));
+        assert_eq!(revisions_at(RaftIndex(5), &mark(1, 5), &mark(2, 9)), (104, 109));
     }
 }

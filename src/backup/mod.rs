@@ -22,6 +22,7 @@ pub(crate) mod druid;
 pub(crate) mod error;
 mod expiry;
 pub(crate) mod import;
+pub(crate) mod index;
 pub(crate) mod interval;
 pub(crate) mod keys;
 pub(crate) mod lineage;

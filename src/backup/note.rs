@@ -168,6 +168,7 @@ pub(super) fn parse_millisecond(text: &str) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::index::RaftIndex;
     use crate::backup::object::Object;
     use crate::backup::testing::at_second;
     use crate::base::member::MemberId;
@@ -175,12 +176,17 @@ mod tests {
     #[test]
     fn notes_keep_their_names() {
         let at = at_second(7);
-        let unmarked = Unmarked { from: at_second(1), until: at_second(9), before: 5, after: 70 };
+        let unmarked = Unmarked {
+            from: at_second(1),
+            until: at_second(9),
+            before: RaftIndex(5),
+            after: RaftIndex(70),
+        };
         let hash = KeyHash { revision: 640, hash: 77, compacted: 600 };
         let member = MemberData { id: MemberId(0x8e), created: 15, etcd: 33 };
-        let extent = Extent { index: 90, time: at_second(5) };
+        let extent = Extent { index: RaftIndex(90), time: at_second(5) };
         let replacement = Replacement { directory: ClusterId(0x1f), extent, at };
-        let parent = Parent { replacement, index: 11, moment: 44 };
+        let parent = Parent { replacement, index: RaftIndex(11), moment: 44 };
 
         for (note, name) in [
             (Note::TimelineOf(ClusterId(0xcdf6)), "note/timeline-of-cdf6"),
@@ -191,7 +197,7 @@ mod tests {
             (Note::Retires(replacement), "note/retires-1f-90-5000-7"),
             (Note::Kept(at), "note/kept-7000"),
             (Note::Unmarked(unmarked), "unmarked/5-70-1000-9000"),
-            (Note::Hash(Check { index: 812, hash }), "hash/812-640-600-77"),
+            (Note::Hash(Check { index: RaftIndex(812), hash }), "hash/812-640-600-77"),
             (Note::FullWanted(at), "note/full-wanted-7"),
             (Note::Ended(at), "note/ended-7"),
             (Note::Leads(at), "note/leads-7"),

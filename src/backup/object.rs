@@ -3,8 +3,10 @@
 
 use jiff::Timestamp;
 
+use super::index::RaftIndex;
 use super::note::{Note, parse_millisecond, parse_second};
 use crate::base::member::ClusterId;
+use crate::base::pb::backuppb::Mark;
 
 /// A full snapshot.
 ///
@@ -13,9 +15,9 @@ use crate::base::member::ClusterId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full {
     /// The lower bound for the index of the snapshot's last entry.
-    pub at_least: u64,
+    pub at_least: RaftIndex,
     /// The upper bound for the index of the snapshot's last entry.
-    pub at_most: u64,
+    pub at_most: RaftIndex,
     /// The revision when the snapshot was requested.
     pub revision: i64,
     /// When the snapshot was taken, in seconds.
@@ -26,9 +28,9 @@ pub struct Full {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Part {
     /// Index of the part's first entry.
-    pub first: u64,
+    pub first: RaftIndex,
     /// Index of the part's last entry, or `first - 1` if nothing was written for a while.
-    pub last: u64,
+    pub last: RaftIndex,
     /// The time until which the part contains every entry, in milliseconds.
     pub until: Timestamp,
 }
@@ -50,6 +52,21 @@ pub(crate) const SNAPSHOTS: &str = "v2";
 pub(crate) const OWN: &str = "warden";
 
 impl Full {
+    /// Describes a snapshot whose last entry is known exactly.
+    pub(crate) const fn at(index: RaftIndex, revision: i64, taken: Timestamp) -> Self {
+        Self { at_least: index, at_most: index, revision, taken }
+    }
+
+    /// Returns the mark that the snapshot implies for its own time.
+    pub(super) fn mark(&self) -> Mark {
+        Mark { time: self.taken.as_millisecond(), index: self.at_least.0, revision: self.revision }
+    }
+
+    /// Returns the highest possible revision after an entry. Each entry adds one at most.
+    pub(super) const fn highest_revision_at(&self, index: RaftIndex) -> i64 {
+        self.revision.saturating_add_unsigned(index.entries_since(self.at_least))
+    }
+
     /// Returns the name of the snapshot itself, in the form that etcd-backup-restore uses.
     pub(crate) fn snapshot_name(&self) -> String {
         format!("{SNAPSHOTS}/Full-00000000-{:08}-{}.gz", self.revision, self.taken.as_second())
@@ -63,6 +80,10 @@ impl Full {
 }
 
 impl Part {
+    pub(crate) fn has_entries(&self) -> bool {
+        self.first <= self.last
+    }
+
     /// Returns the directory of a cluster's WAL.
     pub(crate) fn directory(cluster: ClusterId) -> String {
         format!("{OWN}/{cluster}/log")
@@ -99,7 +120,7 @@ impl Object {
                     last: last.parse().ok()?,
                     until: parse_millisecond(until.strip_suffix(".gz")?)?,
                 };
-                (part.first <= part.last.checked_add(1)?).then_some(Self::Part(id, part))
+                (part.first.0 <= part.last.0.checked_add(1)?).then_some(Self::Part(id, part))
             }
             _ => Note::parse(folder, &words).map(|note| Self::Note(id, note)),
         }
@@ -109,6 +130,11 @@ impl Object {
     pub(crate) const fn directory(&self) -> ClusterId {
         let (Self::Full(id, _) | Self::Part(id, _) | Self::Note(id, _)) = self;
         *id
+    }
+
+    /// Returns the name of the snapshot, if the object is a snapshot's description.
+    pub(super) fn snapshot_name(&self) -> Option<String> {
+        if let Self::Full(_, full) = self { Some(full.snapshot_name()) } else { None }
     }
 
     /// Returns the object's name.
@@ -130,7 +156,7 @@ mod tests {
     #[test]
     fn names_say_what_objects_contain() {
         let taken = Timestamp::from_second(1_766_224_000).unwrap();
-        let full = Full { at_least: 812, at_most: 815, revision: 640, taken };
+        let full = Full { at_least: RaftIndex(812), at_most: RaftIndex(815), revision: 640, taken };
         assert_eq!(full.snapshot_name(), "v2/Full-00000000-00000640-1766224000.gz");
 
         let name = full.name(CLUSTER);
@@ -138,13 +164,13 @@ mod tests {
         assert_eq!(Object::parse(&name), Some(Object::Full(CLUSTER, full)));
 
         let until = Timestamp::from_millisecond(1_766_224_020_500).unwrap();
-        for (first, last) in [(813, 2000), (2001, 2000)] {
-            let part = Part { first, last, until };
+        let from = |first| Part { first: RaftIndex(first), last: RaftIndex(2000), until };
+        for part in [from(813), from(2001)] {
             assert_eq!(Object::parse(&part.name(CLUSTER)), Some(Object::Part(CLUSTER, part)));
         }
 
         assert_eq!(
-            Part { first: 813, last: 2000, until }.name(CLUSTER),
+            from(813).name(CLUSTER),
             "warden/cdf818194e3a8c32/log/0000000000000813-0000000000002000-1766224020500.gz"
         );
     }

@@ -10,6 +10,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use super::data_dir::wal;
+use super::index::RaftIndex;
 use super::lineage::Extent;
 use crate::base::member::format::{decode, encode};
 use crate::base::member::{ClusterId, MemberId};
@@ -48,7 +49,7 @@ pub(crate) struct Origin {
     pub(crate) cluster: ClusterId,
     pub(crate) source: DataSource,
     /// The source's last entry that the data has.
-    pub(crate) index: u64,
+    pub(crate) index: RaftIndex,
 }
 
 /// Where restored data comes from.
@@ -74,7 +75,7 @@ pub(crate) enum DataSource {
 
 impl Origin {
     /// Records where the data in a new data directory comes from.
-    pub(super) fn write(data: &Path, source: DataSource, index: u64) -> io::Result<()> {
+    pub(super) fn write(data: &Path, source: DataSource, index: RaftIndex) -> io::Result<()> {
         let ids = wal::read(data).map_err(io::Error::other)?;
         let (_, cluster) = ids.ok_or(io::ErrorKind::NotFound)?;
 
@@ -120,7 +121,7 @@ mod tests {
         fs::write(data.path().join(ORIGIN), text).unwrap();
 
         let origin = Origin::read(data.path(), ClusterId(9)).unwrap();
-        let expected = Extent { index: 90, time: at_second(5) };
+        let expected = Extent { index: RaftIndex(90), time: at_second(5) };
         assert!(matches!(origin.source, DataSource::Timeline { extent, .. } if extent == expected));
         assert_eq!(encode(&origin), text);
         assert_eq!(Origin::read(data.path(), ClusterId(8)), None);

@@ -13,9 +13,11 @@ use jiff::Timestamp;
 use prost::Message;
 
 use super::compression::LEVEL;
+use super::index::RaftIndex;
 use super::object;
 use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::backuppb::{Header, Mark, Record};
+use crate::base::pb::walpb::Entry;
 
 /// The version of the format.
 const VERSION: u32 = 1;
@@ -55,7 +57,7 @@ pub enum PartError {
 /// `since`. Returns the part's description and bytes.
 pub(crate) fn write<'r>(
     header: &Header,
-    first: u64,
+    first: RaftIndex,
     since: Timestamp,
     records: impl Iterator<Item = &'r Record>,
 ) -> io::Result<(object::Part, Bytes)> {
@@ -64,10 +66,10 @@ pub(crate) fn write<'r>(
     encoder.write_all(
         &Header { version: VERSION, ..header.clone() }.encode_length_delimited_to_vec(),
     )?;
-    let mut part = object::Part { first, last: first.saturating_sub(1), until: since };
+    let mut part = object::Part { first, last: first - 1, until: since };
     for record in records {
         match &record.content {
-            Some(Content::Entry(entry)) => part.last = entry.index,
+            Some(Content::Entry(entry)) => part.last = entry.raft_index(),
             Some(Content::Mark(mark)) => {
                 part.until =
                     part.until.max(Timestamp::from_millisecond(mark.time).unwrap_or(since));
@@ -100,33 +102,29 @@ impl PartContent {
 
     /// Returns the part's marks.
     pub(crate) fn marks(&self) -> impl DoubleEndedIterator<Item = Mark> {
-        marks_of(self.records.iter())
+        self.records.iter().filter_map(Record::mark)
     }
 
-    /// Returns the revision of the last mark.
-    pub(crate) fn revision(&self) -> Option<i64> {
-        self.marks().next_back().map(|mark| mark.revision)
+    /// Returns the part's entries.
+    pub(crate) fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry> {
+        self.records.iter().filter_map(Record::entry)
     }
 }
 
-/// Returns the marks among records.
-pub(super) fn marks_of<'r>(
-    records: impl DoubleEndedIterator<Item = &'r Record>,
-) -> impl DoubleEndedIterator<Item = Mark> {
-    records.filter_map(|record| match &record.content {
-        Some(Content::Mark(mark)) => Some(*mark),
-        _ => None,
-    })
+impl Record {
+    pub(super) const fn entry(&self) -> Option<&Entry> {
+        if let Some(Content::Entry(entry)) = &self.content { Some(entry) } else { None }
+    }
+
+    pub(super) const fn mark(&self) -> Option<Mark> {
+        if let Some(Content::Mark(mark)) = self.content { Some(mark) } else { None }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::pb::walpb::Entry;
-
-    fn at_millisecond(millisecond: i64) -> Timestamp {
-        Timestamp::from_millisecond(millisecond).unwrap()
-    }
+    use crate::backup::testing::{at_second, part_of};
 
     fn entry(index: u64) -> Record {
         let entry = Entry { r#type: 0, term: 2, index, data: vec![7; 9] };
@@ -142,19 +140,14 @@ mod tests {
     }
 
     fn part() -> (object::Part, Bytes) {
-        write(
-            &header(),
-            5,
-            at_millisecond(0),
-            [entry(5), mark(1000, 5), entry(6), mark(2000, 6)].iter(),
-        )
-        .unwrap()
+        let records = [entry(5), mark(1000, 5), entry(6), mark(2000, 6)];
+        write(&header(), RaftIndex(5), at_second(0), records.iter()).unwrap()
     }
 
     #[test]
     fn part_is_read_as_it_was_written() {
         let (part, bytes) = part();
-        assert_eq!(part, object::Part { first: 5, last: 6, until: at_millisecond(2000) });
+        assert_eq!(part, part_of(5, 6, 2));
         let content = PartContent::read(&bytes).unwrap();
         assert_eq!((content.header.version, content.header.etcd.as_str()), (1, "3.6.16"));
         assert_eq!(content.records.len(), 4);

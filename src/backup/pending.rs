@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::index::RaftIndex;
 use super::object::Part;
 use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::backuppb::{Mark, Record};
@@ -28,9 +29,9 @@ pub(crate) fn idle_period(period: Duration) -> Duration {
 pub(crate) struct Pending {
     records: VecDeque<Record>,
     /// Index of the first entry that the store doesn't contain.
-    first: u64,
+    first: RaftIndex,
     /// For each batch of entries, when the batch was added, and its last index.
-    added: VecDeque<(Instant, u64)>,
+    added: VecDeque<(Instant, RaftIndex)>,
     size: usize,
     /// When the store last got something.
     changed: Instant,
@@ -65,7 +66,7 @@ impl Pending {
     /// Begins after what the store contains.
     ///
     /// `is_working` says that this member has just taken a full snapshot.
-    pub(crate) fn new(first: u64, is_working: bool, now: Instant) -> Self {
+    pub(crate) fn new(first: RaftIndex, is_working: bool, now: Instant) -> Self {
         let turn = if is_working { UploadTurn::Working } else { UploadTurn::StandIn };
         Self {
             records: VecDeque::new(),
@@ -78,13 +79,13 @@ impl Pending {
     }
 
     /// Returns the index of the first pending entry.
-    pub(crate) fn first(&self) -> u64 {
+    pub(crate) fn first(&self) -> RaftIndex {
         self.first
     }
 
     /// Returns the index after the last pending entry.
-    pub(crate) fn next(&self) -> u64 {
-        self.added.back().map_or(self.first, |(_, last)| last + 1)
+    pub(crate) fn next(&self) -> RaftIndex {
+        self.added.back().map_or(self.first, |(_, last)| *last + 1)
     }
 
     /// Whether this member was the last to upload.
@@ -101,10 +102,10 @@ impl Pending {
     /// complete.
     pub(crate) fn add(&mut self, mut entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
         // A member that lags reads entries that another member has uploaded.
-        entries.retain(|entry| entry.index >= self.first);
-        let mark = mark.filter(|mark| mark.index + 1 >= self.first);
+        entries.retain(|entry| entry.raft_index() >= self.first);
+        let mark = mark.filter(|mark| mark.raft_index() + 1 >= self.first);
         if let Some(last) = entries.last() {
-            self.added.push_back((now, last.index));
+            self.added.push_back((now, last.raft_index()));
         }
 
         self.size += entries.iter().map(|entry| entry.data.len()).sum::<usize>();
@@ -114,7 +115,8 @@ impl Pending {
         if let Some(mark) = mark {
             // The first mark of an index says when the entry was applied, and the last mark says
             // until when nothing followed.
-            let has_same_index = |record: &&Record| matches!(record.content, Some(Content::Mark(Mark { index, .. })) if index == mark.index);
+            let has_same_index =
+                |record: &&Record| record.mark().is_some_and(|it| it.index == mark.index);
             if self.records.iter().rev().take(2).filter(has_same_index).count() == 2 {
                 self.records.pop_back();
             }
@@ -140,28 +142,24 @@ impl Pending {
     }
 
     /// Returns the pending records before the entry with an index.
-    pub(super) fn records_before(&self, index: u64) -> impl DoubleEndedIterator<Item = &Record> {
-        let is_later = |record: &Record| matches!(&record.content, Some(Content::Entry(entry)) if entry.index >= index);
+    pub(super) fn records_before(
+        &self,
+        index: RaftIndex,
+    ) -> impl DoubleEndedIterator<Item = &Record> {
+        let is_later = |record: &Record| record.entry().is_some_and(|it| it.raft_index() >= index);
         self.records.range(..self.records.iter().position(is_later).unwrap_or(self.records.len()))
     }
 
-    /// Returns the records to upload, or `None` if no upload is due. With `is_end`, all entries are
-    /// due at once.
-    pub(crate) fn due(
-        &self,
-        period: Duration,
-        is_end: bool,
-        now: Instant,
-    ) -> Option<impl Iterator<Item = &Record>> {
+    /// Whether an upload is due.
+    pub(crate) fn is_due(&self, period: Duration, now: Instant) -> bool {
         let (busy, idle) = self.turn.percent();
-        let is_due = if let Some((added, _)) = self.added.front() {
+        if let Some((added, _)) = self.added.front() {
             let is_large = self.size >= PART / 100 * busy as usize;
-            is_end || is_large || now.duration_since(*added) >= period * busy / 100
+            is_large || now.duration_since(*added) >= period * busy / 100
         } else {
             !self.records.is_empty()
                 && now.duration_since(self.changed) >= idle_period(period) * idle / 100
-        };
-        is_due.then(|| self.records.iter())
+        }
     }
 
     /// Drops what this member has uploaded.
@@ -171,30 +169,23 @@ impl Pending {
     }
 
     fn drop_until(&mut self, part: &Part, now: Instant) {
-        let last = part.last;
-        while self.records.front().is_some_and(|record| is_stored_in(part, record)) {
-            if let Some(Record { content: Some(Content::Entry(entry)) }) = self.records.pop_front()
-            {
-                self.size = self.size.saturating_sub(entry.data.len());
-            }
+        while let Some(record) = self.records.pop_front_if(|record| is_stored_in(part, record)) {
+            self.size = self.size.saturating_sub(record.entry().map_or(0, |it| it.data.len()));
         }
 
-        while self.added.front().is_some_and(|(_, index)| *index <= last) {
-            self.added.pop_front();
-        }
+        self.added.retain(|(_, last)| *last > part.last);
 
-        self.first = self.first.max(last + 1);
+        self.first = self.first.max(part.last + 1);
         self.changed = now;
     }
 }
 
 fn is_stored_in(part: &Part, record: &Record) -> bool {
     match &record.content {
-        Some(Content::Entry(entry)) => entry.index <= part.last,
+        Some(Content::Entry(entry)) => entry.raft_index() <= part.last,
         // A later mark of the last entry says until when nothing followed.
         Some(Content::Mark(mark)) => {
-            mark.index < part.last
-                || (mark.index == part.last && mark.time <= part.until.as_millisecond())
+            (mark.raft_index(), mark.time) <= (part.last, part.until.as_millisecond())
         }
         None => true,
     }
@@ -202,9 +193,8 @@ fn is_stored_in(part: &Part, record: &Record) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use jiff::Timestamp;
-
     use super::*;
+    use crate::backup::testing::part_of;
 
     const PERIOD: Duration = Duration::from_secs(20);
 
@@ -218,17 +208,17 @@ mod tests {
     }
 
     fn part(first: u64, last: u64) -> Part {
-        Part { first, last, until: Timestamp::from_second(1).unwrap() }
+        part_of(first, last, 1)
     }
 
     fn due(pending: &Pending, now: Instant) -> Option<usize> {
-        pending.due(PERIOD, false, now).map(Iterator::count)
+        pending.is_due(PERIOD, now).then(|| pending.records().count())
     }
 
     #[test]
     fn member_that_uploaded_last_is_the_first_to_do_it_again() {
         let start = Instant::now();
-        let mut pending = Pending::new(5, false, start);
+        let mut pending = Pending::new(RaftIndex(5), false, start);
         pending.add(entries(5..=7), mark(7), start);
         assert_eq!(due(&pending, start + PERIOD), None);
         assert_eq!(due(&pending, start + PERIOD * 3), Some(4));
@@ -239,14 +229,14 @@ mod tests {
 
         // Another member was faster.
         pending.found(&part(6, 8), start + PERIOD);
-        assert_eq!((pending.first(), pending.is_working()), (9, false));
+        assert_eq!((pending.first().0, pending.is_working()), (9, false));
         assert_eq!(due(&pending, start + PERIOD * 9), None);
     }
 
     #[test]
     fn member_that_takes_over_goes_on_until_it_was_first() {
         let start = Instant::now();
-        let mut pending = Pending::new(5, false, start);
+        let mut pending = Pending::new(RaftIndex(5), false, start);
         pending.take_over();
         pending.add(entries(5..=7), mark(7), start);
         pending.found(&part(5, 7), start);
@@ -263,11 +253,11 @@ mod tests {
     #[test]
     fn only_parts_that_continue_the_store_count() {
         let start = Instant::now();
-        let mut pending = Pending::new(5, false, start);
+        let mut pending = Pending::new(RaftIndex(5), false, start);
         pending.add(entries(5..=9), mark(9), start);
         for (other, first) in [(part(7, 9), 5), (part(1, 3), 5), (part(1, 6), 7), (part(7, 7), 8)] {
             pending.found(&other, start);
-            assert_eq!(pending.first(), first, "{other:?}");
+            assert_eq!(pending.first().0, first, "{other:?}");
         }
         assert_eq!(due(&pending, start + PERIOD * 3), Some(3));
     }
@@ -275,16 +265,16 @@ mod tests {
     #[test]
     fn lagging_member_adds_nothing_that_is_stored() {
         let start = Instant::now();
-        let mut pending = Pending::new(5, false, start);
+        let mut pending = Pending::new(RaftIndex(5), false, start);
         pending.found(&part(5, 9), start);
         pending.add(entries(5..=7), mark(7), start);
-        assert_eq!((pending.next(), pending.records().count()), (10, 0));
+        assert_eq!((pending.next().0, pending.records().count()), (10, 0));
     }
 
     #[test]
     fn unchanged_cluster_is_marked_now_and_then() {
         let start = Instant::now();
-        let mut pending = Pending::new(5, false, start);
+        let mut pending = Pending::new(RaftIndex(5), false, start);
         pending.uploaded(&part(1, 4), start);
         for _ in 0..9 {
             pending.add(Vec::new(), mark(4), start);
@@ -296,18 +286,17 @@ mod tests {
             Some(2),
             "the first mark and the last"
         );
-        assert!(pending.due(PERIOD, true, start).is_none(), "nothing is lost without it");
     }
 
     #[test]
-    fn everything_is_due_at_the_end_and_large_parts_at_once() {
+    fn large_part_is_due_at_once() {
         let start = Instant::now();
-        let mut pending = Pending::new(1, false, start);
+        let mut pending = Pending::new(RaftIndex(1), false, start);
         pending.add(entries(1..=1), None, start);
-        assert!(pending.due(PERIOD, true, start).is_some());
+        assert!(!pending.is_due(PERIOD, start));
 
         pending.uploaded(&part(1, 1), start);
         pending.add(vec![Entry { index: 2, data: vec![0; PART], ..Entry::default() }], None, start);
-        assert!(pending.due(PERIOD, false, start).is_some());
+        assert!(pending.is_due(PERIOD, start));
     }
 }

@@ -10,20 +10,19 @@ use super::catalog::Catalog;
 use super::cursor::{Cursor, ScratchDatabase, Wal, parts_until};
 use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::marks::{index_at, time_of};
 use super::object::{Full, Part};
 use super::origin::{DataSource, digest_of_moment};
 use super::plan::{RecoveryPlan, Refusal, check_first_use, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, read_part};
-use super::runs::Period;
-use super::runs::Reach;
+use super::runs::{Period, Reach};
 use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Timeline;
 use super::tools::Tools;
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
-use crate::base::util::moment::Moment;
-use crate::base::util::moment::Target;
+use crate::base::util::moment::{Moment, Target};
 use crate::etcd::Minor;
 
 /// A plan, completed by the facts that only the content of a few parts shows.
@@ -46,7 +45,7 @@ pub(crate) struct Prepared {
 pub(crate) enum Source {
     /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay
     /// finds that entry.
-    Wal { timeline: Box<Timeline>, fulls: Vec<Full>, last: Option<u64> },
+    Wal { timeline: Box<Timeline>, fulls: Vec<Full>, last: Option<RaftIndex> },
     /// Backups of etcd-druid, the size of each delta, and the chain to use if the full snapshot is
     /// damaged.
     Druid { chain: druid::Chain, sizes: Vec<u64>, bypass: Option<druid::Chain> },
@@ -97,11 +96,8 @@ impl Prepared {
                 let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
                 let sizes =
                     chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
-                Source::Druid {
-                    bypass: druid::bypass(catalog.not_imported(), &chain, target),
-                    chain,
-                    sizes,
-                }
+                let bypass = druid::bypass(catalog.not_imported(), &chain, target);
+                Source::Druid { chain, sizes, bypass }
             }
         };
 
@@ -134,9 +130,7 @@ impl Prepared {
             return Ok(());
         };
 
-        let highest_in = |full: &Full| {
-            full.revision.saturating_add_unsigned(full.at_most.saturating_sub(full.at_least))
-        };
+        let highest_in = |full: &Full| full.highest_revision_at(full.at_most);
         let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
             let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
             return Err(Refusal::UncertainRevision { wanted, certain }.into());
@@ -189,17 +183,13 @@ impl Prepared {
                 };
 
                 let mut cursor = Cursor::new(&recovery, base, wal);
-                cursor
-                    .advance_to_target(self.target)
-                    .await
-                    .map_err(|error| error.after(cursor.index))?;
+                let advanced = cursor.advance_to_target(self.target).await;
+                advanced.map_err(|error| error.after(cursor.index))?;
 
-                let marks: Vec<Mark> =
-                    cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                let time =
+                    time_of_state(self.target, timeline, &full, &cursor.marks(), cursor.index);
                 let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
                 let recovered = cursor.finish().await?;
-                let time =
-                    Self::time_of_state(self.target, timeline, &full, &marks, recovered.index);
                 let source = DataSource::Timeline {
                     directory: timeline.directory(),
                     snapshot: full.snapshot_name(),
@@ -209,24 +199,22 @@ impl Prepared {
                 (recovered, time, skipped, lacks_v2, source)
             }
             Source::Druid { chain, sizes, bypass } => {
-                let ((recovered, time), skipped) =
-                    match recover_of_druid(&recovery, chain, sizes, self.target).await {
-                        Err(damage @ (RecoveryError::Snapshot(_) | RecoveryError::Database(_))) => {
-                            let Some(longer) = bypass else {
-                                return Err(RecoveryError::Full {
-                                    cause: Box::new(damage),
-                                    revision: chain.full.revision,
-                                });
-                            };
-
-                            let sizes = vec![AHEAD; longer.changes.len()];
-                            (
-                                recover_of_druid(&recovery, longer, &sizes, self.target).await?,
-                                vec![damage],
-                            )
-                        }
-                        recovered => (recovered?, Vec::new()),
+                let mut skipped = Vec::new();
+                let mut result = recover_of_druid(&recovery, chain, sizes, self.target).await;
+                if let Err(damage @ (RecoveryError::Snapshot(_) | RecoveryError::Database(_))) =
+                    result
+                {
+                    let Some(longer) = bypass else {
+                        let revision = chain.full.revision;
+                        return Err(RecoveryError::Full { cause: Box::new(damage), revision });
                     };
+
+                    skipped.push(damage);
+                    let sizes = vec![AHEAD; longer.changes.len()];
+                    result = recover_of_druid(&recovery, longer, &sizes, self.target).await;
+                }
+
+                let (recovered, time) = result?;
                 (recovered, time, skipped, false, DataSource::Druid)
             }
         };
@@ -263,10 +251,11 @@ impl Prepared {
                 Target::Revision(wanted) if base.revision > wanted => {
                     Some(Refusal::EarlyRevision { wanted, first: base.revision })
                 }
-                Target::Before(index) if base.index >= index => {
+                Target::Before(index) if base.index >= RaftIndex(index) => {
                     let last =
                         self.timeline().map_or(base.index, |timeline| timeline.reach(full).last);
-                    Some(Refusal::Index { index, ranges: vec![(base.index + 1, last + 1)] })
+                    let ranges = vec![base.index + 1..=last + 1];
+                    Some(Refusal::Index { index: RaftIndex(index), ranges })
                 }
                 _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
             };
@@ -277,39 +266,35 @@ impl Prepared {
         }
         Err(too_new.unwrap_or(Refusal::Empty(recovery.cluster)).into())
     }
+}
 
-    /// Returns when the cluster had the state after an entry.
-    pub(super) fn time_of_state(
-        target: Target,
-        timeline: &Timeline,
-        full: &Full,
-        marks: &[Mark],
-        index: u64,
-    ) -> Period {
-        let Reach { last, until: end } = timeline.reach(full);
-        let from = marks
-            .iter()
-            .rfind(|mark| mark.index <= index)
-            .map_or(full.taken, time_of)
-            .max(full.taken);
+/// Returns when the cluster had the state after an entry.
+pub(super) fn time_of_state(
+    target: Target,
+    timeline: &Timeline,
+    full: &Full,
+    marks: &[Mark],
+    index: RaftIndex,
+) -> Period {
+    let Reach { last, until: end } = timeline.reach(full);
+    let before = marks.iter().rfind(|mark| mark.raft_index() <= index);
+    let from = before.map_or(full.taken, time_of).max(full.taken);
 
-        let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
-        let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
-        let (from, until) =
-            match (target, marked.or_else(|| find_time_after(timeline, index, from))) {
-                (Target::Time(time), _) => (time, time),
-                (_, None) => (from, Timestamp::MAX),
-                // Entries after the last mark of a chain are younger than its end.
-                (_, Some(until)) if index >= last && until <= end => (end, end),
-                (_, Some(until)) => (from.min(until), until),
-            };
-        Period { from, until }
-    }
+    let marked = marks.iter().find(|mark| mark.raft_index() >= index).map(time_of);
+    let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
+    let (from, until) = match (target, marked.or_else(|| find_time_after(timeline, index, from))) {
+        (Target::Time(time), _) => (time, time),
+        (_, None) => (from, Timestamp::MAX),
+        // Entries after the last mark of a chain are younger than its end.
+        (_, Some(until)) if index >= last && until <= end => (end, end),
+        (_, Some(until)) => (from.min(until), until),
+    };
+    Period { from, until }
 }
 
 /// Returns the time of the first part that has a mark of an entry or of a later entry, and is later
 /// than `from`.
-fn find_time_after(timeline: &Timeline, index: u64, from: Timestamp) -> Option<Timestamp> {
+fn find_time_after(timeline: &Timeline, index: RaftIndex, from: Timestamp) -> Option<Timestamp> {
     // A part that begins after the entry has only marks of this entry or of later entries. A part
     // without marks has the time of the previous part. An overlapping part, from another member,
     // can have earlier marks.
@@ -320,20 +305,20 @@ fn find_time_after(timeline: &Timeline, index: u64, from: Timestamp) -> Option<T
 }
 
 /// Returns the last entry that a moment contains. `None` for a revision.
-pub(super) async fn find_index(
+async fn find_index(
     store: &Store,
     timeline: &Timeline,
     full: &Full,
     target: Target,
-) -> Result<Option<u64>, RecoveryError> {
+) -> Result<Option<RaftIndex>, RecoveryError> {
     let time = match target {
         Target::Latest => return Ok(Some(timeline.reach(full).last)),
-        Target::Before(index) => return Ok(Some(index.saturating_sub(1))),
+        Target::Before(index) => return Ok(Some(RaftIndex(index) - 1)),
         Target::Revision(_) => return Ok(None),
         Target::Time(time) => time,
     };
 
-    let mut marks = vec![mark_of(full)];
+    let mut marks = vec![full.mark()];
     if time <= timeline.reach(full).until && time > full.taken {
         for part in timeline.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
             marks.extend(read_part(store, timeline.directory(), part).await?.marks());
@@ -347,21 +332,16 @@ pub(super) async fn find_index(
     }
 }
 
-/// Returns the mark that a snapshot implies for the time of the snapshot.
-pub(super) fn mark_of(full: &Full) -> Mark {
-    Mark { time: full.taken.as_millisecond(), index: full.at_least, revision: full.revision }
-}
-
 /// Returns the revision of the last mark that the WAL after a snapshot has.
 async fn read_last_revision(
     store: &Store,
     timeline: &Timeline,
     full: &Full,
 ) -> Result<i64, RecoveryError> {
-    let parts: Vec<Part> = timeline.chain(full);
-    for part in parts.iter().rev() {
-        if let Some(revision) = read_part(store, timeline.directory(), part).await?.revision() {
-            return Ok(revision.max(full.revision));
+    for part in timeline.chain(full).iter().rev() {
+        if let Some(mark) = read_part(store, timeline.directory(), part).await?.marks().next_back()
+        {
+            return Ok(mark.revision.max(full.revision));
         }
     }
     Ok(full.revision)
@@ -386,7 +366,7 @@ async fn recover_of_druid(
     let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()));
     let base = recovery.download(&chain.full.name).await?;
     let mut expected = base.revision;
-    let mut database = ScratchDatabase::new(recovery, base.database);
+    let mut database = ScratchDatabase::new(recovery.tools, recovery.scratch, base.database);
     let at = |time: Timestamp| Period { from: time, until: time };
 
     let mut time = at(chain.full.taken);
@@ -395,19 +375,11 @@ async fn recover_of_druid(
             break;
         }
 
+        let damaged = |fault, after| RecoveryError::Changes { name: name.clone(), fault, after };
         let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
-        let delta = delta.map_err(|fault| RecoveryError::Changes {
-            name: name.clone(),
-            fault,
-            after: expected,
-        })?;
+        let delta = delta.map_err(|fault| damaged(fault, expected))?;
         if target == Target::Latest && delta.revision < *revision {
-            let fault = ChangesError::Missing(delta.revision + 1);
-            return Err(RecoveryError::Changes {
-                name: name.clone(),
-                fault,
-                after: delta.revision,
-            });
+            return Err(damaged(ChangesError::Missing(delta.revision + 1), delta.revision));
         }
 
         if delta.revision > expected {
@@ -437,19 +409,18 @@ async fn recover_of_druid(
 mod tests {
     use super::*;
     use crate::backup::object::Object;
-    use crate::backup::testing::{at_second, full_at, timeline_of};
+    use crate::backup::testing::{at_second, full_at, part_of, timeline_of};
 
     #[test]
     fn overlapping_part_says_nothing_about_the_last_entry() {
         let cluster = ClusterId(7 << 32);
         let full = full_at(10, 10, 100);
-        let parts = [110, 111]
-            .map(|until| Part { first: 11, last: 20, until: at_second(until) }.name(cluster));
+        let parts = [110, 111].map(|until| part_of(11, 20, until).name(cluster));
         let catalog =
             Catalog::of_names([[full.name(cluster), full.snapshot_name()], parts].concat());
         let marks = [Mark { time: 110_000, index: 19, revision: 19 }];
         let time =
-            Prepared::time_of_state(Target::Latest, &catalog.timelines[0], &full, &marks, 20);
+            time_of_state(Target::Latest, &catalog.timelines[0], &full, &marks, RaftIndex(20));
         assert_eq!((time.from, time.until), (at_second(110), Timestamp::MAX));
     }
 
@@ -459,13 +430,13 @@ mod tests {
         let cluster = ClusterId(7 << 32);
         let timeline = timeline_of(&[
             Object::Full(cluster, full),
-            Object::Part(cluster, Part { first: 10, last: 50, until: at_second(20) }),
-            Object::Part(cluster, Part { first: 70, last: 80, until: at_second(30) }),
+            Object::Part(cluster, part_of(10, 50, 20)),
+            Object::Part(cluster, part_of(70, 80, 30)),
         ]);
 
         for (marked, until) in [(50, at_second(20)), (18, at_second(30))] {
             let marks = [Mark { time: 20_000, index: marked, revision: 0 }];
-            let period = Prepared::time_of_state(Target::Before(51), &timeline, &full, &marks, 50);
+            let period = time_of_state(Target::Before(51), &timeline, &full, &marks, RaftIndex(50));
             assert_eq!(period, Period { from: at_second(20), until });
         }
     }

@@ -7,6 +7,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::object::Part;
 use super::part::PartContent;
 use super::store::Store;
@@ -23,7 +24,7 @@ pub(crate) enum Progress {
     /// A full snapshot is being read. Has the bytes read, and the total.
     Snapshot(u64, u64),
     /// The WAL is being replayed. Has the current index, and the last index.
-    Log(u64, u64),
+    Log(RaftIndex, RaftIndex),
 }
 
 impl fmt::Display for Progress {
@@ -43,7 +44,7 @@ pub(crate) struct Recovered {
     /// The file.
     pub database: PathBuf,
     /// Index of the last entry of the original WAL that the database contains.
-    pub index: u64,
+    pub index: RaftIndex,
     /// The database's revision.
     pub revision: i64,
 }

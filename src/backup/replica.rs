@@ -27,8 +27,7 @@ use crate::backup::data_dir::{database, wal};
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::pb::etcdserverpb::AlarmMember;
 use crate::base::pb::walpb::{Append, Entry};
-use crate::base::text::causes;
-use crate::base::text::tail;
+use crate::base::text::{causes, tail};
 use crate::etcd::Release;
 use crate::etcd_client::endpoint::KeyHash;
 
@@ -215,9 +214,8 @@ impl Replica {
 
             self.etcd.check()?;
             if progress.elapsed() > PROGRESS_TIMEOUT {
-                return Err(self
-                    .etcd
-                    .failed(&format!("it stopped at entry {index} of {}", self.next.index)));
+                let what = format!("it stopped at entry {index} of {}", self.next.index);
+                return Err(self.etcd.failed(&what));
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -238,17 +236,15 @@ impl Replica {
     async fn call(&mut self, method: Method, path: &str, body: Bytes) -> Result<Bytes, ToolsError> {
         let deadline = Instant::now() + CALL_TIMEOUT;
         loop {
-            let error =
-                match timeout(CALL_TIMEOUT, self.peer.call(method.clone(), path, body.clone()))
-                    .await
-                {
-                    Ok(Ok((status, answer))) if status.is_success() => return Ok(answer),
-                    Ok(Ok((_, answer))) => {
-                        return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
-                    }
-                    Ok(Err(error)) => causes(&*error),
-                    Err(_) => "it doesn't answer".to_owned(),
-                };
+            let request = self.peer.call(method.clone(), path, body.clone());
+            let error = match timeout(CALL_TIMEOUT, request).await {
+                Ok(Ok((status, answer))) if status.is_success() => return Ok(answer),
+                Ok(Ok((_, answer))) => {
+                    return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
+                }
+                Ok(Err(error)) => causes(&*error),
+                Err(_) => "it doesn't answer".to_owned(),
+            };
 
             self.etcd.check()?;
             if Instant::now() >= deadline {

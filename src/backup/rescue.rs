@@ -18,6 +18,7 @@ use std::sync::Arc;
 use super::base::check_space;
 use super::cursor::ScratchDatabase;
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::replay::{Progress, create_private};
 use super::salvage::replay;
 use super::tools::Tools;
@@ -130,20 +131,16 @@ pub(crate) fn find_bases(
     });
 
     if !is_enough && witnesses.wal.is_some() {
-        for tree in
-            given.iter().filter_map(|base| base.file.as_ref()).flat_map(|file| file.each_root())
-        {
+        let file = given.iter().filter_map(|base| base.file.as_ref());
+        for tree in file.flat_map(|file| file.each_root()) {
             let base = Base::examine(Some(tree.into()), witnesses)?;
             if base.testimony.agreement == Agreement::Confirmed {
                 others.push(base);
             }
         }
 
-        for file in witnesses
-            .databases
-            .iter()
-            .flat_map(|path| SnapshotFile::salvage(path, scratch, suspects))
-        {
+        let paths = witnesses.databases.iter();
+        for file in paths.flat_map(|path| SnapshotFile::salvage(path, scratch, suspects)) {
             let base = Base::examine(Some(file.into()), witnesses)?;
             // A defragmentation copies the index last.
             let is_usable = base.index() > 0 && base.testimony.agreement != Agreement::Foreign;
@@ -190,13 +187,8 @@ pub(crate) struct Rescue<'a> {
 impl<'a> Rescue<'a> {
     /// Builds the best database. Returns `None` if no key is left.
     pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, RecoveryError> {
-        let found = self
-            .bases
-            .iter()
-            .filter(|base| base.has_keys())
-            .map(Base::revision)
-            .max()
-            .unwrap_or_default();
+        let with_keys = self.bases.iter().filter(|base| base.has_keys());
+        let found = with_keys.map(Base::revision).max().unwrap_or_default();
         let mut contradiction = None;
         for (number, attempt) in self.attempts().into_iter().enumerate() {
             let directory = self.scratch.join(format!("attempt-{number}"));
@@ -316,15 +308,11 @@ impl<'a> Rescue<'a> {
         let mut count = |index| {
             rescued.replayed += 1;
             rescued.uncommitted += usize::from(index > committed);
-            (self.progress)(Progress::Log(index, reach.end()));
+            (self.progress)(Progress::Log(RaftIndex(index), RaftIndex(reach.end())));
         };
 
-        let (_, revision) = replay(
-            ScratchDatabase::in_scratch(tools, directory, database.clone()),
-            reach,
-            &mut count,
-        )
-        .await?;
+        let scratch = ScratchDatabase::new(tools, directory, database.clone());
+        let (_, revision) = replay(scratch, reach, &mut count).await?;
         let replayed = File::options().read(true).write(true).open(&database);
         replayed.and_then(|file| mark_as_salvaged(&file)).map_err(unwritten)?;
         Ok(Rescued { revision, ..rescued })

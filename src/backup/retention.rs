@@ -142,10 +142,7 @@ impl Retention {
             }
         }
 
-        let snapshots = objects.iter().filter_map(|object| match object {
-            Object::Full(_, full) => Some(full.snapshot_name()),
-            Object::Part(..) | Object::Note(..) => None,
-        });
+        let snapshots = objects.iter().filter_map(Object::snapshot_name);
         let snapshots = snapshots.filter(|name| !is_still_described(catalog, &objects, name));
         objects.iter().map(Object::name).chain(snapshots).collect()
     }
@@ -202,7 +199,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::backup::testing::{at_second, best_full, full_at, timeline_of};
+    use crate::backup::index::RaftIndex;
+    use crate::backup::testing::{at_second, best_full, full_at, part_of, timeline_of};
     use crate::base::util::moment::Target;
 
     const CLUSTER: ClusterId = ClusterId(7);
@@ -212,19 +210,13 @@ mod tests {
     fn day() -> Vec<Object> {
         let fulls = (0..24).map(|hour| {
             let index = u64::try_from(hour * 100).unwrap();
-            Object::Full(CLUSTER, Full { at_most: index + 3, ..full_at(index, 1, hour * HOUR) })
+            let full = full_at(index, 1, hour * HOUR);
+            Object::Full(CLUSTER, Full { at_most: full.at_least + 3, ..full })
         });
 
         let parts = (0..48).map(|half| {
             let index = u64::try_from(half * 50).unwrap();
-            Object::Part(
-                CLUSTER,
-                Part {
-                    first: index + 1,
-                    last: index + 50,
-                    until: at_second((half + 1) * HOUR / 2),
-                },
-            )
+            Object::Part(CLUSTER, part_of(index + 1, index + 50, (half + 1) * HOUR / 2))
         });
         fulls.chain(parts).collect()
     }
@@ -243,7 +235,7 @@ mod tests {
         let hours: Vec<i64> = left.fulls.iter().map(|full| full.taken.as_second() / HOUR).collect();
         assert_eq!(hours, [19, 20, 21, 22, 23]);
         assert_eq!(
-            left.parts.iter().map(|part| part.first).collect::<Vec<_>>(),
+            left.parts.iter().map(|part| part.first.0).collect::<Vec<_>>(),
             [2151, 2201, 2251, 2301, 2351]
         );
     }
@@ -263,12 +255,7 @@ mod tests {
         let now: Timestamp = "2026-12-20T10:30:00Z".parse().unwrap();
         // One in every ten minutes for fifty days.
         let taken = (0..50 * 144).rev().map(|number| now - SignedDuration::from_mins(number * 10));
-        let fulls = (1..).zip(taken).map(|(index, taken)| Full {
-            at_least: index,
-            at_most: index,
-            revision: 1,
-            taken,
-        });
+        let fulls = (1..).zip(taken).map(|(index, taken)| Full::at(RaftIndex(index), 1, taken));
 
         let objects: Vec<Object> = fulls.map(|full| Object::Full(CLUSTER, full)).collect();
         let timeline = timeline_of(&objects);
@@ -303,12 +290,8 @@ mod tests {
     }
 
     fn names(objects: &[Object]) -> Vec<String> {
-        let names = objects.iter().flat_map(|object| match object {
-            Object::Full(id, full) => vec![full.name(*id), full.snapshot_name()],
-            Object::Part(id, part) => vec![part.name(*id)],
-            Object::Note(id, note) => vec![note.name(*id)],
-        });
-        names.collect()
+        let snapshots = objects.iter().filter_map(Object::snapshot_name);
+        objects.iter().map(Object::name).chain(snapshots).collect()
     }
 
     const LEAST: Retention = Retention { fulls: Fulls::Newest(0), log: SignedDuration::ZERO };

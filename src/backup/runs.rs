@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 
+use super::index::RaftIndex;
 use super::object::{Full, Part};
 
 /// An unbroken period in which every moment can be recovered.
@@ -22,7 +23,7 @@ pub(super) struct Runs(Vec<Part>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Reach {
     /// The index of the last entry.
-    pub(crate) last: u64,
+    pub(crate) last: RaftIndex,
     pub(crate) until: Timestamp,
 }
 
@@ -31,7 +32,7 @@ impl Runs {
     pub(super) fn from_parts(parts: &[Part]) -> Self {
         let mut runs: Vec<Part> = Vec::new();
         for part in parts {
-            match runs.last_mut().filter(|run| part.first <= run.last.saturating_add(1)) {
+            match runs.last_mut().filter(|run| part.first <= run.last + 1) {
                 Some(run) => {
                     run.last = run.last.max(part.last);
                     run.until = run.until.max(part.until);
@@ -45,24 +46,11 @@ impl Runs {
     /// Returns how far the WAL after a snapshot leads.
     pub(super) fn reach(&self, full: &Full) -> Reach {
         let run = self.0.get(self.0.partition_point(|run| run.last < full.at_least));
-        let run = run.filter(|run| run.first <= full.at_least.saturating_add(1));
+        let run = run.filter(|run| run.first <= full.at_least + 1);
         match run {
             Some(run) => Reach { last: run.last, until: run.until.max(full.taken) },
             None => Reach { last: full.at_least, until: full.taken },
         }
-    }
-
-    /// Returns the periods that these snapshots and the following WAL cover, the oldest first.
-    pub(super) fn periods(&self, fulls: &[Full]) -> Vec<Period> {
-        let period = |full: &Full| Period { from: full.taken, until: self.reach(full).until };
-        let mut periods: Vec<Period> = fulls.iter().map(period).collect();
-        periods.sort_by_key(|period| period.from);
-        periods.dedup_by(|next, before| {
-            let follows = next.from <= before.until;
-            before.until = if follows { before.until.max(next.until) } else { before.until };
-            follows
-        });
-        periods
     }
 }
 
@@ -73,7 +61,7 @@ mod tests {
     use super::*;
     use crate::backup::object::Object;
     use crate::backup::plan::Refusal;
-    use crate::backup::testing::{at_second, best_full, timeline_of};
+    use crate::backup::testing::{at_second, best_full, full_at, part_of, timeline_of};
     use crate::backup::timeline::Timeline;
     use crate::base::member::ClusterId;
     use crate::base::util::moment::Target;
@@ -81,20 +69,20 @@ mod tests {
     const CLUSTER: ClusterId = ClusterId(7);
 
     fn full(at_least: u64, at_most: u64, taken: i64) -> Object {
-        Object::Full(CLUSTER, Full { at_least, at_most, revision: 1, taken: at_second(taken) })
+        Object::Full(CLUSTER, Full { at_most: RaftIndex(at_most), ..full_at(at_least, 1, taken) })
     }
 
     fn part(first: u64, last: u64, until: i64) -> Object {
-        Object::Part(CLUSTER, Part { first, last, until: at_second(until) })
+        Object::Part(CLUSTER, part_of(first, last, until))
     }
 
     /// Returns the last entry and the last time that the first snapshot and its chain lead to.
     fn end(timeline: &Timeline) -> (u64, Timestamp) {
         let full = &timeline.fulls[0];
         let chain = timeline.chain(full);
-        let last = chain.iter().map(|part| part.last).fold(full.at_least, u64::max);
+        let last = chain.iter().map(|part| part.last).fold(full.at_least, Ord::max);
         let until = chain.iter().map(|part| part.until).fold(full.taken, Timestamp::max);
-        (last, until)
+        (last.0, until)
     }
 
     #[test]
@@ -137,7 +125,7 @@ mod tests {
             part(61, 70, 510),
         ];
         let timeline = timeline_of(&objects);
-        let found = |target| best_full(&timeline, target).map(|full| full.at_least);
+        let found = |target| best_full(&timeline, target).map(|full| full.at_least.0);
         assert_eq!(found(Target::Latest), Ok(60));
         assert_eq!(found(Target::Time(at_second(150))), Ok(10));
         assert_eq!(found(Target::Time(at_second(195))), Ok(25));
@@ -147,8 +135,11 @@ mod tests {
         assert_eq!(found(Target::Before(71)), Ok(60));
 
         for index in [12, 40] {
-            let ranges = vec![(13, 31), (62, 71)];
-            assert_eq!(found(Target::Before(index)), Err(Refusal::Index { index, ranges }));
+            let ranges = vec![RaftIndex(13)..=RaftIndex(31), RaftIndex(62)..=RaftIndex(71)];
+            assert_eq!(
+                found(Target::Before(index)),
+                Err(Refusal::Index { index: RaftIndex(index), ranges })
+            );
         }
 
         for target in [Target::Time(at_second(99)), Target::Time(at_second(300))] {
@@ -177,12 +168,12 @@ mod tests {
             let timeline = timeline_of(&objects);
             let chain = timeline.chain(&timeline.fulls[0]);
             let (last, _) = end(&timeline);
-            for index in base + 1..=last {
+            for index in (base + 1..=last).map(RaftIndex) {
                 prop_assert!(chain.iter().any(|part| part.first <= index && index <= part.last));
             }
             // Nothing that continues it was left out.
-            prop_assert_eq!(Runs::from_parts(&timeline.parts).reach(&timeline.fulls[0]).last, last);
-            let next = last + 1;
+            prop_assert_eq!(timeline.reach(&timeline.fulls[0]).last.0, last);
+            let next = RaftIndex(last + 1);
             prop_assert!(!timeline.parts.iter().any(|part| part.first <= next && part.last >= next));
         }
     }

@@ -13,15 +13,15 @@ use prost::Message as _;
 use super::base::check_space;
 use super::cursor::ScratchDatabase;
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::origin::DataSource;
 use super::prepared::Outcome;
 use super::replay::Recovered;
 use super::request::is_replayed;
 use super::runs::Period;
 use super::tools::Tools;
-use crate::backup::data_dir::database;
-use crate::backup::data_dir::wal;
 use crate::backup::data_dir::witness::LogReach;
+use crate::backup::data_dir::{database, wal};
 use crate::base::member::ClusterId;
 use crate::base::pb::etcdserverpb::{AlarmMember, AlarmType};
 
@@ -65,8 +65,8 @@ pub(crate) async fn salvage(
     }
 
     let (database, revision) =
-        replay(ScratchDatabase::in_scratch(tools, scratch, file), &reach, &mut |_| ()).await?;
-    let recovered = Recovered { database, index: read, revision };
+        replay(ScratchDatabase::new(tools, scratch, file), &reach, &mut |_| ()).await?;
+    let recovered = Recovered { database, index: RaftIndex(read), revision };
     let now = Timestamp::now();
     Ok(Outcome {
         recovered,

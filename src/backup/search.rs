@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::cursor::prefetch;
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::marks::time_of;
 use super::object::Part;
 use super::replay::parse_part;
@@ -26,7 +27,7 @@ pub(crate) fn parts_of(timeline: &Timeline, window: Period) -> Vec<Part> {
     let parts = &timeline.parts;
     // An entry's time is between the surrounding marks, which may be in the previous and the next
     // part.
-    let first = timeline.parts_around(window.from).first().map_or(0, |part| part.first);
+    let first = timeline.parts_around(window.from).first().map_or_default(|part| part.first);
     let last = parts.iter().filter(|part| part.until > window.until).map(|part| part.last).min();
     let is_near = |part: &&Part| part.first >= first && last.is_none_or(|last| part.last <= last);
     parts.iter().filter(is_near).copied().collect()
@@ -41,7 +42,7 @@ pub(crate) async fn find_requests(
     window: Period,
     prefix: &[u8],
     report_unreadable: fn(&Part, &RecoveryError),
-) -> Result<BTreeMap<u64, Applied>, RecoveryError> {
+) -> Result<BTreeMap<RaftIndex, Applied>, RecoveryError> {
     let last_mark = timeline.fulls.first().map(|full| full.taken);
     let mut search = Search { window, last_mark, undated: Vec::new(), found: BTreeMap::new() };
     let mut fetched = prefetch(store, timeline, parts);
@@ -58,7 +59,7 @@ pub(crate) async fn find_requests(
                 Some(Content::Entry(entry)) => {
                     let Some(request) = Description::of(&entry) else { continue };
                     if request.concerns(prefix) || revokes_lease(&entry) {
-                        search.undated.push((entry.index, request));
+                        search.undated.push((entry.raft_index(), request));
                     }
                 }
                 Some(Content::Mark(mark)) => search.date_requests(time_of(&mark)),
@@ -78,8 +79,8 @@ struct Search {
     window: Period,
     last_mark: Option<Timestamp>,
     /// The requests since `last_mark`, with their indices.
-    undated: Vec<(u64, Description)>,
-    found: BTreeMap<u64, Applied>,
+    undated: Vec<(RaftIndex, Description)>,
+    found: BTreeMap<RaftIndex, Applied>,
 }
 
 impl Search {

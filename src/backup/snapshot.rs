@@ -15,6 +15,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio_util::sync::CancellationToken;
 
 use super::compression::{Block, Gzip};
+use super::index::RaftIndex;
 use super::object::Full;
 use super::request::V2_WARNING;
 use super::store::{Store, StoreError, Upload};
@@ -27,7 +28,7 @@ use crate::etcd_client::endpoint::{KeyHash, Snapshot};
 use crate::etcd_client::{Endpoint, Fault};
 
 /// The version of a description.
-pub(super) const VERSION: u32 = 1;
+const VERSION: u32 = 1;
 /// How much is compressed in one piece, in bytes.
 pub(super) const BLOCK: usize = 1024 * 1024;
 /// Maximum number of cores that compress at the same time. The member on the same node needs cores,
@@ -61,11 +62,19 @@ pub struct Metadata {
     pub lacks_v2: bool,
 }
 
+impl Metadata {
+    /// Describes a snapshot by what [`copy`] has returned.
+    pub(super) fn new(etcd: String, member: MemberId, (size, sha256): (u64, String)) -> Self {
+        let version = VERSION;
+        Self { version, etcd, member, size, sha256, check: None, entry: None, lacks_v2: false }
+    }
+}
+
 /// A hash of a cluster's keys, with its position in the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// Index of the last entry that the member had applied after the hash was made.
-    pub index: u64,
+    pub index: RaftIndex,
     /// The hash.
     #[serde(flatten)]
     pub hash: KeyHash,
@@ -80,10 +89,8 @@ pub(crate) enum SnapshotError {
     /// The store can't be written.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The content has another checksum than etcd sent.
     #[error("the snapshot of {0} was damaged on the way: its SHA-256 is wrong")]
     Damaged(String),
-    /// The member's data may be wrong.
     #[error(
         "etcd has raised the alarm CORRUPT, so the member's data may be wrong: replace the member \
          that etcdctl alarm list names"
@@ -98,14 +105,14 @@ pub(crate) enum SnapshotError {
 /// request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fingerprint {
-    pub(super) index: u64,
+    pub(super) index: RaftIndex,
     term: u64,
     sha256: String,
 }
 
 impl Fingerprint {
     pub(super) fn from_entry(entry: &Entry) -> Self {
-        Self { index: entry.index, term: entry.term, sha256: sha256(&entry.data) }
+        Self { index: entry.raft_index(), term: entry.term, sha256: sha256(&entry.data) }
     }
 }
 
@@ -151,8 +158,8 @@ pub(super) async fn upload(
     // Once the first piece arrives, etcd has chosen the state of the snapshot.
     let first = snapshot.next().await?.unwrap_or_default();
     let taken = now_in_seconds();
-    let at_least = before.raft_applied_index;
-    let at_most = endpoint.status().await?.raft_applied_index;
+    let at_least = RaftIndex(before.raft_applied_index);
+    let at_most = RaftIndex(endpoint.status().await?.raft_applied_index);
     let full = Full { at_least, at_most, revision: header.revision, taken };
 
     let mut upload = store.upload(&full.snapshot_name())?;
@@ -172,7 +179,7 @@ pub(super) async fn upload(
     }));
 
     let stopped = || Err(io::Error::other("the backup is stopping").into());
-    let ((size, sha256), hash) = match copied.await.unwrap_or_else(stopped) {
+    let (copied, hash) = match copied.await.unwrap_or_else(stopped) {
         Ok(copied) => copied,
         Err(error) => {
             upload.abort().await;
@@ -191,16 +198,7 @@ pub(super) async fn upload(
     );
     let check = hash.ok().map(|hash| Check { index: at_least, hash });
     let member = MemberId(header.member_id);
-    let description = Metadata {
-        version: VERSION,
-        etcd: before.version,
-        member,
-        size,
-        sha256,
-        check,
-        entry: None,
-        lacks_v2,
-    };
+    let description = Metadata { check, lacks_v2, ..Metadata::new(before.version, member, copied) };
     Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })
 }
 
@@ -267,17 +265,13 @@ pub(super) async fn check(
 ) -> Result<Check, SnapshotError> {
     // Reads the database into the page cache. Otherwise the member would answer nothing while the
     // hash reads a cold database page by page.
-    let cached =
-        spawn_blocking(move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink()))
-            .await;
-    cached
-        .map_err(io::Error::from)
-        .flatten()
-        .map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
+    let read = move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink());
+    let cached = spawn_blocking(read).await.map_err(io::Error::from).flatten();
+    cached.map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
 
     let revision = status_if_intact(endpoint).await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;
-    Ok(Check { index: status_if_intact(endpoint).await?.raft_applied_index, hash })
+    Ok(Check { index: RaftIndex(status_if_intact(endpoint).await?.raft_applied_index), hash })
 }
 
 /// Computes the checksum of a database that is followed by its checksum.
@@ -286,12 +280,6 @@ pub(crate) struct Checked {
     /// The last bytes so far. At the end of the input, these bytes are the checksum.
     last: Vec<u8>,
     size: u64,
-}
-
-impl Default for Checked {
-    fn default() -> Self {
-        Self::new()
-    }
 }
 
 impl Checked {
@@ -334,9 +322,7 @@ mod tests {
     fn checksum_follows_the_database() {
         let database = vec![7_u8; 4096];
         let expected = sha256(&database);
-        let sum: Vec<u8> = (0..32)
-            .map(|at| u8::from_str_radix(&expected[at * 2..at * 2 + 2], 16).unwrap())
-            .collect();
+        let sum = HEXLOWER.decode(expected.as_bytes()).unwrap();
         let whole = [database, sum].concat();
 
         for length in [1, 31, 32, 33, 4096, 9999] {

@@ -65,7 +65,9 @@ fn find_beginning(timeline: &Timeline) -> Option<Timestamp> {
 /// member's name. An entry adds one revision at most. A restored cluster has a new WAL, but keeps
 /// its revisions.
 fn may_have_begun_empty(timeline: &Timeline) -> bool {
-    timeline.described().all(|full| full.revision.unsigned_abs().saturating_add(2) <= full.at_most)
+    timeline
+        .described()
+        .all(|full| full.revision.unsigned_abs().saturating_add(2) <= full.at_most.0)
 }
 
 /// Whether a note of these kinds can't matter any more.

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 
+use super::index::RaftIndex;
 use super::object::{Full, Object, Part};
 use super::plan::{Refusal, choose_fulls};
 use super::timeline::Timeline;
@@ -14,14 +15,17 @@ pub(super) fn at_second(second: i64) -> Timestamp {
 
 /// Returns a snapshot that was taken exactly at `index`.
 pub(super) fn full_at(index: u64, revision: i64, second: i64) -> Full {
-    Full { at_least: index, at_most: index, revision, taken: at_second(second) }
+    Full::at(RaftIndex(index), revision, at_second(second))
+}
+
+pub(super) fn part_of(first: u64, last: u64, second: i64) -> Part {
+    Part { first: RaftIndex(first), last: RaftIndex(last), until: at_second(second) }
 }
 
 /// Returns the names of a snapshot at entry 5, and of the WAL up to entry 9.
 pub(super) fn backups_of(cluster: ClusterId, revision: i64, from: i64, until: i64) -> Vec<String> {
     let full = full_at(5, revision, from);
-    let part = Part { first: 6, last: 9, until: at_second(until) };
-    vec![full.name(cluster), full.snapshot_name(), part.name(cluster)]
+    vec![full.name(cluster), full.snapshot_name(), part_of(6, 9, until).name(cluster)]
 }
 
 /// Returns the timeline of some objects of one directory. All its snapshots exist.

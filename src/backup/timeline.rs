@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::index::RaftIndex;
 use super::marks::Unmarked;
 use super::note::Note;
 use super::object::{Full, Object, Part};
@@ -61,7 +62,7 @@ impl Timeline {
         let id = noted.unwrap_or(TimelineId { cluster: directory, number: 1 });
 
         fulls.sort_by_key(|full| (full.taken, full.at_most));
-        let mut reached = 0;
+        let mut reached = RaftIndex::default();
         let (fulls, unusable) = fulls.into_iter().partition(|full| {
             // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound
             // cluster.
@@ -125,18 +126,16 @@ impl Timeline {
 
     /// Returns the lowest and the highest index that any object has. `None` if there are only
     /// notes.
-    pub(crate) fn indices(&self) -> Option<(u64, u64)> {
+    pub(crate) fn indices(&self) -> Option<(RaftIndex, RaftIndex)> {
         let fulls = self.described().map(|full| (full.at_least, full.at_least));
-        let parts = self.parts.iter().map(|part| (part.first.saturating_sub(1), part.last));
+        let parts = self.parts.iter().map(|part| (part.first - 1, part.last));
         fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 
-    /// Returns a revision that the timeline's backups don't exceed. An entry adds one at most.
+    /// Returns a revision that the timeline's backups don't exceed.
     pub(super) fn highest_revision(&self) -> i64 {
-        let last = self.indices().map_or(0, |(_, last)| last);
-        let highest = |full: &Full| {
-            full.revision.saturating_add_unsigned(last.max(full.at_most) - full.at_least)
-        };
+        let last = self.indices().map_or_default(|(_, last)| last);
+        let highest = |full: &Full| full.highest_revision_at(last.max(full.at_most));
         self.described().map(highest).max().unwrap_or_default()
     }
 
@@ -202,10 +201,12 @@ impl Timeline {
         let mut unmarked: Vec<Unmarked> = self.unmarked().collect();
         unmarked.sort_unstable();
 
-        let taken = self.fulls.iter().map(|full| full.taken.as_second());
-        let mut seconds: Vec<(i64, i64)> = taken.map(|second| (second, second)).collect();
-
-        for Period { mut from, until } in self.runs.periods(&self.fulls) {
+        let mut seconds: Vec<(i64, i64)> = Vec::new();
+        for full in &self.fulls {
+            let mut from = full.taken;
+            let until = self.reach(full).until;
+            // The snapshot's own second needs no marks.
+            seconds.push((from.as_second(), from.as_second()));
             for gap in unmarked.iter().filter(|gap| gap.from < until) {
                 seconds.push((round_up(from), gap.last_known().as_second().min(until.as_second())));
                 from = from.max(gap.until);

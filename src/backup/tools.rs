@@ -42,44 +42,25 @@ pub struct Tools {
 /// Why the programs can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ToolsError {
-    /// A program isn't installed.
     #[error(
         "there is no {0} in PATH: install etcd with its tools, or give their directory with \
          --etcd-dir. etcd's images have both"
     )]
     Missing(&'static str),
-    /// A program can't be run.
     #[error("can't run {path}: {cause}", path = .path.display())]
-    NotRun {
-        /// The program.
-        path: PathBuf,
-        /// The system's error.
-        cause: io::Error,
-    },
+    NotRun { path: PathBuf, cause: io::Error },
     /// etcd is too old, or doesn't say its release.
     #[error("{path} must be etcd 3.5 or later, and prints: {said}", path = .path.display())]
-    Release {
-        /// The program.
-        path: PathBuf,
-        /// The program's output.
-        said: String,
-    },
+    Release { path: PathBuf, said: String },
     /// etcd exits, or doesn't behave as expected.
     #[error("etcd can't use the recovered data: {what}; it said last: {said}")]
     Etcd {
-        /// What happened.
         what: String,
         /// The end of etcd's log.
         said: String,
     },
-    /// etcdutl fails.
     #[error("etcdutl can't create {directory}: {said}", directory = .directory.display())]
-    Restore {
-        /// The data directory.
-        directory: PathBuf,
-        /// etcdutl's output.
-        said: String,
-    },
+    Restore { directory: PathBuf, said: String },
 }
 
 /// An etcd that serves no clients of its own, and is killed on drop.
@@ -213,37 +194,16 @@ impl Tools {
         if let Some(share) = shares.into_iter().flatten().min() {
             command.env("GOGC", "400").env("GOMEMLIMIT", share.to_string());
         }
-        self.spawn(command, data, [ANY_PORT, peer_url], log)
-    }
 
-    fn spawn(
-        &self,
-        mut command: Command,
-        data: &Path,
-        [client_url, peer_url]: [&str; 2],
-        log: &Path,
-    ) -> Result<Etcd, ToolsError> {
         let not_run = |cause| ToolsError::NotRun { path: self.etcd.clone(), cause };
-        command.args([
-            "--name",
-            ALONE_NAME,
-            "--quota-backend-bytes=-1",
-            "--unsafe-no-fsync",
-            "--log-level=warn",
-        ]);
-        command.args(["--listen-client-urls", client_url, "--advertise-client-urls", client_url]);
-        command.args([
-            "--listen-peer-urls",
-            peer_url,
-            "--initial-advertise-peer-urls",
-            UNREACHABLE_URL,
-        ]);
+        command.args(["--name", ALONE_NAME]);
+        command.args(["--quota-backend-bytes=-1", "--unsafe-no-fsync", "--log-level=warn"]);
+        command.args(["--listen-client-urls", ANY_PORT, "--advertise-client-urls", ANY_PORT]);
+        command.args(["--listen-peer-urls", peer_url]);
+        command.args(["--initial-advertise-peer-urls", UNREACHABLE_URL]);
         command.arg("--socket-reuse-port");
-        command
-            .arg("--data-dir")
-            .arg(data)
-            .stdout(Stdio::null())
-            .stderr(File::create(log).map_err(not_run)?);
+        command.arg("--data-dir").arg(data);
+        command.stdout(Stdio::null()).stderr(File::create(log).map_err(not_run)?);
 
         // A terminal's interrupt must not reach etcd before this process.
         let process = command.process_group(0).spawn().map_err(not_run)?;

@@ -9,11 +9,11 @@ use jiff::Timestamp;
 use super::base::read_description;
 use super::cursor::{Cursor, Wal, prefetch};
 use super::error::RecoveryError;
+use super::index::RaftIndex;
 use super::marks::{Unmarked, find_unmarked};
 use super::note::Note;
 use super::object::{Full, Part};
 use super::plan::Refusal;
-use super::prepared::mark_of;
 use super::replay::{Recovered, Recovery, parse_part};
 use super::runs::Period;
 use super::snapshot::Check;
@@ -48,17 +48,17 @@ impl Verified {
     ) -> Result<Self, RecoveryError> {
         let mut compared = Vec::new();
         let mut marks = BTreeMap::new();
-        let mut last = None;
-        for (place, full) in fulls.iter().enumerate() {
-            let before = compared.len();
-            let replayed =
-                replay(recovery, timeline, (full, fulls.get(place + 1)), &mut compared, &mut marks)
-                    .await?;
-            last = Some((replayed, timeline.reach(full).until, compared.len() > before));
+        let mut newest = None;
+        for (position, full) in fulls.iter().enumerate() {
+            let replayed = replay(recovery, timeline, full, fulls.get(position + 1)).await?;
+            compared.extend(&replayed.compared);
+            marks.extend(replayed.marks.iter().cloned());
+            newest = Some((replayed, timeline.reach(full).until));
         }
 
-        let (Replayed { recovered, lacks_v2 }, until, is_newest_compared) =
-            last.ok_or(Refusal::NoSnapshot(timeline.id))?;
+        let (newest, until) = newest.ok_or(Refusal::NoSnapshot(timeline.id))?;
+        let is_newest_compared = !newest.compared.is_empty();
+        let Replayed { recovered, lacks_v2, .. } = newest;
         let unmarked = find_unlisted(recovery.store, timeline, fulls, marks).await?;
         for gap in &unmarked {
             let name = Note::Unmarked(*gap).name(recovery.cluster);
@@ -71,47 +71,58 @@ impl Verified {
     }
 }
 
+/// The result of the replay from one snapshot.
 struct Replayed {
     recovered: Recovered,
+    /// The revisions at which the keys had the cluster's hash.
+    compared: Vec<i64>,
+    /// The parts that were read, each with its marks.
+    marks: Vec<(Part, Vec<Mark>)>,
     /// Whether the result lacks keys of the v2 API.
     lacks_v2: bool,
 }
 
-/// Replays the WAL from a snapshot up to the next snapshot, or to the end, and compares at each
-/// hash on the way.
+/// Restores a snapshot, and replays the WAL up to the next snapshot, or as far as it has no gap. On
+/// the way, compares the keys with each hash that the cluster has recorded.
 async fn replay(
     recovery: &Recovery<'_>,
     timeline: &Timeline,
-    (full, next): (&Full, Option<&Full>),
-    compared: &mut Vec<i64>,
-    marks: &mut BTreeMap<Part, Vec<Mark>>,
+    full: &Full,
+    next_full: Option<&Full>,
 ) -> Result<Replayed, RecoveryError> {
     let (base, description) = recovery.download_full(full).await?;
-    let mut last = timeline.reach(full).last;
+    let mut last_index: RaftIndex = timeline.reach(full).last;
     let mut checks: Vec<Check> =
         timeline.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
 
-    if let Some(next) = next.filter(|next| next.at_least <= last) {
-        last = last.min(next.at_most + 1);
-        checks.extend(read_description(recovery.store, recovery.cluster, next).await?.check);
+    // A snapshot's last entry has an index from `at_least` to `at_most`, or is the one that etcd
+    // was just applying. If the WAL gets there, it must lead to the next snapshot's hash.
+    if let Some(next_full) = next_full
+        && next_full.at_least <= last_index
+    {
+        last_index = last_index.min(next_full.at_most + 1);
+        checks.extend(read_description(recovery.store, recovery.cluster, next_full).await?.check);
     }
 
-    checks.retain(|check| check.index <= last || Some(*check) == description.check);
+    // The snapshot's own hash needs no WAL, even if it was taken after the last entry.
+    checks.retain(|check| check.index <= last_index || Some(*check) == description.check);
     checks.sort_by_key(|check| check.index);
-    let mut cursor =
-        Cursor::new(recovery, base, Wal::fetch(recovery.store, timeline, full, Some(last)));
+
+    let wal = Wal::fetch(recovery.store, timeline, full, Some(last_index));
+    let mut cursor = Cursor::new(recovery, base, wal);
+    let mut compared = Vec::new();
     for Check { index, hash } in checks {
-        cursor.advance_to(index.min(last)).await?;
+        cursor.advance_to(index.min(last_index)).await?;
         if cursor.compare(hash).await? {
             compared.push(hash.revision);
         }
     }
 
-    cursor.advance_to(last).await?;
-    marks.extend(cursor.read.iter().cloned());
+    cursor.advance_to(last_index).await?;
+    let marks = cursor.read.clone();
     let lacks_v2 = description.lacks_v2 || cursor.has_dropped_v2;
-    Ok(Replayed { recovered: cursor.finish().await?, lacks_v2 })
+    Ok(Replayed { recovered: cursor.finish().await?, compared, marks, lacks_v2 })
 }
 
 /// Reads the parts that the replay didn't need. Returns the times without marks that the listing
@@ -128,15 +139,14 @@ async fn find_unlisted(
 
     let mut fetched = prefetch(store, timeline, &rest);
     for part in rest {
-        read.insert(
-            part,
-            parse_part(timeline.directory(), &part, &fetched.next().await?)?.marks().collect(),
-        );
+        let content = parse_part(timeline.directory(), &part, &fetched.next().await?)?;
+        read.insert(part, content.marks().collect());
     }
 
     let mut marks: Vec<Mark> =
-        read.into_values().flatten().chain(fulls.iter().map(mark_of)).collect();
+        read.into_values().flatten().chain(fulls.iter().map(Full::mark)).collect();
     marks.sort_by_key(|mark| mark.time);
+    // A mark of a member that lags, or of a snapshot, can have a lower index than an earlier mark.
     let mut highest = 0;
     for mark in &mut marks {
         highest = mark.index.max(highest);

@@ -18,7 +18,7 @@ const ITEMS_TEMPLATE: &str =
 pub(super) fn show_progress(progress: Progress) {
     match progress {
         Progress::Snapshot(read, size) => show("reading the snapshot", BYTES_TEMPLATE, read, size),
-        Progress::Log(index, last) => show_items("replaying entries", index, last),
+        Progress::Log(index, last) => show_items("replaying entries", index.0, last.0),
     }
 }
 

@@ -128,7 +128,7 @@ fn split_parts(store: &Path) {
         let PartContent { header, records } = PartContent::read(&fs::read(&path).unwrap()).unwrap();
         fs::remove_file(&path).unwrap();
         let mut records = records.iter().peekable();
-        for index in part.first..=part.last {
+        for index in part.first.0..=part.last.0 {
             let mut plain = header.encode_length_delimited_to_vec();
             while let Some(record) = records.next_if(
                 |record| !matches!(&record.content, Some(Content::Entry(entry)) if entry.index > index),

@@ -370,7 +370,7 @@ fn hash_is_stored_after_its_entries() {
         walkdir::WalkDir::new(&store).into_iter().flatten().any(is_hash)
     });
     let has_entry =
-        |(_, object): &(_, Object)| matches!(object, Object::Part(_, part) if part.last >= index);
+        |(_, object): &(_, Object)| matches!(object, Object::Part(_, part) if part.last.0 >= index);
     assert!(objects(&store).iter().any(has_entry));
 }
 

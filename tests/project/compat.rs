@@ -14,7 +14,7 @@ mod tests {
     use etcd_warden::internal::agent::{
         MembershipState, Record as VolumeRecord, RecordFile, RecordState,
     };
-    use etcd_warden::internal::backup::{Check, Metadata, NoKey, Opener, PartContent};
+    use etcd_warden::internal::backup::{Check, Metadata, NoKey, Opener, PartContent, RaftIndex};
     use etcd_warden::internal::etcd_client::KeyHash;
     use etcd_warden::internal::member::{
         Alarm, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, Config, Endpoints,
@@ -215,7 +215,7 @@ mod tests {
             size: 20_480,
             sha256: text("5df6e0e2761359d30a8275058e299fcc0381534545f55cf43e41983f5d4c9456"),
             check: Some(Check {
-                index: 812,
+                index: RaftIndex(812),
                 hash: KeyHash { revision: 640, hash: 3_605_385_550, compacted: 600 },
             }),
             entry: None,

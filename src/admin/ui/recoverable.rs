@@ -7,6 +7,7 @@ use tokio::sync::Mutex;
 use super::PageError;
 use crate::backup::activity::{Counter, Steps};
 use crate::backup::catalog::Catalog;
+use crate::backup::index::RaftIndex;
 use crate::backup::plan::describe_losses;
 use crate::backup::store::Store;
 use crate::base::text::in_shell;
@@ -54,7 +55,7 @@ pub(super) struct Commands<'a> {
 
 impl Commands<'_> {
     /// Returns the commands for the state before a request.
-    fn before(self, index: u64, timeline: &str) -> Value {
+    fn before(self, index: RaftIndex, timeline: &str) -> Value {
         let store = self.store.iter().map(|word| in_shell(word)).collect::<Vec<_>>().join(" ");
         let restore = if self.is_etcd {
             format!("restore {store}")

@@ -148,7 +148,7 @@ pub(crate) async fn recover_backup(
     let cluster = prepared.timeline().map(|timeline| timeline.id.to_string());
     let time = outcome.time.from;
     let Recovered { index, revision, .. } = outcome.recovered;
-    tracing::info!(cluster, %time, index, revision, "the backup is recovered");
+    tracing::info!(cluster, %time, index = index.0, revision, "the backup is recovered");
     let cluster = cluster.map_or_default(|cluster| format!(" of cluster {cluster}"));
     Ok((outcome, format!("the backup{cluster} at {time:.0}")))
 }

@@ -12,15 +12,13 @@ use jiff::{SignedDuration, Timestamp};
 pub(crate) use self::refusal::Refusal;
 use super::catalog::Catalog;
 use super::druid::{self, Shortfall};
+use super::index::RaftIndex;
 use super::note::Note;
 use super::object::Full;
 use super::origin::digest_of_moment;
-use super::runs::Period;
-use super::runs::Reach;
+use super::runs::{Period, Reach};
 use super::timeline::Timeline;
-use crate::base::util::moment::Moment;
-use crate::base::util::moment::Target;
-use crate::base::util::moment::TimelineId;
+use crate::base::util::moment::{Moment, Target, TimelineId};
 use crate::base::util::time::shown;
 
 /// The names of snapshots have whole seconds.
@@ -142,11 +140,8 @@ pub(crate) fn check_first_use(
 
 /// Returns the newest backup that no timeline describes.
 pub(crate) fn newest_foreign(catalog: &Catalog) -> Option<druid::Snapshot> {
-    let names = catalog.foreign();
-    names
-        .iter()
-        .filter_map(|name| druid::Snapshot::parse(name))
-        .max_by_key(|snapshot| snapshot.taken)
+    let all = catalog.foreign().into_iter().filter_map(|name| druid::Snapshot::parse(&name));
+    all.max_by_key(|snapshot| snapshot.taken)
 }
 
 fn deltas(catalog: &Catalog) -> impl Iterator<Item = druid::Snapshot> {
@@ -207,7 +202,8 @@ fn check_number(
     let wanted = match moment.target {
         Target::Latest | Target::Time(_) => return Ok(()),
         Target::Before(index) => {
-            let has = |(first, last): (u64, u64)| first < index && index <= last.saturating_add(1);
+            let index = RaftIndex(index);
+            let has = |(first, last): (RaftIndex, RaftIndex)| first < index && index <= last + 1;
             choices.retain(|timeline| timeline.indices().is_some_and(has));
             format!("entry {index}")
         }
@@ -260,7 +256,10 @@ pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
 pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Full>, Refusal> {
     let fulls = &timeline.fulls;
     let Some(oldest) = fulls.first() else { return Err(Refusal::NoSnapshot(timeline.id)) };
-    let matching = |leads: &dyn Fn(&Full) -> bool| select_newest_first(fulls, leads);
+    let matching = |leads: &dyn Fn(&Full) -> bool| {
+        let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
+        (!found.is_empty()).then_some(found)
+    };
 
     match target {
         Target::Latest => {
@@ -283,12 +282,12 @@ pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Fu
             .ok_or_else(|| outside(time, timeline.periods()))
         }
         Target::Before(index) => {
-            let range = |full: &Full| (full.at_most + 1, timeline.reach(full).last + 1);
-            let contains_index = |(from, to)| (from..=to).contains(&index);
-            matching(&|full| contains_index(range(full))).ok_or_else(|| {
+            let index = RaftIndex(index);
+            let range = |full: &Full| full.at_most + 1..=timeline.reach(full).last + 1;
+            matching(&|full| range(full).contains(&index)).ok_or_else(|| {
                 let mut ranges: Vec<_> =
-                    fulls.iter().map(range).filter(|(from, to)| from <= to).collect();
-                ranges.dedup_by_key(|(_, to)| *to);
+                    fulls.iter().map(range).filter(|it| !it.is_empty()).collect();
+                ranges.dedup_by_key(|range| *range.end());
                 Refusal::Index { index, ranges }
             })
         }
@@ -298,14 +297,8 @@ pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Fu
     }
 }
 
-/// Returns the snapshots that meet a condition, the newest first, or `None` if no snapshot does.
-fn select_newest_first(fulls: &[Full], leads: &dyn Fn(&Full) -> bool) -> Option<Vec<Full>> {
-    let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
-    (!found.is_empty()).then_some(found)
-}
-
 /// Returns the last entry of a timeline, if a snapshot and the WAL lead to that entry.
-fn find_end(timeline: &Timeline) -> Result<u64, Refusal> {
+fn find_end(timeline: &Timeline) -> Result<RaftIndex, Refusal> {
     let reached = timeline.fulls.iter().map(|full| timeline.reach(full)).max();
     let Reach { last, until } = reached.ok_or(Refusal::NoSnapshot(timeline.id))?;
     if timeline.indices().is_some_and(|(_, highest)| highest > last) {

@@ -1,7 +1,10 @@
 //! Why a moment can't be recovered from what a store contains, and what to do instead.
 
+use std::ops::RangeInclusive;
+
 use jiff::Timestamp;
 
+use crate::backup::index::RaftIndex;
 use crate::backup::marks::Unmarked;
 use crate::backup::runs::Period;
 use crate::base::member::ClusterId;
@@ -49,14 +52,14 @@ pub(crate) enum Refusal {
         "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to \
          accept the loss of all later writes, recover with --before {missing}"
     )]
-    Gap { missing: u64, until: Timestamp },
+    Gap { missing: RaftIndex, until: Timestamp },
     /// The newest snapshot is behind the WAL.
     #[error(
         "{snapshot} is the newest snapshot, but has fewer entries than an earlier one: the cluster \
          was rewound, or its member had no quorum. Restore that file with etcdutl, or recover the \
          state of {until:.0} with --before {before}"
     )]
-    Behind { snapshot: String, until: Timestamp, before: u64 },
+    Behind { snapshot: String, until: Timestamp, before: RaftIndex },
     /// Nothing says which entries were applied at the time.
     #[error(
         "{time:.0} can't be recovered: the backup has no times from {from:.0} to {until:.0}, when \
@@ -68,7 +71,7 @@ pub(crate) enum Refusal {
     Unmarked { id: TimelineId, time: Timestamp, gap: Unmarked },
     /// No chain has the entry. `ranges` are the values that `--before` can have.
     #[error("the state before entry {index} can't be recovered. What can be: --before {}", show_ranges(.ranges))]
-    Index { index: u64, ranges: Vec<(u64, u64)> },
+    Index { index: RaftIndex, ranges: Vec<RangeInclusive<RaftIndex>> },
     /// The revision is older than every snapshot.
     #[error("revision {wanted} can't be recovered: the backup starts with revision {first}")]
     EarlyRevision { wanted: i64, first: i64 },
@@ -100,10 +103,10 @@ fn show_periods(periods: &[Period]) -> String {
     texts.collect::<Vec<_>>().join(", ")
 }
 
-fn show_ranges(ranges: &[(u64, u64)]) -> String {
-    let texts = ranges
-        .iter()
-        .map(|(from, to)| if from < to { format!("{from} to {to}") } else { to.to_string() });
+fn show_ranges(ranges: &[RangeInclusive<RaftIndex>]) -> String {
+    let bounds = ranges.iter().map(|range| (range.start(), range.end()));
+    let texts =
+        bounds.map(|(from, to)| if from < to { format!("{from} to {to}") } else { to.to_string() });
     texts.collect::<Vec<_>>().join(", ")
 }
 

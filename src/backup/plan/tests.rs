@@ -3,11 +3,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::backup::lineage::Parent;
 use crate::backup::marks::Unmarked;
-use crate::backup::note::Note;
-use crate::backup::object::Part;
-use crate::backup::testing::{at_second, full_at};
+use crate::backup::testing::{at_second, full_at, part_of};
 use crate::base::member::ClusterId;
-use crate::base::util::moment::TimelineId;
 use crate::long::by_depth;
 
 const FIRST: TimelineId = TimelineId { cluster: ClusterId(7 << 32), number: 1 };
@@ -30,12 +27,12 @@ fn recovered(index: u64, taken: i64) -> Vec<String> {
 }
 
 fn part(id: TimelineId, first: u64, last: u64, until: i64) -> Vec<String> {
-    vec![Part { first, last, until: at_second(until) }.name(id.directory())]
+    vec![part_of(first, last, until).name(id.directory())]
 }
 
 fn unmarked(from: i64, until: i64) -> Vec<String> {
-    let unmarked =
-        Unmarked { from: at_second(from), until: at_second(until), before: 20, after: 30 };
+    let [before, after] = [20, 30].map(RaftIndex);
+    let unmarked = Unmarked { from: at_second(from), until: at_second(until), before, after };
     vec![Note::Unmarked(unmarked).name(FIRST.directory())]
 }
 
@@ -57,7 +54,7 @@ fn keep(names: &mut Vec<Vec<String>>, id: TimelineId) {
 fn planned(names: &[Vec<String>], target: Target, cluster: Option<ClusterId>) -> Planned {
     match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }, false) {
         Ok(RecoveryPlan::Wal { timeline, fulls }) => {
-            Ok((Some(timeline.id), fulls.iter().map(|full| full.at_least).collect()))
+            Ok((Some(timeline.id), fulls.iter().map(|full| full.at_least.0).collect()))
         }
         Ok(RecoveryPlan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
         Err(refusal) => Err(refusal.to_string()),
@@ -267,7 +264,8 @@ fn named_moment_works_once() {
         check_first_use(&catalog, &catalog.timelines[0], moment)
     };
 
-    let parent = Note::Parent(Parent { replacement, index: 11, moment: digest_of_moment(used) });
+    let parent =
+        Note::Parent(Parent { replacement, index: RaftIndex(11), moment: digest_of_moment(used) });
     let refusal = Err(Refusal::Used { child: RECOVERED, until: at_second(300) });
     assert_eq!(check(parent, used), refusal);
     assert_eq!(check(parent, before(12, FIRST.selector())), refusal);
@@ -329,7 +327,7 @@ fn marks_of_a_time_are_sought_in_overlapping_parts() {
     let names = parts.into_iter().flat_map(|(first, last, until)| part(FIRST, first, last, until));
     let catalog = Catalog::of_names(names);
     let around = |time| -> Vec<u64> {
-        catalog.timelines[0].parts_around(at_second(time)).iter().map(|part| part.first).collect()
+        catalog.timelines[0].parts_around(at_second(time)).iter().map(|part| part.first.0).collect()
     };
     assert_eq!((around(250), around(350)), (vec![11, 51, 80], vec![51, 91]));
 }

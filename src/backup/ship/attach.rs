@@ -74,8 +74,8 @@ impl Session {
             (Choice::Resume(_), stored) => {
                 // Another snapshot would end in the same way, and load the member again and again.
                 if self.resumed_at.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
-                    let next = stored.map_or(1, |end| end.last.last + 1);
-                    return Err(FollowError::Gap { next, found: look.applied() }.into());
+                    let next = stored.map_or(1, |end| end.last.last.0 + 1);
+                    return Err(FollowError::Gap { next, found: look.applied().0 }.into());
                 }
                 tracing::warn!(
                     "the WAL in the store can't be continued, so a full snapshot is due"
@@ -163,7 +163,7 @@ impl Session {
         // listed entry.
         let look = link.observer.fresh().await;
         if link.check_member(&look)? != header {
-            return Err(FollowError::Replaced(look.applied()).into());
+            return Err(FollowError::Replaced(look.applied().0).into());
         }
 
         let mut connections = Vec::new();
@@ -181,7 +181,7 @@ impl Session {
         let origin = Origin::read(&link.backup.data, cluster);
         let set_aside = link.find_set_aside(&catalog, member.etcd);
         if link.read_member(member.id) != member {
-            return Err(FollowError::Replaced(look.applied()).into());
+            return Err(FollowError::Replaced(look.applied().0).into());
         }
 
         let previous = self.place.map(|place| Previous {

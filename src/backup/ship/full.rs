@@ -27,7 +27,7 @@ impl Link {
             && self.confirm_wal().await?
             && self.read_member(member.id) == member;
         if !is_same || self.observer.fresh().await.era != era {
-            return Err(FollowError::Replaced(taken.full.at_least).into());
+            return Err(FollowError::Replaced(taken.full.at_least.0).into());
         }
 
         let full = taken.describe(store, timeline.directory(), entry).await?;

@@ -5,6 +5,7 @@ use tokio::time::Instant;
 
 use super::observer::Look;
 use super::{Link, ShipError, UploadPlace};
+use crate::backup::index::RaftIndex;
 use crate::backup::note::Note;
 use crate::backup::snapshot::{self, Check, SnapshotError};
 
@@ -44,7 +45,7 @@ impl Hashes {
         &mut self,
         link: &Link,
         place: UploadPlace,
-        stored: u64,
+        stored: RaftIndex,
     ) -> Result<(), ShipError> {
         match self.task.try_join_next().transpose()? {
             Some(Ok(check)) if link.observer.fresh().await.era == place.era => {

@@ -33,6 +33,7 @@ use self::observer::Observer;
 use self::upload::Upload;
 use super::catalog::Catalog;
 use super::expiry::ExpiryError;
+use super::index::RaftIndex;
 use super::origin::MemberData;
 use super::readiness::{OtherBackups, Undecryptable};
 use super::retention::Retention;
@@ -160,13 +161,7 @@ pub(crate) enum ShipError {
     Expiry(#[from] ExpiryError),
     /// A certificate can't be read.
     #[error("can't read {path}: {cause}", path = .path.display())]
-    Certificate {
-        /// The file.
-        path: PathBuf,
-        /// The system's error.
-        cause: io::Error,
-    },
-    /// A full snapshot can't be taken.
+    Certificate { path: PathBuf, cause: io::Error },
     #[error("no full snapshot: {0}")]
     Snapshot(#[from] SnapshotError),
     /// The WAL can't be read.
@@ -193,21 +188,11 @@ pub(crate) enum ShipError {
          prefix of its own"
     )]
     Shared { store: String, cluster: ClusterId, head: TimelineId, silence: u64 },
-    /// The data directory belongs to another member.
     #[error(
         "{url} is member {answers}, but {data} holds the data of {holds}: give the endpoint and \
          the data directory of one member"
     )]
-    OtherMember {
-        /// The endpoint.
-        url: String,
-        /// The member that answers there.
-        answers: String,
-        /// The directory.
-        data: String,
-        /// The member whose data is in the directory.
-        holds: String,
-    },
+    OtherMember { url: String, answers: String, data: String, holds: String },
 }
 
 /// What a backup process keeps across interruptions.
@@ -221,7 +206,7 @@ pub(crate) struct Session {
     /// Whether this process has asked another member for a snapshot, to compare its WAL with.
     has_asked_for_proof: bool,
     /// The entry after which the member's WAL has a gap.
-    gap_after: Option<(TimelineId, u64)>,
+    gap_after: Option<(TimelineId, RaftIndex)>,
     /// When the last snapshot was taken because the store's WAL couldn't be continued.
     resumed_at: Option<Instant>,
     /// Whether the store or an earlier process has failed, and nothing was written since. The fault
@@ -278,7 +263,8 @@ impl Session {
         while let Some(start) = self.attach(&link, stop).await? {
             let store = link.store().location();
             let timeline = start.place.timeline;
-            tracing::info!(%store, cluster = %timeline, from = start.end.last.last + 1, "uploads the log");
+            let RaftIndex(from) = start.end.last.last + 1;
+            tracing::info!(%store, cluster = %timeline, from, "uploads the log");
             if !Upload::new(&link, self, start).follow(stop).await? {
                 break;
             }

@@ -12,6 +12,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::backup::index::RaftIndex;
 use crate::backup::marks::LATENCY;
 use crate::base::pb::backuppb::Mark;
 use crate::base::pb::etcdserverpb::{ResponseHeader, StatusResponse};
@@ -39,15 +40,15 @@ impl Look {
     }
 
     /// Returns the last entry that the member has applied, or 0 if the member doesn't answer.
-    pub(super) fn applied(&self) -> u64 {
-        self.status.as_ref().map_or(0, |status| status.raft_applied_index)
+    pub(super) fn applied(&self) -> RaftIndex {
+        self.status.as_ref().map_or_default(|status| RaftIndex(status.raft_applied_index))
     }
 
     /// Returns the last entry that the member has applied. Fails without a quorum, since the
     /// cluster may then have later entries.
-    pub(super) fn confirmed(&self) -> Result<u64, Fault> {
-        let applied = self.status.as_ref().map_err(Clone::clone)?.raft_applied_index;
-        self.quorum.clone().map(|()| applied)
+    pub(super) fn confirmed(&self) -> Result<RaftIndex, Fault> {
+        self.status.as_ref().map_err(Clone::clone)?;
+        self.quorum.clone().map(|()| self.applied())
     }
 
     pub(super) fn leads(&self) -> bool {
@@ -61,7 +62,7 @@ struct Marks {
     era: u64,
     cluster: u64,
     /// The last confirmed index.
-    index: u64,
+    index: RaftIndex,
     waiting: VecDeque<Mark>,
 }
 
@@ -72,7 +73,7 @@ impl Marks {
 
     /// Notes what a member has applied. The index of a cluster with a quorum only decreases if the
     /// cluster was rewound.
-    fn see(&mut self, cluster: u64, confirmed: Option<u64>) {
+    fn see(&mut self, cluster: u64, confirmed: Option<RaftIndex>) {
         if (self.cluster != 0 && self.cluster != cluster)
             || confirmed.is_some_and(|index| index < self.index)
         {
@@ -161,7 +162,7 @@ impl Handle {
         if look.status.is_ok() {
             marks.see(header.cluster_id, look.confirmed().ok());
         }
-        if let Ok(index) = look.confirmed()
+        if let Ok(RaftIndex(index)) = look.confirmed()
             && look.began.elapsed() <= LATENCY
         {
             marks.add(Mark { time, index, revision: header.revision });
@@ -193,10 +194,10 @@ impl Handle {
     }
 
     /// Returns the marks of an era that are later than a time and before an entry.
-    pub(super) fn marks_after(&self, era: u64, time: i64, next: u64) -> Vec<Mark> {
+    pub(super) fn marks_after(&self, era: u64, time: i64, next: RaftIndex) -> Vec<Mark> {
         let marks = self.marks();
         let later = marks.waiting.range(marks.waiting.partition_point(|mark| mark.time <= time)..);
-        later.take_while(|mark| marks.era == era && mark.index < next).copied().collect()
+        later.take_while(|mark| marks.era == era && mark.raft_index() < next).copied().collect()
     }
 
     /// Drops the marks up to a time, which the store has.
@@ -224,9 +225,9 @@ mod tests {
             (8, None, false),
         ] {
             let mut marks = Marks::default();
-            marks.see(7, Some(50));
+            marks.see(7, Some(RaftIndex(50)));
             marks.add(Mark { time: 1, index: 50, revision: 9 });
-            marks.see(cluster, confirmed);
+            marks.see(cluster, confirmed.map(RaftIndex));
             assert_eq!((marks.era, marks.waiting.len()), if is_kept { (0, 1) } else { (1, 0) });
         }
     }

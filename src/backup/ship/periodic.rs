@@ -13,6 +13,7 @@ use super::observer::Look;
 use super::snapshots::Snapshots;
 use super::{Link, ShipError, UploadPlace};
 use crate::backup::catalog::{Catalog, Listing};
+use crate::backup::index::RaftIndex;
 use crate::backup::note::Note;
 use crate::backup::store::Mounted;
 use crate::backup::timeline::Timeline;
@@ -46,7 +47,7 @@ pub(super) struct UploadProgress {
     /// Whether this member was the last to upload. The other members are its stand-ins.
     pub(super) is_working: bool,
     /// The last entry in the store.
-    pub(super) stored: u64,
+    pub(super) stored: RaftIndex,
 }
 
 pub(super) struct PeriodicWork {

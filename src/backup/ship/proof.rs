@@ -2,6 +2,7 @@
 //! that two histories are the same: `etcdutl snapshot restore` and `--force-new-cluster` keep the
 //! cluster's id.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use jiff::Timestamp;
@@ -15,16 +16,15 @@ use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
 use crate::backup::data_dir::follower::{Bookmark, FollowError, Follower};
 use crate::backup::error::RecoveryError;
+use crate::backup::index::RaftIndex;
 use crate::backup::object::{Full, Part};
 use crate::backup::plan::choose_fulls;
-use crate::backup::prepared::mark_of;
 use crate::backup::replay::read_part;
 use crate::backup::snapshot::Fingerprint;
 use crate::backup::store::StoreError;
 use crate::backup::timeline::Timeline;
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
-use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::walpb::Entry;
 use crate::base::util::moment::{Target, TimelineId};
 
@@ -68,18 +68,18 @@ pub(super) struct TimelineEnd {
 }
 
 impl TimelineEnd {
-    fn after_entry(index: u64, until: Timestamp) -> Self {
+    fn after_entry(index: RaftIndex, until: Timestamp) -> Self {
         let last = Part { first: index, last: index, until };
         Self { last, mark: Mark::default(), member: 0, last_snapshot_at: None }
     }
 
     pub(super) fn after(full: &Full) -> Self {
         let end = Self::after_entry(full.at_least, full.taken);
-        Self { mark: mark_of(full), last_snapshot_at: Some(full.taken), ..end }
+        Self { mark: full.mark(), last_snapshot_at: Some(full.taken), ..end }
     }
 
     fn after_part(last: Part, tail: &Tail) -> Self {
-        let index = last.first.saturating_sub(1);
+        let RaftIndex(index) = last.first - 1;
         let unknown = Mark { time: last.until.as_millisecond(), index, revision: 0 };
         let mark = tail.mark.unwrap_or(unknown);
         Self { last, mark, member: tail.member, last_snapshot_at: None }
@@ -149,7 +149,7 @@ impl Link {
         &self,
         timeline: &Timeline,
         look: &Look,
-        gap_after: Option<u64>,
+        gap_after: Option<RaftIndex>,
     ) -> Result<(Connection, TimelineEnd), ShipError> {
         let directory = timeline.directory();
         let stored = timeline.extent().index;
@@ -206,7 +206,7 @@ impl Link {
     ) -> Result<Option<Tail>, ShipError> {
         let mut tail = Tail::default();
         let with_entries =
-            parts.iter().rev().skip(1).filter(|part| part.first <= part.last).take(SEARCHED_PARTS);
+            parts.iter().rev().skip(1).filter(|part| part.has_entries()).take(SEARCHED_PARTS);
         for part in parts.last().into_iter().chain(with_entries) {
             let Some(content) = if_readable(read_part(self.store(), directory, part).await)? else {
                 return Ok(None);
@@ -217,9 +217,8 @@ impl Link {
                 tail.member = content.header.member;
             }
 
-            for record in content.records.iter().rev() {
-                let Some(Content::Entry(entry)) = &record.content else { continue };
-                if tail.entries.first().is_none_or(|later| entry.index + 1 == later.index) {
+            for entry in content.entries().rev() {
+                if tail.entries.first().is_none_or(|later| entry.raft_index() + 1 == later.index) {
                     tail.entries.insert(0, Fingerprint::from_entry(entry));
                     if is_request(entry) {
                         return Ok(Some(Tail { has_request: true, ..tail }));
@@ -235,13 +234,13 @@ impl Link {
     pub(super) async fn compare(
         &self,
         expected: &[Fingerprint],
-        applied: u64,
+        applied: RaftIndex,
     ) -> Result<Proof, ShipError> {
         let (Some(first), Some(last)) = (expected.first(), expected.last()) else {
             return Ok(Proof::Same);
         };
         let wal = self.backup.wal.clone();
-        let range = (first.index, last.index.min(applied));
+        let range = first.index..=last.index.min(applied);
         let found = match spawn_blocking(move || read_entries(&wal, range)).await? {
             Ok(found) => found,
             // A backup of only snapshots may be unable to read the WAL.
@@ -251,24 +250,20 @@ impl Link {
             Err(_) => return Ok(Proof::Unknown),
         };
 
-        if found
-            .iter()
-            .zip(expected)
-            .any(|(found, expected)| Fingerprint::from_entry(found) != *expected)
-        {
+        let mut pairs = found.iter().map(Fingerprint::from_entry).zip(expected);
+        if pairs.any(|(found, expected)| found != *expected) {
             return Ok(Proof::Differs);
         }
         Ok(if found.len() < expected.len() { Proof::Unknown } else { Proof::Same })
     }
 
     /// Returns the last request up to an entry, if the member's WAL has one.
-    pub(super) async fn last_request(&self, index: u64) -> Option<Fingerprint> {
+    pub(super) async fn last_request(&self, index: RaftIndex) -> Option<Fingerprint> {
         let wal = self.backup.wal.clone();
-        let read = spawn_blocking(move || {
-            match read_entries(&wal, (index.saturating_sub(SEARCHED_ENTRIES).max(1), index)) {
-                Err(FollowError::Gap { found, .. }) => read_entries(&wal, (found, index)),
-                read => read,
-            }
+        let first = (index - SEARCHED_ENTRIES).max(RaftIndex(1));
+        let read = spawn_blocking(move || match read_entries(&wal, first..=index) {
+            Err(FollowError::Gap { found, .. }) => read_entries(&wal, RaftIndex(found)..=index),
+            read => read,
         });
         let Ok(Ok(entries)) = read.await else { return None };
         entries.iter().rfind(|entry| is_request(entry)).map(Fingerprint::from_entry)
@@ -276,7 +271,8 @@ impl Link {
 }
 
 /// Reads a range of applied entries, as far as the member's WAL has the range.
-fn read_entries(wal: &Path, (first, last): (u64, u64)) -> Result<Vec<Entry>, FollowError> {
+fn read_entries(wal: &Path, range: RangeInclusive<RaftIndex>) -> Result<Vec<Entry>, FollowError> {
+    let (RaftIndex(first), RaftIndex(last)) = range.into_inner();
     let mut follower = Follower::in_directory(wal, first);
     let mut found = Vec::new();
     while follower.next() <= last {

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use tokio::time::Instant;
 
 use super::{FAULT_MAX, Link};
+use crate::backup::index::RaftIndex;
 use crate::backup::object::Full;
 use crate::base::member::{SnapshotRequest, TaskResult, format};
 use crate::base::text::{escaped, shortened};
@@ -17,7 +18,7 @@ struct Requested {
     seen: Instant,
     time: Timestamp,
     /// The cluster's last entry at that time. The snapshot must contain this entry.
-    index: u64,
+    index: RaftIndex,
 }
 
 /// The controller's pending request, if any.
@@ -71,7 +72,7 @@ impl Requests {
 
     /// Answers a request for a delta snapshot, if the store's last entry `stored` covers the
     /// request.
-    pub(super) fn wal_is_stored(&mut self, link: &Link, stored: u64) {
+    pub(super) fn wal_is_stored(&mut self, link: &Link, stored: RaftIndex) {
         if let Some(Requested { time, index, .. }) = self.0
             && self.wants_wal()
             && stored >= index

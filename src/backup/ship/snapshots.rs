@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::requests::Requests;
 use super::{BETWEEN_FULLS, Link, ShipError, UploadPlace};
+use crate::backup::index::RaftIndex;
 use crate::backup::note::Note;
 use crate::backup::object::Full;
 use crate::backup::plan::choose_fulls;
@@ -71,7 +72,7 @@ impl Snapshots {
     }
 
     /// Reads the controller's request. `stored` is the last entry in the store.
-    pub(super) async fn read_request(&mut self, stored: u64) {
+    pub(super) async fn read_request(&mut self, stored: RaftIndex) {
         self.requests.read(&self.link).await;
         self.requests.wal_is_stored(&self.link, stored);
     }

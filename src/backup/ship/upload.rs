@@ -15,14 +15,15 @@ use super::proof::{Proof, TimelineEnd};
 use super::{Link, Session, ShipError, UploadPlace};
 use crate::backup::data_dir::database;
 use crate::backup::data_dir::follower::{FollowError, Follower};
+use crate::backup::index::RaftIndex;
 use crate::backup::marks::find_unmarked;
 use crate::backup::note::Note;
 use crate::backup::object::{Object, Part};
-use crate::backup::part::{self, marks_of};
+use crate::backup::part;
 use crate::backup::pending::{PART, Pending};
 use crate::backup::request::{V2_WARNING, is_v2_write};
 use crate::backup::snapshot::now_in_seconds;
-use crate::base::pb::backuppb::{Header, Mark};
+use crate::base::pb::backuppb::{Header, Mark, Record};
 use crate::base::pb::walpb::Entry;
 use crate::base::util::time::next_second;
 
@@ -71,7 +72,8 @@ pub(super) struct Upload<'s> {
     pending: Pending,
     periodic: PeriodicWork,
     /// The last part that the store is known to contain, and when this member learned of the part.
-    last: (Part, Instant),
+    last_part: Part,
+    last_part_seen_at: Instant,
     /// The last mark in the store.
     mark: Mark,
     /// The last parts, if other members have uploaded these parts and the comparison is still due.
@@ -90,9 +92,10 @@ impl<'s> Upload<'s> {
         link.backup.state.send_modify(|state| state.is_working = is_working);
         Self {
             periodic: PeriodicWork::new(link, place, last_snapshot_at),
-            follower: Follower::in_directory(&link.backup.wal, last.last + 1),
+            follower: Follower::in_directory(&link.backup.wal, (last.last + 1).0),
             pending: Pending::new(last.last + 1, is_working, now),
-            last: (last, now),
+            last_part: last,
+            last_part_seen_at: now,
             foreign: Vec::new(),
             // A snapshot's time is rounded up, so earlier marks can be more exact.
             marked: mark.time - 1000,
@@ -119,7 +122,8 @@ impl<'s> Upload<'s> {
         self.periodic.snapshots.abort().await;
         match end {
             UploadEnd::Stop if stop.is_cancelled() => {
-                tracing::info!(until = %self.last.0.until, index = self.last.0.last, "everything is uploaded");
+                let Part { last, until, .. } = self.last_part;
+                tracing::info!(%until, index = last.0, "everything is uploaded");
                 self.note_end().await.map(|()| false)
             }
             UploadEnd::Stop => Ok(false),
@@ -159,7 +163,7 @@ impl<'s> Upload<'s> {
 
             let is_forced = self.session.store_failed || self.periodic.snapshots.wants_wal();
             self.upload(if is_forced { UploadTime::Now } else { UploadTime::IfDue }).await?;
-            let stored = self.pending.first().saturating_sub(1);
+            let stored = self.pending.first() - 1;
             let progress = UploadProgress { is_working: self.pending.is_working(), stored };
             match self.periodic.run(&look, progress).await {
                 Turn::Keep => {}
@@ -169,11 +173,8 @@ impl<'s> Upload<'s> {
             }
 
             if !self.session.store_failed {
-                let quorum = look
-                    .quorum
-                    .as_ref()
-                    .err()
-                    .map(|fault| format!("the member has no quorum: {fault}"));
+                let fault = look.quorum.as_ref().err();
+                let quorum = fault.map(|fault| format!("the member has no quorum: {fault}"));
                 self.link.report_fault(quorum.or_else(|| self.periodic.fault()));
             }
         }
@@ -181,8 +182,8 @@ impl<'s> Upload<'s> {
 
     /// Fails if the member has another history than the timeline.
     fn check(&self, look: &Look) -> Result<(), UploadEnd> {
-        let (last, known) = self.last;
-        let is_behind = look.began > known && look.confirmed().is_ok_and(|index| index < last.last);
+        let is_behind = look.began > self.last_part_seen_at
+            && look.confirmed().is_ok_and(|index| index < self.last_part.last);
         if look.era != self.place.era || is_behind { Err(UploadEnd::Detach) } else { Ok(()) }
     }
 
@@ -192,7 +193,7 @@ impl<'s> Upload<'s> {
         let backup = &self.link.backup;
         let late = CancellationToken::new();
         let deadline = Instant::now() + LAST_ENTRIES_TIMEOUT;
-        let mut applied = 0;
+        let mut applied = RaftIndex::default();
         while backup.period.is_some() && Instant::now() < deadline {
             // Once the member has exited, the WAL says which entries are committed.
             let is_last = !backup.ends_with_member || database::is_closed(&backup.data);
@@ -202,13 +203,13 @@ impl<'s> Upload<'s> {
             sleep(EXIT_POLL_INTERVAL).await;
             self.read_until(applied, &late).await?;
 
-            if is_last && self.follower.next() > applied {
+            if is_last && self.last_read() >= applied {
                 break;
             }
         }
 
-        if self.follower.next() <= applied {
-            return Err(FollowError::Gap { next: self.follower.next(), found: applied }.into());
+        if self.last_read() < applied {
+            return Err(self.missing_until(applied).into());
         }
         Ok(())
     }
@@ -217,7 +218,7 @@ impl<'s> Upload<'s> {
     /// way.
     async fn read_until(
         &mut self,
-        applied: u64,
+        applied: RaftIndex,
         stop: &CancellationToken,
     ) -> Result<(), UploadEnd> {
         if self.link.backup.period.is_none() {
@@ -228,13 +229,11 @@ impl<'s> Upload<'s> {
 
         loop {
             let has_entries = self.read(applied).await?;
-            let is_complete = self.follower.next() > applied;
+            let is_complete = self.last_read() >= applied;
             if has_entries || is_complete {
                 self.read = Instant::now();
             } else if self.read.elapsed() > MISSING_ENTRIES_TIMEOUT {
-                return Err(
-                    self.gap(&FollowError::Gap { next: self.follower.next(), found: applied })
-                );
+                return Err(self.gap(&self.missing_until(applied)));
             }
 
             if !has_entries || is_complete || stop.is_cancelled() {
@@ -245,11 +244,11 @@ impl<'s> Upload<'s> {
     }
 
     /// Returns the next entries of the WAL, about as many as fill one part.
-    async fn read_entries(&mut self, applied: u64) -> Result<Vec<Entry>, UploadEnd> {
+    async fn read_entries(&mut self, applied: RaftIndex) -> Result<Vec<Entry>, UploadEnd> {
         // The read runs in its own thread, since a disk may be slow.
         let mut follower =
             std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.backup.wal, 0));
-        let reading = spawn_blocking(move || (follower.entries(applied, PART), follower));
+        let reading = spawn_blocking(move || (follower.entries(applied.0, PART), follower));
         let (entries, follower) = reading.await?;
         self.follower = follower;
 
@@ -274,7 +273,7 @@ impl<'s> Upload<'s> {
 
     /// Adds the next entries to `pending`, with their marks in between. Returns whether there were
     /// entries.
-    async fn read(&mut self, applied: u64) -> Result<bool, UploadEnd> {
+    async fn read(&mut self, applied: RaftIndex) -> Result<bool, UploadEnd> {
         let entries = self.read_entries(applied).await?;
         if !self.session.has_seen_v2 && entries.iter().any(is_v2_write) {
             self.session.has_seen_v2 = true;
@@ -284,9 +283,8 @@ impl<'s> Upload<'s> {
         let mut entries = entries.into_iter().peekable();
         let has_entries = entries.peek().is_some();
         let now = Instant::now();
-        for mark in
-            self.link.observer.marks_after(self.place.era, self.marked, self.follower.next())
-        {
+        let next = RaftIndex(self.follower.next());
+        for mark in self.link.observer.marks_after(self.place.era, self.marked, next) {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
             self.pending.add(before.collect(), Some(mark), now);
             self.marked = mark.time;
@@ -296,9 +294,18 @@ impl<'s> Upload<'s> {
         Ok(has_entries)
     }
 
+    /// Returns the last entry that was read from the member's WAL.
+    fn last_read(&self) -> RaftIndex {
+        RaftIndex(self.follower.next()) - 1
+    }
+
+    fn missing_until(&self, applied: RaftIndex) -> FollowError {
+        FollowError::Gap { next: self.follower.next(), found: applied.0 }
+    }
+
     fn gap(&mut self, error: &FollowError) -> UploadEnd {
         tracing::warn!(%error, "the member's WAL has a gap");
-        self.session.gap_after = Some((self.place.timeline, self.pending.next().saturating_sub(1)));
+        self.session.gap_after = Some((self.place.timeline, self.pending.next() - 1));
         UploadEnd::Detach
     }
 
@@ -323,19 +330,18 @@ impl<'s> Upload<'s> {
     fn is_due(&self, when: UploadTime, period: Duration) -> bool {
         match when {
             UploadTime::Now => self.pending.records().next().is_some(),
-            UploadTime::IfDue => {
-                self.pending.due(period, /* is_end */ false, Instant::now()).is_some()
-            }
+            UploadTime::IfDue => self.pending.is_due(period, Instant::now()),
         }
     }
 
     /// Uploads one part, which ends before the entry `ahead`.
-    async fn upload_before(&mut self, ahead: u64) -> Result<(), UploadEnd> {
+    async fn upload_before(&mut self, ahead: RaftIndex) -> Result<(), UploadEnd> {
         self.compare_foreign().await?;
         let store = self.link.store();
         let timeline = self.place.timeline;
-        let (earlier, later): (Vec<Mark>, Vec<Mark>) = marks_of(self.pending.records_before(ahead))
-            .partition(|mark| mark.time <= self.mark.time);
+        let marks = self.pending.records_before(ahead).filter_map(Record::mark);
+        let (earlier, later): (Vec<Mark>, Vec<Mark>) =
+            marks.partition(|mark| mark.time <= self.mark.time);
 
         // A snapshot's time is rounded up, so an earlier mark can have more entries than the
         // snapshot.
@@ -352,12 +358,9 @@ impl<'s> Upload<'s> {
             known_from = Some(next_second(gap.until));
         }
 
-        let (part, bytes) = part::write(
-            &self.header,
-            self.pending.first(),
-            self.last.0.until,
-            self.pending.records_before(ahead),
-        )?;
+        let records = self.pending.records_before(ahead);
+        let since = self.last_part.until;
+        let (part, bytes) = part::write(&self.header, self.pending.first(), since, records)?;
 
         store.create(&part.name(timeline.directory()), bytes).await?;
         self.pending.uploaded(&part, Instant::now());
@@ -367,15 +370,12 @@ impl<'s> Upload<'s> {
     }
 
     /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or
-    /// `u64::MAX` without a gap. This member only fills the gap, and continues the later parts like
-    /// any other member's parts, with proof.
-    async fn skip_what_is_stored(&mut self) -> Result<u64, UploadEnd> {
+    /// the highest index without a gap. This member only fills the gap, and continues the later
+    /// parts like any other member's parts, with proof.
+    async fn skip_what_is_stored(&mut self) -> Result<RaftIndex, UploadEnd> {
         let directory = self.place.timeline.directory();
-        let found = self
-            .link
-            .store()
-            .list_after(&Part::directory(directory), &self.last.0.name(directory))
-            .await?;
+        let last = self.last_part.name(directory);
+        let found = self.link.store().list_after(&Part::directory(directory), &last).await?;
         let parts = found.into_iter().filter_map(|listed| match listed.object {
             Object::Part(_, part) => Some(part),
             _ => None,
@@ -384,35 +384,30 @@ impl<'s> Upload<'s> {
         let mut parts: Vec<Part> = parts.collect();
         parts.sort_unstable();
         for part in parts {
-            let (last, _) = self.last;
+            let last = self.last_part;
             if part.first > last.last + 1 {
                 return Ok(part.first);
             }
 
             if (part.last, part.until) > (last.last, last.until) {
                 self.pending.found(&part, Instant::now());
-                self.foreign.retain(|earlier| earlier.first <= earlier.last);
+                self.foreign.retain(Part::has_entries);
                 self.foreign.drain(..self.foreign.len().saturating_sub(FOREIGN_PARTS_MAX));
                 self.foreign.push(part);
                 self.reached(part, None);
             }
         }
 
-        Ok(u64::MAX)
+        Ok(RaftIndex::MAX)
     }
 
     /// Checks that the parts of other members have this member's history, before this member
     /// continues these parts.
     async fn compare_foreign(&mut self) -> Result<(), UploadEnd> {
         let Some(&last) = self.foreign.last() else { return Ok(()) };
-        let tail = self
-            .link
-            .read_tail(self.place.timeline.directory(), &self.foreign)
-            .await?
-            .ok_or(UploadEnd::Detach)?;
-        if self.link.compare(&tail.entries, self.follower.next().saturating_sub(1)).await?
-            != Proof::Same
-        {
+        let tail = self.link.read_tail(self.place.timeline.directory(), &self.foreign).await?;
+        let tail = tail.ok_or(UploadEnd::Detach)?;
+        if self.link.compare(&tail.entries, self.last_read()).await? != Proof::Same {
             return Err(UploadEnd::Detach);
         }
 
@@ -424,7 +419,8 @@ impl<'s> Upload<'s> {
     /// Reports that the store has a part. `from` is the end of a time for which the part has no
     /// marks.
     fn reached(&mut self, part: Part, from: Option<Timestamp>) {
-        self.last = (part, Instant::now());
+        self.last_part = part;
+        self.last_part_seen_at = Instant::now();
         self.session.store_failed = false;
         self.periodic.snapshots.wal_is_stored(part.until);
         self.link.observer.forget_until(part.until);

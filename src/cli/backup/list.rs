@@ -234,6 +234,7 @@ mod tests {
     use jiff::Timestamp;
 
     use super::*;
+    use crate::backup::index::RaftIndex;
     use crate::backup::note::Note;
     use crate::backup::object::{Full, Part};
     use crate::base::member::ClusterId;
@@ -242,19 +243,14 @@ mod tests {
     fn periods_and_snapshots_are_listed() {
         let id = ClusterId(0xcdf8);
         let at = |second: i64| Timestamp::from_second(1_766_224_000 + second).unwrap();
-        let full = |index, second| Full {
-            at_least: index,
-            at_most: index,
-            revision: 7,
-            taken: at(second),
-        };
+        let full = |index, second| Full::at(RaftIndex(index), 7, at(second));
         let mut names: Vec<String> = [full(1, 0), full(90, 9000)]
             .iter()
             .flat_map(|full| [full.name(id), full.snapshot_name()])
             .collect();
 
         names.push(full(40, 3000).name(id));
-        names.push(Part { first: 2, last: 50, until: at(3600) }.name(id));
+        names.push(Part { first: RaftIndex(2), last: RaftIndex(50), until: at(3600) }.name(id));
         names.push(Note::Verified { until: at(3600), at: at(4000) }.name(id));
         let expected = "\
 Cluster cdf8. Times are UTC.

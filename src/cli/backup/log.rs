@@ -11,6 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::{StoreArgs, TimelineArgs, failed, shown, shown_timeline, time, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::error::RecoveryError;
+use crate::backup::index::RaftIndex;
 use crate::backup::object::Part;
 use crate::backup::plan::Refusal;
 use crate::backup::runs::Period;
@@ -160,7 +161,7 @@ fn warn_of_unreadable(part: &Part, error: &RecoveryError) {
 }
 
 /// Describes the requests of a timeline. Writing to a string can't fail.
-fn describe_requests(id: &str, found: BTreeMap<u64, Applied>) -> String {
+fn describe_requests(id: &str, found: BTreeMap<RaftIndex, Applied>) -> String {
     let mut text = format!("Cluster {id}\n\nINDEX      TIME (UTC)           REQUEST\n");
     let mut explained = None;
     for (index, Applied { period, request }) in found {
