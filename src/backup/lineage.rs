@@ -63,9 +63,12 @@ impl Timeline {
         }
     }
 
-    /// Returns the replacement of all that the timeline has now.
+    /// Returns the replacement of all that the timeline has now. Whatever the clock says, the
+    /// timeline expires no earlier than those that it replaces, which would be heads again.
     pub(crate) fn replacement(&self, now: Timestamp) -> Replacement {
-        Replacement { directory: self.directory(), extent: self.extent(), at: now }
+        let earlier = self.notes.iter().filter_map(Note::replacement);
+        let at = earlier.flat_map(|it| [it.at, it.extent.time]).fold(now, Timestamp::max);
+        Replacement { directory: self.directory(), extent: self.extent(), at }
     }
 
     pub(crate) fn parent(&self) -> Option<Parent> {

@@ -99,8 +99,11 @@ impl Uploader {
     /// Whether the store has no backups of this member, nor of a cluster that it has replaced in
     /// place.
     pub(crate) fn is_newcomer(&self, catalog: &Catalog) -> bool {
-        !catalog.select(None).iter().any(|timeline| timeline.has_member(self.member))
-            && self.find_predecessors(catalog).is_empty()
+        !self.has_backups(catalog) && self.find_predecessors(catalog).is_empty()
+    }
+
+    fn has_backups(&self, catalog: &Catalog) -> bool {
+        catalog.select(None).iter().any(|timeline| timeline.has_member(self.member))
     }
 
     /// Returns the notes that the chosen timeline lacks.
@@ -115,8 +118,8 @@ impl Uploader {
             notes.extend(self.find_parent(catalog, now).map(Note::Parent));
         }
 
-        let mut replaced = self.find_newly_replaced(catalog);
-        replaced.extend(self.find_continued(catalog, id));
+        let mut replaced = self.find_continued(catalog, id);
+        replaced.extend(self.find_newly_replaced(catalog));
         notes.extend(replaced.iter().map(|timeline| Note::Replaces(timeline.replacement(now))));
 
         notes.retain(|note| own.is_none_or(|own| !own.notes.contains(note)));
@@ -141,7 +144,7 @@ impl Uploader {
             DataSource::Druid => return None,
         };
 
-        let replacement = Replacement { directory: parent.directory(), extent, at: now };
+        let replacement = Replacement { extent, ..parent.replacement(now) };
         Some(Parent { replacement, index: *index, moment })
     }
 
@@ -153,14 +156,17 @@ impl Uploader {
     }
 
     /// Returns the timelines whose data this member had until a restore took its place. Their
-    /// clusters ran on during the restore, and the person gave those writes up.
+    /// clusters ran on during the restore, and the person gave those writes up. The latest one comes
+    /// last.
     fn find_predecessors<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
         let timelines = catalog.select(None);
         let last_with = |data: &MemberData| {
             let having = timelines.iter().filter(|timeline| timeline.has_member(*data));
             having.max_by_key(|timeline| timeline.id.number).copied()
         };
-        let mut found: Vec<&Timeline> = self.set_aside.iter().filter_map(last_with).collect();
+        let mut set_aside = self.set_aside.clone();
+        set_aside.sort_by_key(|data| data.created);
+        let mut found: Vec<&Timeline> = set_aside.iter().filter_map(last_with).collect();
 
         // Outside a pod, a person swaps the directories while the backup runs.
         if let Some(Previous { timeline, .. }) = self.previous
@@ -172,19 +178,18 @@ impl Uploader {
         found
     }
 
-    /// Returns the predecessors whose replacement isn't noted yet. It is noted once, so that a
-    /// predecessor that has returned stays a head.
-    fn find_newly_replaced<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
-        let mut predecessors = self.find_predecessors(catalog);
+    /// Returns the latest predecessor, unless its replacement is noted. That is done once, at the
+    /// member's first upload, so that a predecessor that has returned stays a head, also in a new
+    /// timeline.
+    fn find_newly_replaced<'c>(&self, catalog: &'c Catalog) -> Option<&'c Timeline> {
+        let latest = self.find_predecessors(catalog).pop()?;
         let own = catalog.timelines.iter().filter(|timeline| timeline.id.cluster == self.cluster);
-        let family = catalog.with_ancestors(own.chain(predecessors.clone()).collect());
+        let family = catalog.with_ancestors(own.collect());
 
-        for note in family.iter().flat_map(|timeline| &timeline.notes) {
-            if let Note::Replaces(noted) = note {
-                predecessors.retain(|predecessor| predecessor.directory() != noted.directory);
-            }
-        }
-        predecessors
+        let mut notes = family.iter().flat_map(|timeline| &timeline.notes);
+        let is_noted = notes
+            .any(|note| matches!(note, Note::Replaces(it) if it.directory == latest.directory()));
+        (!is_noted && !self.has_backups(catalog)).then_some(latest)
     }
 
     /// Returns the other heads that the member's WAL continues. A member that had no proof has then
