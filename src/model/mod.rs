@@ -16,6 +16,7 @@
 //! | `changes`, `obstacles`, `incidents`, `person` | what happens to a cluster, and what a user does |
 //! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
 //! | `truth`, `harm` | what each statement in a status claims, and what no edit may cost |
+//! | `store` | a model of its own: which backup a restore uses, who uploads, and what expires |
 //! | the others | etcd, Kubernetes and other programs, with the promises about them |
 //!
 //! `cargo test` tries a few cases of each search. These commands try more:
@@ -62,6 +63,7 @@ mod security;
 mod snapshots;
 mod source;
 mod source_owner;
+mod store;
 mod succession;
 mod surroundings;
 mod truth;

@@ -1,0 +1,145 @@
+//! The promises. The judge knows what each cluster has backed up, and what a person has chosen. It
+//! reads no note and no name: a directory is only the label by which a person picks a backup.
+
+use std::collections::BTreeMap;
+
+use super::cluster::{Cluster, Data};
+use super::step::Who;
+use crate::base::member::ClusterId;
+
+/// What a person expects of a backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// A default restore returns this data or refuses, and the data never expires.
+    Owed,
+    /// A person has replaced it in a way that leaves no proof, so a restore may ask about it.
+    Dispensable,
+    /// A person has chosen other data. A default restore neither returns it nor asks about it.
+    GivenUp,
+}
+
+/// The newest data that one cluster has uploaded to one directory.
+struct Backup {
+    who: Who,
+    etcd: u64,
+    directory: ClusterId,
+    data: Data,
+    standing: Standing,
+    /// The true time of the last upload, or of the last `backup keep`.
+    changed_at: i64,
+}
+
+/// What a person has chosen for a new cluster. It counts once that cluster has a backup.
+#[derive(Default)]
+struct Succession {
+    /// The restored directory and the time of the restore. Later uploads there aren't given up.
+    restored: Option<(ClusterId, i64)>,
+    /// The clusters whose place it takes, and what becomes of their backups.
+    in_place: Vec<(Who, Standing)>,
+}
+
+#[derive(Default)]
+pub(super) struct Judge {
+    backups: Vec<Backup>,
+    successions: BTreeMap<Who, Succession>,
+    /// Whether a directory was deleted by hand since the last `backup keep`.
+    is_damaged: bool,
+    pub(super) has_seen_wrong_clock: bool,
+}
+
+impl Judge {
+    pub(super) fn record_restore(&mut self, new: Who, directory: ClusterId, now: i64) {
+        self.successions.entry(new).or_default().restored = Some((directory, now));
+    }
+
+    pub(super) fn record_replacement(&mut self, new: Who, former: Who, standing: Standing) {
+        let mut in_place = self.successions.remove(&former).unwrap_or_default().in_place;
+        if standing == Standing::Dispensable {
+            in_place.iter_mut().for_each(|(_, earlier)| *earlier = standing);
+        }
+        in_place.push((former, standing));
+        self.successions.entry(new).or_default().in_place = in_place;
+    }
+
+    /// Whether a cluster's replacement has no backup yet.
+    pub(super) fn is_being_replaced(&self, who: Who) -> bool {
+        self.successions.values().flat_map(|it| &it.in_place).any(|(former, _)| *former == who)
+    }
+
+    pub(super) fn record_upload(&mut self, cluster: &Cluster, directory: ClusterId, now: i64) {
+        let Cluster { who, etcd, .. } = *cluster;
+        let Succession { restored, in_place } = self.successions.remove(&who).unwrap_or_default();
+
+        self.backups.retain(|backup| (backup.who, backup.directory) != (who, directory));
+        for backup in &mut self.backups {
+            let is_original = etcd != 0 && backup.etcd != 0 && backup.etcd != etcd;
+            let is_source = restored.is_some_and(|(directory, restored_at)| {
+                backup.directory == directory && backup.changed_at < restored_at
+            });
+            let replaced = in_place.iter().find(|(former, _)| *former == backup.who);
+
+            backup.standing = match (backup.standing, replaced) {
+                _ if is_source && !is_original => Standing::GivenUp,
+                (Standing::Owed, Some((_, standing))) => *standing,
+                (Standing::Owed, None) if backup.who == who => Standing::Dispensable,
+                (standing, _) => standing,
+            };
+        }
+
+        let data = cluster.data.clone();
+        let standing = Standing::Owed;
+        self.backups.push(Backup { who, etcd, directory, data, standing, changed_at: now });
+    }
+
+    pub(super) fn record_keep(&mut self, directory: ClusterId, now: i64) {
+        self.is_damaged = false;
+        self.backups.iter_mut().for_each(|backup| backup.standing = Standing::GivenUp);
+        if let Some(kept) = self.backups.iter_mut().rfind(|backup| backup.directory == directory) {
+            kept.standing = Standing::Owed;
+            kept.changed_at = now;
+        }
+    }
+
+    /// Gives a directory's data up. Its last snapshot stays in the store, and shows that earlier
+    /// backups are outdated, unless a clock was wrong.
+    pub(super) fn record_deletion(&mut self, directory: ClusterId, last_snapshot_at: i64) {
+        self.is_damaged = true;
+        self.backups.retain(|backup| backup.directory != directory);
+        for backup in self.backups.iter_mut().filter(|it| it.standing == Standing::GivenUp) {
+            if self.has_seen_wrong_clock || backup.changed_at > last_snapshot_at {
+                backup.standing = Standing::Dispensable;
+            }
+        }
+    }
+
+    /// Returns the backups that must stay recoverable.
+    pub(super) fn owed(&self) -> impl Iterator<Item = (Who, ClusterId, &Data)> {
+        let owed = self.backups.iter().filter(|backup| backup.standing == Standing::Owed);
+        owed.map(|backup| (backup.who, backup.directory, &backup.data))
+    }
+
+    /// Judges data that was restored although nobody has chosen it. `is_described` is false for a
+    /// snapshot of a deleted directory.
+    pub(super) fn check_data(&self, data: &Data, is_described: bool) -> Result<(), String> {
+        if let Some((who, ..)) = self.owed().find(|(.., owed)| *owed != data) {
+            return Err(format!("wrong data: a restore returns other data than {who}'s"));
+        }
+
+        let mut wanted = self.backups.iter().filter(|it| it.standing != Standing::GivenUp);
+        if is_described && !wanted.any(|backup| backup.data == *data) {
+            return Err("wrong data: a restore returns data that was given up".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Judges the refusal of a default restore.
+    pub(super) fn check_refusal(&self, refusal: &str) -> Result<(), String> {
+        let wanted = self.backups.iter().filter(|it| it.standing != Standing::GivenUp);
+        match wanted.collect::<Vec<_>>()[..] {
+            [only] if only.standing == Standing::Owed && !self.is_damaged => {
+                Err(format!("needless refusal: only {}'s data is wanted, but {refusal}", only.who))
+            }
+            _ => Ok(()),
+        }
+    }
+}
