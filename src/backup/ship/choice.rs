@@ -156,8 +156,7 @@ impl Uploader {
     }
 
     /// Returns the timelines whose data this member had until a restore took its place. Their
-    /// clusters ran on during the restore, and the person gave those writes up. The latest one comes
-    /// last.
+    /// clusters ran on during the restore, and the person gave those writes up. The latest is last.
     fn find_predecessors<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
         let timelines = catalog.select(None);
         let last_with = |data: &MemberData| {

@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::cluster::{Cluster, DataDirectory};
 use crate::backup::catalog::Catalog;
+use crate::backup::index::RaftIndex;
 use crate::backup::note::Note;
 use crate::backup::object::{Full, Part};
 use crate::backup::origin::{DataSource, MemberData, Origin, digest_of_moment};
@@ -36,12 +37,13 @@ pub(super) fn name_snapshot(
     revision: i64,
     taken: i64,
 ) -> [String; 2] {
+    let index = RaftIndex(index);
     let full = Full { at_least: index, at_most: index, revision, taken: at(taken) };
     [full.snapshot_name(), full.name(directory)]
 }
 
 pub(super) fn name_part(directory: ClusterId, first: u64, last: u64, until: i64) -> String {
-    Part { first, last, until: at(until) }.name(directory)
+    Part { first: RaftIndex(first), last: RaftIndex(last), until: at(until) }.name(directory)
 }
 
 pub(super) fn name_end(directory: ClusterId, clock: i64) -> String {
@@ -71,7 +73,7 @@ pub(super) struct RestoredFrom(Origin);
 
 impl Plan {
     pub(super) fn into_origin(self, cluster: ClusterId, index: u64) -> RestoredFrom {
-        RestoredFrom(Origin { cluster, source: self.source, index })
+        RestoredFrom(Origin { cluster, source: self.source, index: RaftIndex(index) })
     }
 }
 
@@ -158,7 +160,7 @@ impl Listing {
             parts.sort_by_key(|part| (part.last, part.until));
             Some(Stored {
                 timeline: TimelineId::for_directory(cluster, directory)?,
-                last_index: timeline.extent().index,
+                last_index: timeline.extent().index.0,
                 description: timeline.fulls.last().map(|full| full.name(directory)),
                 parts: parts.iter().map(|part| part.name(directory)).collect(),
             })
