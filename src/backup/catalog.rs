@@ -84,12 +84,16 @@ impl Catalog {
     pub(crate) fn select(&self, id: Option<ClusterId>) -> Vec<&Timeline> {
         let all = || self.timelines.iter().filter(|timeline| timeline.has_backups());
         let Some(id) = id else { return all().collect() };
-        match all().find(|timeline| timeline.id.selector() == id) {
-            Some(timeline) => vec![timeline],
-            None => all()
-                .filter(|timeline| TimelineId::for_directory(id, timeline.directory()).is_some())
-                .collect(),
+        if let Some(timeline) = all().find(|timeline| timeline.id.selector() == id) {
+            return vec![timeline];
         }
+
+        // A later timeline that has lost its note looks like the first one of another cluster.
+        let is_of_cluster = |timeline: &&Timeline| match timeline.id.number {
+            1 => TimelineId::for_directory(id, timeline.directory()).is_some(),
+            _ => timeline.id.cluster == id,
+        };
+        all().filter(is_of_cluster).collect()
     }
 
     /// Returns the timeline in a directory.

@@ -40,6 +40,13 @@ pub struct Replacement {
     pub(crate) at: Timestamp,
 }
 
+impl Replacement {
+    /// Whether this replaces a timeline as it is now.
+    pub(crate) fn applies_to(&self, timeline: &Timeline) -> bool {
+        self.directory == timeline.directory() && !timeline.extent().exceeds(self.extent)
+    }
+}
+
 /// The timeline that another timeline's first data came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parent {
@@ -81,10 +88,7 @@ impl Timeline {
     /// Returns when this timeline has replaced another one, unless that one has grown since.
     pub(crate) fn replaced(&self, other: &Self) -> Option<Timestamp> {
         let all = self.notes.iter().filter_map(Note::replacement);
-        all.filter(|replacement| replacement.directory == other.directory())
-            .filter(|replacement| !other.extent().exceeds(replacement.extent))
-            .map(|replacement| replacement.at)
-            .min()
+        all.filter(|replacement| replacement.applies_to(other)).map(|it| it.at).min()
     }
 
     /// Whether a note of this timeline names another one, even if that one has grown since.
@@ -95,13 +99,16 @@ impl Timeline {
 }
 
 impl Catalog {
-    /// Returns the timelines that replace a timeline. A successor counts once it has a backup, and
-    /// also after its backups have expired.
+    /// Whether a timeline has backups, or had some before they expired.
+    pub(super) fn had_backups(&self, timeline: &Timeline) -> bool {
+        timeline.has_backups() || self.timelines.iter().any(|later| later.names(timeline))
+    }
+
+    /// Returns the timelines that replace a timeline. A successor counts once it has a backup.
     pub(crate) fn successors<'c>(&'c self, of: &Timeline) -> impl Iterator<Item = &'c Timeline> {
-        let had_backups = |timeline: &&Timeline| {
-            timeline.has_backups() || self.timelines.iter().any(|later| later.names(timeline))
-        };
-        self.timelines.iter().filter(|later| later.replaced(of).is_some()).filter(had_backups)
+        self.timelines
+            .iter()
+            .filter(|later| later.replaced(of).is_some() && self.had_backups(later))
     }
 
     /// Returns since when a timeline is replaced, or `None` for a head.

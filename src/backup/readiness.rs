@@ -43,8 +43,8 @@ impl OtherBackups {
         match self {
             Self::Head(other, until) => format!(
                 "the store also has backups of cluster {other}, until {until:.0}, so a restore \
-                 asks which to use. To return to that data, restore with {}. To go on with this \
-                 cluster's, stop the other backup and run {keep}",
+                 asks which to use. If that data is right, restore with {}. If this \
+                 cluster's is, stop the other backup and run {keep}",
                 other.flags()
             ),
             Self::Foreign => format!(

@@ -135,7 +135,8 @@ impl Retention {
                 // Either of the two clusters may have had a clock that was behind.
                 let age = now.duration_since(replaced_at.max(other.extent().time));
                 objects.extend(if age > REPLACED_RETENTION.max(self.log) {
-                    to_objects(other, &other.parts, other.described(), &other.notes)
+                    let notes = other.notes.iter().filter(|note| !marks_moment(catalog, note));
+                    to_objects(other, &other.parts, other.described(), notes)
                 } else {
                     self.expired(other, now)
                 });
@@ -146,6 +147,13 @@ impl Retention {
         let snapshots = snapshots.filter(|name| !is_still_described(catalog, &objects, name));
         objects.iter().map(Object::name).chain(snapshots).collect()
     }
+}
+
+/// Whether a note keeps a manifest from restoring a moment again that is still in the store.
+fn marks_moment(catalog: &Catalog, note: &Note) -> bool {
+    let Note::Parent(parent) = note else { return false };
+    parent.moment != 0
+        && catalog.find(parent.replacement.directory).is_some_and(Timeline::has_backups)
 }
 
 /// Whether a note says nothing any more, although its timeline stays.

@@ -61,7 +61,12 @@ impl Timeline {
         });
         let id = noted.unwrap_or(TimelineId { cluster: directory, number: 1 });
 
-        fulls.sort_by_key(|full| (full.taken, full.at_most));
+        // A clock can go back. But only a timeline with members is proved to be one history.
+        if notes.iter().any(|note| matches!(note, Note::Member(_))) {
+            fulls.sort_by_key(|full| (full.at_most, full.taken));
+        } else {
+            fulls.sort_by_key(|full| (full.taken, full.at_most));
+        }
         let mut reached = RaftIndex::default();
         let (fulls, unusable) = fulls.into_iter().partition(|full| {
             // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound

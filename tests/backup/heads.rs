@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,10 +14,10 @@ use super::cluster::Cluster;
 use super::druid::etcdctl;
 use super::exact::start_backup;
 use super::files::get;
-use super::program::{Backup, count_fulls, fail, objects, run, succeed, until};
+use super::program::{Backup, SOON, count_fulls, fail, objects, run, succeed, until};
 use super::undo::{Pairs, contents, put, upload};
 
-const SEVERAL_HEADS: &str = "several timelines that none replaces";
+const SEVERAL_HEADS: &str = "competing timelines";
 
 /// Starts another cluster with the newest state of a store.
 fn restore(minor: &str, store: &str) -> Cluster {
@@ -151,7 +152,9 @@ fn three_disasters_in_a_row_need_no_command() {
         let _killed = start_backup(&cluster, &text, &[]);
         expected = write_and_upload(&cluster, &store, value);
     }
-    assert_eq!(restored(&first, &text, &[]), expected);
+    let link = first.directory().join("link");
+    std::os::unix::fs::symlink(&store, &link).unwrap();
+    assert_eq!(restored(&first, link.to_str().unwrap(), &[]), expected);
     assert_eq!(succeed(&first, &["list", &text]).matches("Restored from cluster").count(), 3);
 }
 
@@ -281,6 +284,40 @@ fn backup_of_only_snapshots_knows_its_own_timeline() {
     (0..20).for_each(|_| drop(write(&cluster, "empty")));
     start_backup(&cluster, &text, &["--period", "0s"]).stop();
     assert_asks(&cluster, &text, &[(&owner, 1), (&owner, 2)]);
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn successor_is_backed_up_next_to_a_stranger() {
+    let production = Cluster::start("3.6", 1);
+    let (_, text) = store_in(&production);
+    start_backup(&production, &text, &[]).stop();
+    let successor = restore("3.6", &text);
+    let stranger = Cluster::start("3.6", 1);
+    let _of_stranger = start_backup(&stranger, &text, &[]);
+
+    start_backup(&successor, &text, &[]).stop();
+    assert_asks(&successor, &text, &[(&id(&successor), 1), (&id(&stranger), 1)]);
+    let error = fail(&successor, &["keep", &text, "--cluster", &id(&production)]);
+    assert!(error.contains("has already replaced that timeline"), "{error}");
+}
+
+/// The backup lists the store every 150 s.
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn backup_of_only_snapshots_outlives_a_copy() {
+    let production = Cluster::start("3.6", 1);
+    let (_, text) = store_in(&production);
+    let _backup = start_backup(&production, &text, &["--period", "0s"]);
+    let copy = restore("3.6", &text);
+    start_backup(&copy, &text, &[]).stop();
+
+    let deadline = Instant::now() + 3 * SOON;
+    while run(&copy, &["list", &text]).status.success() {
+        assert!(Instant::now() < deadline, "the copy stays the only head");
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    assert_asks(&copy, &text, &[(&id(&production), 1), (&id(&copy), 1)]);
 }
 
 #[test]

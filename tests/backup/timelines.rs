@@ -56,7 +56,7 @@ async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
         (&listed["timelines"][1]["cluster"], &listed["timelines"][1]["timeline"]),
         (&json!(id), &json!(2))
     );
-    assert!(export(&cluster, &text, &[]).unwrap_err().contains("that none replaces"));
+    assert!(export(&cluster, &text, &[]).unwrap_err().contains("competing timelines"));
     succeed(&cluster, &["keep", &text, "--cluster", &id, "--timeline=2"]);
     let index = format!("--before={}", abandoned.index + 1);
     let error = export(&cluster, &text, &[&index, "--cluster", &id]).unwrap_err();
@@ -151,7 +151,7 @@ fn small_snapshot_under_a_new_id_asks_for_the_cluster() {
     let data = cluster.directory().join("recovered");
     let restore = ["restore", &text, data.to_str().unwrap()];
     let error = fail(&cluster, &restore);
-    assert!(error.contains("that none replaces"), "{error}");
+    assert!(error.contains("competing timelines"), "{error}");
     assert!(error.contains(&format!("--cluster {id} --timeline 1   (")), "{error}");
     succeed(&cluster, &[&restore[..], &["--cluster", &id, "--timeline=1"]].concat());
     cluster.replace_by(&data);

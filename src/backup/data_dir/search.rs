@@ -92,7 +92,7 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
 
     let mut files = Vec::new();
     for entry in visible.flatten().take(FILES_MAX) {
-        if entry.file_type().is_dir() && is_store(entry.path()) {
+        if is_store(entry.path()) {
             return Vec::new();
         }
         if entry.path().is_file() {

@@ -130,12 +130,8 @@ pub(crate) fn check_first_use(
             .iter()
             .any(|note| matches!(note, Note::Replaces(it) if it.directory == timeline.directory())),
     };
-    match catalog.select(None).into_iter().rfind(began_there) {
-        Some(child) => {
-            Err(Refusal::Used { child: child.id, until: child.end().unwrap_or_default() })
-        }
-        None => Ok(()),
-    }
+    let mut children = catalog.timelines.iter().filter(|child| catalog.had_backups(child));
+    children.rfind(began_there).map_or(Ok(()), |child| Err(Refusal::Used { child: child.id }))
 }
 
 /// Returns the newest backup that no timeline describes.
@@ -356,7 +352,7 @@ pub(crate) fn describe_losses(timeline: &Timeline) -> Vec<String> {
         format!("{} {why}", full.snapshot_name())
     });
     let gap = match choose_fulls(timeline, Target::Latest) {
-        Err(Refusal::Gap { missing, until }) => {
+        Err(Refusal::Gap { missing, until }) if timeline.undecryptable.is_empty() => {
             Some(format!("entry {missing} is missing, so the WAL after {} is lost", shown(until)))
         }
         _ => None,

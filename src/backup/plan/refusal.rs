@@ -27,8 +27,8 @@ pub(crate) enum Refusal {
     NoSnapshot(TimelineId),
     /// Several timelines have writes that no other one replaces.
     #[error(
-        "the store has several timelines that none replaces. Choose one, or write \"latest of ID, \
-         timeline NUMBER\" in an annotation. backup keep makes it the default:{}",
+        "the store has competing timelines. Add the flags of one, or give them to backup keep to \
+         make it the default. In an Etcd's annotation, write \"latest of ID, timeline NUMBER\":{}",
         show_choices(.choices)
     )]
     Heads { choices: Vec<(TimelineId, Option<Period>)> },
@@ -42,11 +42,11 @@ pub(crate) enum Refusal {
     Undescribed { snapshot: String, head: TimelineId },
     /// A manifest names a moment from which a cluster has already been restored.
     #[error(
-        "cluster {child}, has already been restored from there, and has later writes, until \
-         {until:.0}. Write latest in the annotation etcd-warden.dev/restore, also in your \
+        "cluster {child}, has already been restored from there, and may have later writes. \
+         Write latest in the annotation etcd-warden.dev/restore, also in your \
          manifest. To give those writes up, then go back with etcd-warden restore"
     )]
-    Used { child: TimelineId, until: Timestamp },
+    Used { child: TimelineId },
     /// Later objects show that the chain to the newest state is broken.
     #[error(
         "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to \

@@ -208,7 +208,7 @@ fn parent_that_has_grown_is_a_head_again() {
     for later in [part(FIRST, 91, 91, 1), part(FIRST, 91, 90, 10_000)] {
         let names = [names.clone(), vec![later]].concat();
         for target in [Target::Latest, Target::Time(at_second(300)), Target::Before(6)] {
-            refuses(&names, target, "that none replaces");
+            refuses(&names, target, "competing timelines");
         }
         assert_eq!(latest_of(&names, RECOVERED), Ok((Some(RECOVERED), vec![5])));
     }
@@ -266,7 +266,7 @@ fn named_moment_works_once() {
 
     let parent =
         Note::Parent(Parent { replacement, index: RaftIndex(11), moment: digest_of_moment(used) });
-    let refusal = Err(Refusal::Used { child: RECOVERED, until: at_second(300) });
+    let refusal = Err(Refusal::Used { child: RECOVERED });
     assert_eq!(check(parent, used), refusal);
     assert_eq!(check(parent, before(12, FIRST.selector())), refusal);
     assert_eq!(check(parent, before(11, FIRST.cluster)), Ok(()));

@@ -21,6 +21,7 @@ use crate::backup::note::Note;
 use crate::backup::origin::{MemberData, Origin, digest_of};
 use crate::backup::pending::idle_period;
 use crate::backup::snapshot::now_in_seconds;
+use crate::backup::timeline::Timeline;
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::pb::backuppb::Header;
 use crate::base::util::moment::TimelineId;
@@ -83,9 +84,7 @@ impl Session {
                 None
             }
             (Choice::Begin(_), _) => {
-                if uploader.is_newcomer(&catalog) {
-                    self.admit(link, &catalog, timeline.cluster)?;
-                }
+                self.admit(link, &uploader.find_owners(&catalog), timeline.cluster)?;
                 tracing::info!(cluster = %timeline, "begins a timeline");
                 None
             }
@@ -132,6 +131,8 @@ impl Session {
 
             let unproved = match choice {
                 Choice::Continue(_) => return Ok((choice, comparison)),
+                // No other member can read the timeline with a replaced key either.
+                Choice::Resume(_) if link.backup.state.borrow().key_fault.is_some() => None,
                 Choice::Resume(timeline) => period.map(|_| timeline),
                 Choice::Begin(_) => {
                     let mut heads = catalog.heads(None).into_iter().map(|head| head.id);
@@ -196,7 +197,7 @@ impl Session {
     fn admit(
         &mut self,
         link: &Link,
-        catalog: &Catalog,
+        owners: &[&Timeline],
         cluster: ClusterId,
     ) -> Result<(), ShipError> {
         // A copy usually has its original's period. A stand-in uploads half an idle period later.
@@ -206,10 +207,10 @@ impl Session {
         let store = link.store().location().to_string();
         let (since, newcomer) =
             self.newcomer.get_or_insert_with(|| (Instant::now(), Newcomer::default()));
-        match newcomer.admit(catalog, Timestamp::now(), since.elapsed(), silence_max) {
+        match newcomer.admit(owners, Timestamp::now(), since.elapsed(), silence_max) {
             Admission::Granted => Ok(()),
             Admission::Waits(head) => {
-                Err(ShipError::Shared { store, cluster, head, silence: silence_max.as_secs() })
+                Err(ShipError::Shared { store, head, silence: silence_max.as_secs() })
             }
             Admission::Refused(head) => Err(ShipError::Owned { store, cluster, head }),
         }

@@ -71,10 +71,16 @@ impl Uploader {
         let proved = self.connections.iter().filter_map(|&(id, connection)| match connection {
             Connection::Continues => Some(Choice::Continue(id)),
             Connection::SharesSnapshot => Some(Choice::Resume(id)),
-            Connection::Unknown if self.had_data_of(catalog, id) => Some(Choice::Resume(id)),
             Connection::Unknown | Connection::Diverges => None,
         });
-        let latest = proved.max_by_key(|choice| choice.timeline().number);
+        // This counts less than the WAL, since a clone of a volume has the same directory.
+        let noted = self.connections.iter().filter_map(|&(id, connection)| {
+            let is_own = connection == Connection::Unknown && self.had_data_of(catalog, id);
+            is_own.then_some(Choice::Resume(id))
+        });
+
+        let number = |choice: &Choice| choice.timeline().number;
+        let latest = proved.max_by_key(number).or_else(|| noted.max_by_key(number));
         latest.unwrap_or_else(|| Choice::Begin(catalog.next_timeline(self.cluster)))
     }
 
@@ -96,10 +102,21 @@ impl Uploader {
         self.previous.is_some_and(|previous| previous.timeline == id && previous.is_same_data)
     }
 
-    /// Whether the store has no backups of this member, nor of a cluster that it has replaced in
-    /// place.
-    pub(crate) fn is_newcomer(&self, catalog: &Catalog) -> bool {
-        !self.has_backups(catalog) && self.find_predecessors(catalog).is_empty()
+    /// Returns the heads whose uploads keep this member from beginning a timeline. There are none
+    /// if the store has backups of the member, or of a cluster that it has replaced in place.
+    pub(crate) fn find_owners<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
+        if self.has_backups(catalog) || !self.find_predecessors(catalog).is_empty() {
+            return Vec::new();
+        }
+
+        let mut heads = catalog.heads(None);
+        heads.retain(|head| !head.is_imported());
+        // A successor inherits its parent's place, whichever other heads there are.
+        let parent = self.find_parent(catalog, Timestamp::UNIX_EPOCH);
+        match heads.iter().find(|head| parent.is_some_and(|it| it.replacement.applies_to(head))) {
+            Some(parent) => vec![parent],
+            None => heads,
+        }
     }
 
     fn has_backups(&self, catalog: &Catalog) -> bool {
@@ -159,13 +176,15 @@ impl Uploader {
     /// clusters ran on during the restore, and the person gave those writes up. The latest is last.
     fn find_predecessors<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
         let timelines = catalog.select(None);
+        // The agent has named that directory by its cluster, so it needs no creation time.
         let last_with = |data: &MemberData| {
-            let having = timelines.iter().filter(|timeline| timeline.has_member(*data));
-            having.max_by_key(|timeline| timeline.id.number).copied()
+            let having = timelines.iter().filter(|it| it.members().any(|noted| noted == *data));
+            Some((data.created, *having.max_by_key(|timeline| timeline.id.number)?))
         };
-        let mut set_aside = self.set_aside.clone();
-        set_aside.sort_by_key(|data| data.created);
-        let mut found: Vec<&Timeline> = set_aside.iter().filter_map(last_with).collect();
+        let mut set_aside: Vec<_> = self.set_aside.iter().filter_map(last_with).collect();
+        set_aside.sort_by_key(|(created, timeline)| (*created, timeline.end()));
+        let mut found: Vec<&Timeline> =
+            set_aside.into_iter().map(|(_, timeline)| timeline).collect();
 
         // Outside a pod, a person swaps the directories while the backup runs.
         if let Some(Previous { timeline, .. }) = self.previous
@@ -178,8 +197,8 @@ impl Uploader {
     }
 
     /// Returns the latest predecessor, unless its replacement is noted. That is done once, at the
-    /// member's first upload, so that a predecessor that has returned stays a head, also in a new
-    /// timeline.
+    /// member's first upload, so that a predecessor stays a head if it has returned, or if a
+    /// person has kept it.
     fn find_newly_replaced<'c>(&self, catalog: &'c Catalog) -> Option<&'c Timeline> {
         let latest = self.find_predecessors(catalog).pop()?;
         let own = catalog.timelines.iter().filter(|timeline| timeline.id.cluster == self.cluster);
@@ -188,7 +207,13 @@ impl Uploader {
         let mut notes = family.iter().flat_map(|timeline| &timeline.notes);
         let is_noted = notes
             .any(|note| matches!(note, Note::Replaces(it) if it.directory == latest.directory()));
-        (!is_noted && !self.has_backups(catalog)).then_some(latest)
+        let has_expired = catalog.next_timeline(self.cluster).number > 1
+            && catalog.select(Some(self.cluster)).is_empty();
+        let is_kept = Some(latest.extent().time) > latest.end();
+        if is_noted || has_expired || is_kept || self.has_backups(catalog) {
+            return None;
+        }
+        Some(latest)
     }
 
     /// Returns the other heads that the member's WAL continues. A member that had no proof has then

@@ -35,6 +35,7 @@ use super::catalog::Catalog;
 use super::expiry::ExpiryError;
 use super::index::RaftIndex;
 use super::origin::MemberData;
+use super::plan::choose_fulls;
 use super::readiness::{OtherBackups, Undecryptable};
 use super::retention::Retention;
 use super::snapshot::SnapshotError;
@@ -43,7 +44,7 @@ use super::timeline::Timeline;
 use crate::backup::data_dir::follower::{Bookmark, FollowError};
 use crate::base::kubernetes::Backoff;
 use crate::base::member::{ClusterId, StoreListing, TaskResult};
-use crate::base::util::moment::TimelineId;
+use crate::base::util::moment::{Target, TimelineId};
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
 
@@ -183,11 +184,11 @@ pub(crate) enum ShipError {
     Owned { store: String, cluster: ClusterId, head: TimelineId },
     /// Another cluster may still be backed up to the prefix.
     #[error(
-        "{store} has a recent upload of cluster {head}. If that cluster is lost, this backup \
-         begins {silence} s after its last upload. If it still runs, give cluster {cluster} a \
-         prefix of its own"
+        "{store} has a recent upload of another history: cluster {head}. This backup begins once \
+         that has been silent for {silence} s. If this etcd has lost its data, restore it. If the \
+         other one still runs, give this one a prefix of its own"
     )]
-    Shared { store: String, cluster: ClusterId, head: TimelineId, silence: u64 },
+    Shared { store: String, head: TimelineId, silence: u64 },
     #[error(
         "{url} is member {answers}, but {data} holds the data of {holds}: give the endpoint and \
          the data directory of one member"
@@ -303,7 +304,8 @@ impl Link {
             None => (None, None),
         };
 
-        let newest = timeline.and_then(|timeline| timeline.periods().pop());
+        let whole = timeline.filter(|timeline| choose_fulls(timeline, Target::Latest).is_ok());
+        let newest = whole.and_then(|timeline| timeline.periods().pop());
         let taken = timeline.and_then(|timeline| Some(timeline.fulls.last()?.taken));
         self.backup.state.send_modify(|state| {
             // Another member's new snapshot belongs to no timeline for a moment.

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::backup::catalog::Catalog;
 use crate::backup::lineage::Extent;
 use crate::backup::timeline::Timeline;
 use crate::base::util::moment::TimelineId;
@@ -30,16 +29,14 @@ pub(crate) struct Newcomer {
 }
 
 impl Newcomer {
-    /// Decides by a new listing. A running backup is silent for less than `silence_max`.
+    /// Decides by the heads of a new listing. A running backup is silent for less than `silence_max`.
     pub(crate) fn admit(
         &mut self,
-        catalog: &Catalog,
+        heads: &[&Timeline],
         clock: Timestamp,
         elapsed: Duration,
         silence_max: Duration,
     ) -> Admission {
-        let mut heads = catalog.heads(None);
-        heads.retain(|head| !head.is_imported());
         let extents: Vec<Extent> = heads.iter().map(|head| head.extent()).collect();
         let has_changed = !self.extents.is_empty() && extents != self.extents;
         if has_changed {
@@ -71,6 +68,7 @@ impl Newcomer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::catalog::Catalog;
     use crate::backup::note::Note;
     use crate::backup::testing::{at_second, backups_of};
     use crate::base::member::ClusterId;
@@ -85,7 +83,12 @@ mod tests {
             names.extend(notes.iter().map(|note| note.name(HEAD.cluster)));
             let clock = at_second(1000 + i64::from(second));
             let elapsed = Duration::from_secs(second.into());
-            newcomer.admit(&Catalog::of_names(names), clock, elapsed, Duration::from_secs(100))
+            newcomer.admit(
+                &Catalog::of_names(names).heads(None),
+                clock,
+                elapsed,
+                Duration::from_secs(100),
+            )
         });
         answers.collect::<Vec<_>>().pop().unwrap()
     }

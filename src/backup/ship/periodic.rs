@@ -110,6 +110,10 @@ impl PeriodicWork {
             }
 
             let notes = self.read_notes().await?;
+            // The directory was deleted, or has expired.
+            if !notes.contains(&Note::Member(self.place.member)) {
+                return Ok(Turn::Detach);
+            }
             self.snapshots.read_notes(&notes);
             turn = self.handover.step(&self.link, self.place, look, is_working, &notes).await?;
         }
@@ -165,6 +169,11 @@ impl PeriodicWork {
         let timeline = catalog.find(id.directory());
         self.link.report(&catalog, id).await;
         self.snapshots.read_listing(timeline);
+        // Without a WAL, only a snapshot shows that a replaced cluster still runs.
+        let is_replaced = timeline.and_then(|own| catalog.replaced_at(own)).is_some();
+        if is_replaced && self.link.backup.period.is_none() {
+            self.snapshots.make_due();
+        }
 
         let last = timeline.map_or_default(|timeline| timeline.extent().index);
         let has_lost_parts =

@@ -111,6 +111,10 @@ impl Snapshots {
         self.last_snapshot_at = newest;
     }
 
+    pub(super) const fn make_due(&mut self) {
+        self.last_snapshot_at = None;
+    }
+
     pub(super) fn is_running(&self) -> bool {
         !self.task.is_empty()
     }

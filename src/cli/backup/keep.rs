@@ -4,13 +4,13 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 
-use super::{StoreArgs, TimelineArgs, failed, shown, shown_timeline};
+use super::{StoreArgs, TimelineArgs, failed, shown, shown_timeline, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::note::Note;
 use crate::backup::plan::{DEFAULT, RecoveryPlan, plan};
 use crate::backup::snapshot::now_in_seconds;
 use crate::base::util::moment::Moment;
-use crate::cli::output::print_as_is;
+use crate::cli::output::{confirm, print_as_is};
 use crate::cli::{Failure, usage};
 
 /// The flags of `backup keep`.
@@ -30,6 +30,9 @@ pub(super) struct Args {
     store: StoreArgs,
     #[command(flatten)]
     timeline: TimelineArgs,
+    /// Doesn't ask before it keeps a timeline that another one has replaced
+    #[arg(short, long, help_heading = super::STORE)]
+    yes: bool,
 }
 
 pub(super) async fn keep(args: Args) -> Result<(), Failure> {
@@ -47,6 +50,17 @@ pub(super) async fn keep(args: Args) -> Result<(), Failure> {
             ));
         }
     };
+
+    if let Some(successor) = catalog.successors(kept).next()
+        && !args.yes
+    {
+        warn(&format!(
+            "cluster {} has already replaced that timeline. If you keep the earlier one, a restore \
+             lacks all later writes",
+            shown_timeline(successor.id)
+        ));
+        tokio::task::spawn_blocking(|| confirm("keep")).await.map_err(failed)??;
+    }
 
     // Writing to a string can't fail.
     let mut text = String::new();

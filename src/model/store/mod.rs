@@ -8,7 +8,6 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `searches`, `sequences` | the tests: random sequences, and named ones |
-//! | `open_faults` | the sequences that still fail, and how the search avoids them |
 //! | `step`, `world` | what can happen, and its effects |
 //! | `judge` | the promises |
 //! | `cluster`, `process`, `bucket` | etcd, the I/O of a backup process, and the store |
@@ -20,7 +19,6 @@
 mod bucket;
 mod cluster;
 mod judge;
-mod open_faults;
 mod process;
 mod product;
 mod searches;

@@ -143,6 +143,7 @@ impl Listing {
     pub(super) fn is_green(&self, own: TimelineId, decrypts: impl Fn(&str) -> bool) -> bool {
         let Some(timeline) = self.0.find(own.directory()) else { return false };
         OtherBackups::find(&self.0, own).is_none()
+            && choose_fulls(timeline, Target::Latest).is_ok()
             && timeline.fulls.iter().all(|full| decrypts(&full.name(own.directory())))
     }
 
@@ -186,6 +187,7 @@ pub(super) struct Session {
 struct UploadPlace {
     timeline: TimelineId,
     data: (DataDirectory, u64),
+    member: MemberData,
     compared: u64,
 }
 
@@ -218,17 +220,19 @@ impl Session {
         };
 
         let choice = uploader.choose(catalog);
-        if matches!(choice, Choice::Begin(_)) && uploader.is_newcomer(catalog) {
+        if matches!(choice, Choice::Begin(_)) {
             let (since, newcomer) = self.newcomer.get_or_insert_with(|| (now, Newcomer::default()));
             let elapsed = Duration::from_secs(now.abs_diff(*since));
-            if newcomer.admit(catalog, clock, elapsed, SILENCE_MAX) != Admission::Granted {
+            if newcomer.admit(&uploader.find_owners(catalog), clock, elapsed, SILENCE_MAX)
+                != Admission::Granted
+            {
                 return (Vec::new(), None);
             }
         }
 
         let timeline = choice.timeline();
         let compared = timeline.number.max(catalog.next_timeline(timeline.cluster).number - 1);
-        self.place = Some(UploadPlace { timeline, data, compared });
+        self.place = Some(UploadPlace { timeline, data, member: uploader.member, compared });
         self.newcomer = None;
 
         let notes = uploader.notes(catalog, timeline, clock);
@@ -237,9 +241,11 @@ impl Session {
 
     /// Returns the notes to write after a periodic listing, and whether to attach again.
     pub(super) fn review(&self, listing: &Listing, _: &Cluster, _: i64) -> (Vec<String>, bool) {
-        let has_new_timeline = self.place.is_some_and(|place| {
-            listing.0.next_timeline(place.timeline.cluster).number > place.compared + 1
+        let must_detach = self.place.is_some_and(|place| {
+            let own = listing.0.find(place.timeline.directory());
+            !own.is_some_and(|own| own.notes.contains(&Note::Member(place.member)))
+                || listing.0.next_timeline(place.timeline.cluster).number > place.compared + 1
         });
-        (Vec::new(), has_new_timeline)
+        (Vec::new(), must_detach)
     }
 }

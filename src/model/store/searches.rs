@@ -6,7 +6,6 @@ use std::time::Instant;
 
 use strum::VariantNames;
 
-use super::open_faults::avoid;
 use super::step::{FirstData, Site, Step, random_steps};
 use super::world::World;
 use crate::long::by_depth;
@@ -53,7 +52,7 @@ fn no_random_sequence_breaks_a_promise() {
     let reached = Mutex::new(BTreeSet::new());
 
     let found = search(&seeds, |seed| {
-        let steps = avoid(&random_steps(*seed));
+        let steps = random_steps(*seed);
         let world = World::run(&steps);
         let world = world.map_err(|broken| format!("seed {seed}, {}", shrink(steps, broken)))?;
         reached.lock().unwrap().extend(world.reached);

@@ -11,7 +11,7 @@ use super::world::World;
 
 /// Takes steps after cluster A has backed up two writes.
 #[track_caller]
-pub(super) fn run(site: Site, steps: &[&[Step]]) -> World {
+fn run(site: Site, steps: &[&[Step]]) -> World {
     let first = [Start('A', Empty(None), site), BackUp, Write('A'), Write('A'), BackUp];
     let world = World::run(&[&first[..], &steps.concat()].concat());
     world.unwrap_or_else(|broken| panic!("{broken}"))
@@ -114,4 +114,36 @@ fn restore_in_place_needs_no_command() {
         let steps = [Start('B', Before('A'), InsteadOf('A')), BackUp, Write('B'), BackUp];
         assert_restores(&run(site, &[&steps]), 'B');
     }
+}
+
+/// The directory also vanishes if it expires while its cluster is idle, and the clock far behind.
+#[test]
+fn deleted_directory_gets_its_notes_again() {
+    let copy = [Hibernate('A'), Start('B', Restore, Pod(2)), Write('B'), Wait];
+    run(Pod(1), &[&[Delete('A')], &copy]);
+}
+
+#[test]
+fn deleted_successor_leaves_a_kept_predecessor() {
+    let restore = [Start('B', Latest('A'), InsteadOf('A')), BackUp, Lose('B')];
+    run(Pod(1), &[&restore, &[Delete('B'), Keep('A'), Return('B'), Write('B'), BackUp]]);
+}
+
+#[test]
+fn clock_may_go_back_before_a_gap() {
+    run(Pod(1), &[&[Write('A'), ShiftClock('A', -601), ReplaceKey('A'), BackUp]]);
+}
+
+#[test]
+fn manifest_stays_used_without_its_cluster() {
+    let first = [Lose('A'), Start('B', Manifest('A'), Pod(1)), Wait, Lose('B'), Keep('A')];
+    let second = [Return('A'), Write('A'), Wait, Months, Months, Lose('A')];
+    run(Pod(1), &[&first, &second, &[Start('C', Manifest('A'), Pod(1))]]);
+}
+
+#[test]
+fn manifest_never_means_a_later_timeline() {
+    let first = [Lose('A'), Start('B', Manifest('A'), Pod(1)), Wait, Months, Lose('B')];
+    let empty = [Start('C', Empty(Some('A')), Pod(1)), Wait, Write('C'), BackUp];
+    run(Pod(1), &[&first, &empty, &[Start('D', Manifest('A'), Pod(1))]]);
 }

@@ -17,7 +17,7 @@ const EXACT: SignedDuration = SignedDuration::from_secs(3);
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
 /// What a refusal says if a person has to choose the default.
-const CHOICES: [&str; 2] = ["that none replaces", "belongs to no timeline"];
+const CHOICES: [&str; 2] = ["competing timelines", "belongs to no timeline"];
 
 /// What a refusal may say, and the cause that this names.
 const CAUSES: [(&str, &str); 14] = [

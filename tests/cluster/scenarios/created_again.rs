@@ -232,7 +232,7 @@ fn copy_of_a_hibernated_etcd_replaces_nothing() {
 
     let list = main.program(&["backup", "list", "main", "--namespace", &shop.name]);
     let refusal = Output::run(&mut without_proxy(list), "").rejected();
-    assert!(refusal.contains("that none replaces"), "{refusal}");
+    assert!(refusal.contains("competing timelines"), "{refusal}");
 }
 
 #[test]
