@@ -7,15 +7,15 @@ use prost::Message as _;
 
 use crate::base::pb::walpb::operation;
 use crate::base::pb::walpb::{
-    Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader,
+    Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader, V2Request,
 };
 use crate::base::text::{printable, quoted};
 
 /// A member with this id never exists. An alarm of this member marks the end of a replay.
 const ABSENT_MEMBER: u64 = u64::MAX;
 /// Actions of a request about an alarm.
-const RAISE: i32 = 1;
-const DISARM: i32 = 2;
+pub(super) const RAISE: i32 = 1;
+pub(super) const DISARM: i32 = 2;
 /// Type of the alarm NOSPACE.
 pub(super) const NO_SPACE: i32 = 1;
 /// Maximum size of an alarm or a compaction request in bytes, whatever the name of the user.
@@ -48,14 +48,7 @@ pub(crate) const V2_WARNING: &str = "clients keep keys in etcd's v2 API, which n
 /// Whether a client has written a key of the v2 API. etcd keeps clients' keys below `/1`, and its
 /// own members below `/0`.
 pub(super) fn is_v2_write(entry: &Entry) -> bool {
-    #[derive(prost::Message)]
-    struct RequestV2 {
-        #[prost(string, tag = "2")]
-        method: String,
-        #[prost(string, tag = "3")]
-        path: String,
-    }
-    RequestV2::decode(entry.data.as_slice()).is_ok_and(|RequestV2 { method, path }| {
+    V2Request::decode(entry.data.as_slice()).is_ok_and(|V2Request { method, path }| {
         entry.r#type == 0 && ["PUT", "POST"].contains(&method.as_str()) && path.starts_with("/1/")
     })
 }
@@ -133,9 +126,7 @@ impl Description {
             return None;
         } else if let Some(alarm) = request.alarm {
             // Listing the alarms is a request in the WAL, too.
-            [RAISE, DISARM]
-                .contains(&alarm.action)
-                .then(|| "raise or disarm an alarm".to_owned())?
+            matches!(alarm.action, RAISE | DISARM).then(|| "raise or disarm an alarm".to_owned())?
         } else if is_login(entry) {
             return None;
         } else {

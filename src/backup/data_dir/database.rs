@@ -61,6 +61,12 @@ enum DatabaseFault {
     Hole(i64),
 }
 
+impl DatabaseFault {
+    fn in_page(page: &[u8], what: &'static str) -> Self {
+        Self::Page(page::number(page).unwrap_or_default(), what)
+    }
+}
+
 /// Returns the consistent index and the revision of the database in a file.
 pub(crate) fn position(path: &Path) -> Result<Position, DatabaseError> {
     read(path, Database::position)
@@ -133,11 +139,8 @@ pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
 
 /// Returns the revision of the users and roles in a database.
 pub(crate) fn auth_revision(path: &Path) -> Option<u64> {
-    let Ok(Some(value)) = read(path, |database| database.bucket(b"auth")?.get(b"authRevision"))
-    else {
-        return None;
-    };
-    bytes(&value, 0).map(u64::from_be_bytes)
+    let value = read(path, |database| database.bucket(b"auth")?.get(b"authRevision")).ok()?;
+    bytes(&value?, 0).map(u64::from_be_bytes)
 }
 
 /// Whether a database records the removal of a member. etcd never gives that id to a member again.
@@ -347,10 +350,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
             return Err(DatabaseFault::Damaged("a page is empty"));
         }
         if self.is_strict && !is_well_formed(page, &entries, first) {
-            return Err(DatabaseFault::Page(
-                page::number(page).unwrap_or_default(),
-                "is damaged or outdated",
-            ));
+            return Err(DatabaseFault::in_page(page, "is damaged or outdated"));
         }
 
         let mut buffer = PageBuffer::default();
@@ -359,10 +359,8 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
                 self.database.read_page(child, &mut buffer)?;
                 self.enter(&buffer, Some(entry.key), below)?
             } else {
-                self.visit_entry(
-                    EntryInPage { entry, page, page_size: self.database.root.page_size },
-                    seen == 0,
-                )?
+                let place = EntryInPage { entry, page, page_size: self.database.root.page_size };
+                self.visit_entry(place, seen == 0)?
             };
             if !goes_on {
                 return Ok(false);
@@ -435,10 +433,8 @@ impl Bucket<'_> {
             let after = entries.iter().position(|entry| entry.key > key);
             after.unwrap_or(entries.len()).saturating_sub(1)
         })?;
-        Ok(entries(&page)?
-            .into_iter()
-            .find(|entry| entry.key == key)
-            .map(|entry| entry.value.to_vec()))
+        let found = entries(&page)?.into_iter().find(|entry| entry.key == key);
+        Ok(found.map(|entry| entry.value.to_vec()))
     }
 
     /// Returns the last key.
@@ -471,37 +467,31 @@ impl Bucket<'_> {
 }
 
 fn entries(page: &[u8]) -> Result<Vec<Entry<'_>>, DatabaseFault> {
-    page::entries(page)
-        .ok_or_else(|| DatabaseFault::Page(page::number(page).unwrap_or_default(), "is cut off"))
+    page::entries(page).ok_or_else(|| DatabaseFault::in_page(page, "is cut off"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::data_dir::page::HEADER_BYTES;
+    use crate::backup::data_dir::page::{HEADER_BYTES, header};
 
     const SIZE: usize = 4096;
 
     /// Writes a page: its header, its table, and the keys and values.
     fn page(number: u64, flags: u16, entries: &[(&[u8], Vec<u8>)]) -> Vec<u8> {
-        let mut page = number.to_le_bytes().to_vec();
-        page.extend(flags.to_le_bytes());
-        page.extend(u16::try_from(entries.len()).unwrap().to_le_bytes());
-        page.extend([0; 4]);
+        let mut page = header(number, flags, entries.len().try_into().unwrap(), 0);
 
+        let word = |number: usize| u32::try_from(number).unwrap().to_le_bytes();
         let mut data = Vec::new();
         for (position, (key, value)) in entries.iter().enumerate() {
-            let offset = u32::try_from((entries.len() - position) * HEADER_BYTES + data.len())
-                .unwrap()
-                .to_le_bytes();
-            let length = u32::try_from(key.len()).unwrap().to_le_bytes();
+            let offset = word((entries.len() - position) * HEADER_BYTES + data.len());
+            let length = word(key.len());
             if flags == BRANCH {
                 page.extend([offset, length].concat());
                 page.extend(value);
                 data.extend(*key);
             } else {
-                let value_length = u32::try_from(value.len()).unwrap().to_le_bytes();
-                page.extend([[0; 4], offset, length, value_length].concat());
+                page.extend([[0; 4], offset, length, word(value.len())].concat());
                 data.extend([*key, value].concat());
             }
         }
@@ -514,6 +504,10 @@ mod tests {
         MetaPage { pages: 9, page_size: SIZE, page: root, transaction }.encode(number)
     }
 
+    fn child(number: u64) -> Vec<u8> {
+        number.to_le_bytes().to_vec()
+    }
+
     fn bucket(root: u64, inline: &[u8]) -> Vec<u8> {
         [&root.to_le_bytes()[..], &[0; 8], inline].concat()
     }
@@ -524,24 +518,17 @@ mod tests {
 
     /// Creates a database whose older root leads nowhere.
     fn database() -> Vec<Vec<u8>> {
-        let index = page(
-            0,
-            2,
-            &[(b"consistent_index", 812_u64.to_be_bytes().to_vec()), (b"term", vec![2])],
-        );
+        let number = 812_u64.to_be_bytes().to_vec();
+        let index = page(0, LEAF, &[(b"consistent_index", number), (b"term", vec![2])]);
         let (low, high) = (revision(2), revision(7));
         vec![
             meta(0, 3, 9),
             meta(1, 8, 8),
             Vec::new(),
-            page(3, 2, &[(b"key", bucket(4, &[])), (b"meta", bucket(0, &index))]),
-            page(
-                4,
-                BRANCH,
-                &[(&low, 5_u64.to_le_bytes().to_vec()), (&high, 6_u64.to_le_bytes().to_vec())],
-            ),
-            page(5, 2, &[(&low, vec![1]), (&revision(3), vec![2])]),
-            page(6, 2, &[(&high, vec![3]), (&revision(9), vec![4])]),
+            page(3, LEAF, &[(b"key", bucket(4, &[])), (b"meta", bucket(0, &index))]),
+            page(4, BRANCH, &[(&low, child(5)), (&high, child(6))]),
+            page(5, LEAF, &[(&low, vec![1]), (&revision(3), vec![2])]),
+            page(6, LEAF, &[(&high, vec![3]), (&revision(9), vec![4])]),
         ]
     }
 
@@ -591,7 +578,7 @@ mod tests {
         }
 
         let mut circle = database();
-        circle[4] = page(4, BRANCH, &[(b"", 4_u64.to_le_bytes().to_vec())]);
+        circle[4] = page(4, BRANCH, &[(b"", child(4))]);
         assert!(position(written(&circle).path()).unwrap_err().to_string().contains("circle"));
     }
 }

@@ -20,17 +20,11 @@ const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Why the entries of a WAL can't be read without a gap.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FollowError {
-    /// The WAL can't be read.
     #[error(transparent)]
     Wal(#[from] WalError),
     /// Entries are missing: etcd has purged their files, or has received a snapshot instead.
     #[error("the log has no entry {next}, it goes on with {found}")]
-    Gap {
-        /// Index of the first missing entry.
-        next: u64,
-        /// Index of the entry that was found instead.
-        found: u64,
-    },
+    Gap { next: u64, found: u64 },
     /// An entry that the follower had already returned was replaced.
     #[error("entry {0} of the log was replaced after it was read")]
     Replaced(u64),
@@ -40,11 +34,10 @@ pub(crate) enum FollowError {
 /// since.
 #[derive(Debug)]
 pub(crate) struct Follower {
-    /// The directory with the WAL files.
     directory: PathBuf,
     /// Index of the entry that is returned next.
     next: u64,
-    cursor: Option<WalCursor>,
+    cursor: Option<Bookmark>,
     /// Index of the last entry that the WAL itself records as committed.
     committed: u64,
     /// Entries that were read and not returned yet, without a gap.
@@ -55,7 +48,16 @@ pub(crate) struct Follower {
 
 /// A position in a WAL, which distinguishes that WAL from one that has replaced it.
 #[derive(Clone, Debug)]
-pub(crate) struct Bookmark(WalCursor);
+pub(crate) struct Bookmark {
+    file: PathBuf,
+    /// Where the next record begins.
+    offset: u64,
+    /// Checksum of all earlier records. `None` at the beginning of a file, whose first record
+    /// repeats that checksum.
+    checksum: Option<u32>,
+    /// Where the previous record begins.
+    previous: u64,
+}
 
 impl Bookmark {
     /// Returns the position after the last record in a directory of WAL files.
@@ -68,27 +70,13 @@ impl Bookmark {
     /// Whether a directory still has this WAL. etcd deletes the oldest files of a WAL that grows.
     pub(crate) fn is_in(&self, directory: &Path) -> Result<bool, WalError> {
         let files = wal::files_in(directory)?.unwrap_or_default();
-        if files.contains(&self.0.file) {
-            self.0.is_unchanged()
+        if files.contains(&self.file) {
+            self.is_unchanged()
         } else {
-            Ok(files.first().is_some_and(|oldest| *oldest > self.0.file))
+            Ok(files.first().is_some_and(|oldest| *oldest > self.file))
         }
     }
-}
 
-/// Where the next record begins.
-#[derive(Clone, Debug)]
-struct WalCursor {
-    file: PathBuf,
-    offset: u64,
-    /// Checksum of all earlier records. `None` at the beginning of a file, whose first record
-    /// repeats that checksum.
-    checksum: Option<u32>,
-    /// Where the previous record begins.
-    previous: u64,
-}
-
-impl WalCursor {
     fn at_start_of(file: PathBuf) -> Self {
         Self { file, offset: 0, checksum: None, previous: 0 }
     }
@@ -124,7 +112,7 @@ impl Follower {
 
     /// Returns how far the follower has read.
     pub(crate) fn bookmark(&self) -> Option<Bookmark> {
-        self.cursor.clone().map(Bookmark)
+        self.cursor.clone()
     }
 
     /// Returns the next entries, about `size` bytes at most. An entry must be committed in the WAL,
@@ -159,7 +147,7 @@ impl Follower {
             Some(cursor) if cursor.is_unchanged()? => cursor,
             // Another data directory has replaced the one that was read.
             Some(_) => return Err(FollowError::Replaced(self.next.saturating_sub(1))),
-            None => WalCursor::at_start_of(self.file_of_next(&files)?),
+            None => Bookmark::at_start_of(self.file_of_next(&files)?),
         };
 
         let mut left = READ_BYTES_MAX;
@@ -171,7 +159,7 @@ impl Follower {
             // etcd creates a file only after the last record of the previous file, and `files` was
             // listed before the read.
             match files.iter().find(|file| **file > cursor.file) {
-                Some(following) if left > 0 => cursor = WalCursor::at_start_of(following.clone()),
+                Some(following) if left > 0 => cursor = Bookmark::at_start_of(following.clone()),
                 _ => {
                     self.cursor = Some(cursor);
                     return Ok(left > 0);
@@ -191,7 +179,7 @@ impl Follower {
     }
 
     /// Reads complete records from a file, up to about `most` bytes.
-    fn read_file(&mut self, cursor: &mut WalCursor, most: u64) -> Result<(), FollowError> {
+    fn read_file(&mut self, cursor: &mut Bookmark, most: u64) -> Result<(), FollowError> {
         let unreadable = |cause| WalError::Unreadable { path: cursor.file.clone(), cause };
         let mut reader = BufReader::new(wal::open(&cursor.file)?);
         reader.seek(SeekFrom::Start(cursor.offset)).map_err(unreadable)?;
@@ -212,20 +200,15 @@ impl Follower {
             cursor.checksum = Some(checksum);
             cursor.previous = cursor.offset;
             cursor.offset = reader.stream_position().map_err(unreadable)?;
+            let data = record.data.as_slice();
             match record.r#type {
-                ENTRY => {
-                    self.add_entry(Entry::decode(record.data.as_slice()).unwrap_or_default())?;
-                }
+                ENTRY => self.add_entry(Entry::decode(data).unwrap_or_default())?,
                 STATE => {
-                    let state = HardState::decode(record.data.as_slice()).unwrap_or_default();
+                    let state = HardState::decode(data).unwrap_or_default();
                     self.committed = self.committed.max(state.commit);
                     self.unconfirmed.retain(|(index, _)| *index > state.commit);
                 }
-                SNAPSHOT => {
-                    self.check_snapshot(
-                        Snapshot::decode(record.data.as_slice()).unwrap_or_default(),
-                    )?;
-                }
+                SNAPSHOT => self.check_snapshot(Snapshot::decode(data).unwrap_or_default())?,
                 _ => {}
             }
 
@@ -312,15 +295,17 @@ mod tests {
             OpenOptions::new().append(true).open(self.file()).unwrap().write_all(bytes).unwrap();
         }
 
-        fn entry(&mut self, index: u64, term: u64) {
-            let entry = Entry { r#type: 0, term, index, data: vec![7; 9] };
-            let record = self.record(ENTRY, entry.encode_to_vec());
+        fn append(&mut self, r#type: i64, content: &impl prost::Message) {
+            let record = self.record(r#type, content.encode_to_vec());
             self.write(&record);
         }
 
+        fn entry(&mut self, index: u64, term: u64) {
+            self.append(ENTRY, &Entry { r#type: 0, term, index, data: vec![7; 9] });
+        }
+
         fn commit(&mut self, commit: u64) {
-            let record = self.record(STATE, HardState { term: 2, vote: 1, commit }.encode_to_vec());
-            self.write(&record);
+            self.append(STATE, &HardState { term: 2, vote: 1, commit });
         }
 
         fn follow(&self, next: u64) -> Follower {
@@ -399,10 +384,7 @@ mod tests {
         log.entry(2, 3);
         log.commit(2);
         let entries = follower.entries(2, usize::MAX).unwrap();
-        assert_eq!(
-            entries.iter().map(|entry| (entry.index, entry.term)).collect::<Vec<_>>(),
-            [(2, 3)]
-        );
+        assert!(matches!(entries[..], [Entry { index: 2, term: 3, .. }]), "{entries:?}");
 
         // An entry that was returned too early.
         log.entry(3, 3);
@@ -421,10 +403,8 @@ mod tests {
 
         log.begin_file(10);
         fs::remove_file(wal::files(log.data.path()).unwrap().unwrap().remove(0)).unwrap();
-        assert!(matches!(
-            log.follow(1).entries(9, 1),
-            Err(FollowError::Gap { next: 1, found: 10 })
-        ));
+        let purged = log.follow(1).entries(9, 1);
+        assert!(matches!(purged, Err(FollowError::Gap { next: 1, found: 10 })));
 
         let nowhere = tempfile::tempdir().unwrap();
         let mut follower = Follower::in_directory(&wal::directory(nowhere.path()), 1);
@@ -436,15 +416,10 @@ mod tests {
         for (snapshot_term, is_gap) in [(2, false), (3, true)] {
             let mut log = Log::new();
             (1..=3).for_each(|index| log.entry(index, 2));
-            let record =
-                log.record(SNAPSHOT, Snapshot { index: 3, term: snapshot_term }.encode_to_vec());
-            log.write(&record);
+            log.append(SNAPSHOT, &Snapshot { index: 3, term: snapshot_term });
             log.commit(3);
-            assert_eq!(
-                log.follow(1).entries(3, usize::MAX).is_err(),
-                is_gap,
-                "term {snapshot_term}"
-            );
+            let read = log.follow(1).entries(3, usize::MAX);
+            assert_eq!(read.is_err(), is_gap, "term {snapshot_term}");
         }
     }
 

@@ -78,21 +78,11 @@ fn measure_text(start: &[u8]) -> Option<u32> {
 
 /// Whether a file is a `.snap` file: a protobuf message with two fields, a checksum and the data.
 fn is_raft_snapshot(start: &[u8]) -> bool {
+    // The tag 0x08 precedes the checksum, and the tag 0x12 the length of the data.
     let mut rest = start;
-    if read_varint_field(&mut rest, 0x08).is_none() {
-        return false;
-    }
-
-    let Some(length) = read_varint_field(&mut rest, 0x12) else { return false };
+    let varints = [(); 4].map(|()| decode_varint(&mut rest));
+    let [Ok(0x08), Ok(_), Ok(0x12), Ok(length)] = varints else { return false };
     length == rest.len() as u64 || start.len() as u64 == SEARCHED_BYTES
-}
-
-/// Reads a protobuf tag, and the varint that follows. Returns `None` for another tag.
-fn read_varint_field(rest: &mut &[u8], tag: u64) -> Option<u64> {
-    if decode_varint(rest).ok()? != tag {
-        return None;
-    }
-    decode_varint(rest).ok()
 }
 
 /// Whether a file contains a database, compressed or not.
@@ -107,9 +97,7 @@ fn read_unpacked_start(path: &Path) -> Option<Vec<u8>> {
     let format = recognize(&read_start(&file).ok()?).ok()?;
     file.rewind().ok()?;
 
-    let mut unpacked = Vec::new();
-    decompress(file, format, |plain| read_start(plain).map(|start| unpacked = start)).ok()?;
-    Some(unpacked)
+    decompress(file, format, |plain| read_start(plain)).ok()
 }
 
 /// Unpacks a file. After an error, `plain` has the bytes that were unpacked so far.
@@ -120,11 +108,11 @@ pub(super) fn unpack(mut file: File, format: SnapshotFormat, mut plain: &File) -
     })
 }
 
-fn decompress(
+fn decompress<T>(
     file: File,
     format: SnapshotFormat,
-    read: impl FnOnce(&mut dyn Read) -> io::Result<()>,
-) -> io::Result<()> {
+    read: impl FnOnce(&mut dyn Read) -> io::Result<T>,
+) -> io::Result<T> {
     let mut packed = BufReader::with_capacity(BUFFER_BYTES, file);
     match format {
         SnapshotFormat::Plain => read(&mut packed),
@@ -148,9 +136,7 @@ fn decompress(
 
             let mut found = Vec::new();
             for index in 0..archive.len() {
-                let is_database =
-                    recognize(&read_start(archive.by_index(index)?)?) == Ok(SnapshotFormat::Plain);
-                if is_database {
+                if recognize(&read_start(archive.by_index(index)?)?) == Ok(SnapshotFormat::Plain) {
                     found.push(index);
                 }
             }

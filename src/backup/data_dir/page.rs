@@ -123,9 +123,8 @@ impl MetaPage {
         const VERSION: u32 = 2;
         let size = u32::try_from(self.page_size).unwrap_or_default();
         let mut meta = [MAGIC, VERSION, size, 0].map(u32::to_le_bytes).concat();
-        meta.extend(
-            [self.page, 0, u64::MAX, self.pages, self.transaction].map(u64::to_le_bytes).concat(),
-        );
+        let numbers = [self.page, 0, u64::MAX, self.pages, self.transaction];
+        meta.extend(numbers.map(u64::to_le_bytes).concat());
         meta.extend(fnv(&meta).to_le_bytes());
         [header(number, META_PAGE, 0, 0), meta].concat()
     }
@@ -252,16 +251,15 @@ impl Entry<'_> {
         let start = end - self.value.len();
         let has_zeros =
             |from: usize, to: usize| page.get(from..to.min(page.len())).is_some_and(is_zero);
-        (start.next_multiple_of(SECTOR_BYTES).max(SECTOR_BYTES)..end).step_by(SECTOR_BYTES).any(
-            |at| {
-                if has_zeros(at, at + SECTOR_BYTES) {
-                    let is_own = end - at < OWN_ZEROS_AT_END
-                        && (at % page_size != 0 || self.value.ends_with(ENVELOPE_END));
-                    return !is_own && !has_zeros(at - OWN_ZEROS_BEFORE_SECTOR, at);
-                }
-                at % page_size == 0 && page.get(at..).is_some_and(is_start)
-            },
-        )
+        let first_sector = start.next_multiple_of(SECTOR_BYTES).max(SECTOR_BYTES);
+        (first_sector..end).step_by(SECTOR_BYTES).any(|at| {
+            if has_zeros(at, at + SECTOR_BYTES) {
+                let is_own = end - at < OWN_ZEROS_AT_END
+                    && (at % page_size != 0 || self.value.ends_with(ENVELOPE_END));
+                return !is_own && !has_zeros(at - OWN_ZEROS_BEFORE_SECTOR, at);
+            }
+            at % page_size == 0 && page.get(at..).is_some_and(is_start)
+        })
     }
 }
 

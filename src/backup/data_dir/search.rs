@@ -20,22 +20,17 @@ const FILES_MAX: usize = 2000;
 
 /// Returns the file at a path, or the database of the data directory there.
 pub(crate) fn locate(path: &Path) -> Option<PathBuf> {
-    [path.to_owned()]
-        .into_iter()
-        .chain(DATABASE_PATHS.map(|place| path.join(place)))
-        .find(|path| path.is_file())
+    let databases = DATABASE_PATHS.map(|place| path.join(place));
+    std::iter::chain([path.to_owned()], databases).find(|path| path.is_file())
 }
 
 /// Returns where the data directory at a path should have the database, even if the file is lost.
 /// The path may also name the directory `snap` or `wal`.
 pub(crate) fn locate_lost(path: &Path) -> Option<PathBuf> {
     let beside_wal = path.ends_with("wal").then(|| path.with_file_name("snap").join("db"));
-    let mut places = DATABASE_PATHS
-        .map(|place| path.join(place))
-        .into_iter()
-        .chain(beside_wal)
-        .chain(path.ends_with("db").then(|| path.to_owned()));
-    places.find(|file| {
+    let itself = path.ends_with("db").then(|| path.to_owned());
+    let below = DATABASE_PATHS.map(|place| path.join(place));
+    below.into_iter().chain(beside_wal).chain(itself).find(|file| {
         snap_directory_of(file).is_some_and(|snap| snap.is_dir() || has_wal_beside(&snap))
     })
 }
@@ -118,8 +113,6 @@ fn is_witness(file: &Path) -> bool {
 /// has a database.
 pub(super) fn data_directory_of(file: &Path) -> Option<PathBuf> {
     let file = std::path::absolute(file).ok()?;
-    file.ancestors()
-        .nth(3)
-        .filter(|data| data.join(DATABASE_PATHS[0]).is_file())
-        .map(Path::to_owned)
+    let data = file.ancestors().nth(3)?;
+    data.join(DATABASE_PATHS[0]).is_file().then(|| data.to_owned())
 }

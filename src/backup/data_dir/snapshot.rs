@@ -107,19 +107,19 @@ impl SnapshotFile {
             && !Salvage::read(&file.database, Suspects::Kept)
                 .is_ok_and(|salvage| salvage.loss.has_all_changes())
         {
-            return Err(file.damaged(cut));
+            return Err(damaged(path, cut));
         }
 
         file.position =
             database::position(&file.database).map_err(|error| error.of_original(path))?;
         if database::is_behind_older_root(&file.database) {
-            return Err(file.damaged("lacks writes that its older meta page leads to"));
+            return Err(damaged(path, "lacks writes that its older meta page leads to"));
         }
 
         let suspects = if file.has_checksum { Suspects::Proven } else { Suspects::Dropped };
         let buckets =
             read_buckets(&file.database, suspects).map_err(|cause| unreadable(path, &cause))?;
-        file.buckets = buckets.map_err(|page| file.damaged(&page.to_string()))?.into();
+        file.buckets = buckets.map_err(|page| damaged(path, &page.to_string()))?.into();
         if file.has_checksum && file.size <= ALWAYS_VERIFIED_BYTES {
             file.checksum()?;
         }
@@ -218,8 +218,7 @@ impl SnapshotFile {
             if matches!(format, SnapshotFormat::BehindText(_)) {
                 is_behind_text = true;
             } else if is_compressed {
-                let why = "is compressed twice: unpack it once".to_owned();
-                return Err(FileError::Unusable { path: path.to_owned(), why });
+                return Err(unusable(path, "is compressed twice: unpack it once"));
             } else {
                 is_compressed = true;
             }
@@ -284,13 +283,13 @@ impl SnapshotFile {
     /// complete.
     pub(crate) fn checksum(&self) -> Result<Digest, FileError> {
         if let Some(cut) = &self.cut {
-            return Err(self.damaged(cut));
+            return Err(damaged(&self.original, cut));
         }
 
         match self.compare_checksum() {
             Ok(Some(checksum)) => Ok(checksum),
-            Ok(None) => Err(self.damaged("is damaged: its SHA-256 is wrong")),
-            Err(error) => Err(self.damaged(&format!("can't be read: {error}"))),
+            Ok(None) => Err(damaged(&self.original, "is damaged: its SHA-256 is wrong")),
+            Err(error) => Err(damaged(&self.original, &format!("can't be read: {error}"))),
         }
     }
 
@@ -305,10 +304,6 @@ impl SnapshotFile {
         let mut stated = [0; SHA256_OUTPUT_LEN];
         file.read_exact_at(&mut stated, self.size)?;
         Ok((computed.as_ref() == stated).then_some(computed))
-    }
-
-    fn damaged(&self, why: &str) -> FileError {
-        FileError::Damaged { path: self.original.clone(), why: why.to_owned() }
     }
 }
 
@@ -366,8 +361,16 @@ fn identify_format(
     }
 }
 
+fn unusable(path: &Path, why: &str) -> FileError {
+    FileError::Unusable { path: path.to_owned(), why: why.to_owned() }
+}
+
+fn damaged(path: &Path, why: &str) -> FileError {
+    FileError::Damaged { path: path.to_owned(), why: why.to_owned() }
+}
+
 fn unreadable(path: &Path, cause: &io::Error) -> FileError {
-    FileError::Unusable { path: path.to_owned(), why: format!("can't be read: {cause}") }
+    unusable(path, &format!("can't be read: {cause}"))
 }
 
 fn describe_length(length: u64, roots: &[MetaPage]) -> Option<String> {
@@ -384,51 +387,35 @@ fn describe_length(length: u64, roots: &[MetaPage]) -> Option<String> {
 
 fn describe_other(path: &Path, other: NonSnapshot) -> FileError {
     let why = match other {
-        NonSnapshot::Empty if snap_directory_of(path).is_some() => "is empty".to_owned(),
-        NonSnapshot::Empty => "is empty: the snapshot was never written".to_owned(),
+        NonSnapshot::Empty if snap_directory_of(path).is_some() => "is empty",
+        NonSnapshot::Empty => "is empty: the snapshot was never written",
         NonSnapshot::Text => {
             "contains text, and no snapshot: look at it, since it may be the error of a download"
-                .to_owned()
         }
-        NonSnapshot::OfMember(what) => match data_directory_of(path) {
-            Some(data) => {
-                format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy()))
-            }
-            None => format!("{what}: give the member's data directory, or its file member/snap/db"),
-        },
-        NonSnapshot::Zeros => {
-            return FileError::Damaged {
-                path: path.to_owned(),
-                why: "begins with zeros".to_owned(),
-            };
+        NonSnapshot::OfMember(what) if let Some(data) = data_directory_of(path) => {
+            &format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy()))
         }
+        NonSnapshot::OfMember(what) => {
+            &format!("{what}: give the member's data directory, or its file member/snap/db")
+        }
+        NonSnapshot::Zeros => return damaged(path, "begins with zeros"),
         NonSnapshot::Unknown => {
             "is no snapshot of etcd: give what etcdctl snapshot save writes, a data directory, or \
              a store. If it is packed, unpack it first, and if it is encrypted, decrypt it. If its \
              beginning is overwritten, try backup salvage"
-                .to_owned()
         }
     };
-    FileError::Unusable { path: path.to_owned(), why }
+    unusable(path, why)
 }
 
 fn describe_unpacking(path: &Path, error: &io::Error, scratch: &Path) -> FileError {
-    let why = match error.kind() {
-        _ if error.raw_os_error().is_some() => {
-            format!(
-                "can't be unpacked in {}: {error}. Give another --scratch-dir",
-                scratch.display()
-            )
-        }
-        io::ErrorKind::Unsupported => {
-            format!("can't be unpacked: {error}. Unpack it yourself, and give one snapshot")
-        }
-        _ => {
-            return FileError::Damaged {
-                path: path.to_owned(),
-                why: format!("is cut off or damaged: {error}"),
-            };
-        }
+    let scratch = scratch.display();
+    let why = if error.raw_os_error().is_some() {
+        format!("can't be unpacked in {scratch}: {error}. Give another --scratch-dir")
+    } else if error.kind() == io::ErrorKind::Unsupported {
+        format!("can't be unpacked: {error}. Unpack it yourself, and give one snapshot")
+    } else {
+        return damaged(path, &format!("is cut off or damaged: {error}"));
     };
-    FileError::Unusable { path: path.to_owned(), why }
+    unusable(path, &why)
 }

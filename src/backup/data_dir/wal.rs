@@ -48,25 +48,13 @@ pub(crate) struct End {
 /// Why a WAL can't be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum WalError {
-    /// A file or directory can't be read.
     #[error("can't read {path}: {cause}", path = .path.display())]
-    Unreadable {
-        /// The file or directory.
-        path: PathBuf,
-        /// The system's error.
-        cause: io::Error,
-    },
-    /// The directory has no WAL file.
+    Unreadable { path: PathBuf, cause: io::Error },
     #[error("{} has no log file", .0.display())]
     NoFile(PathBuf),
     /// A file doesn't begin as a WAL file does.
     #[error("{path} is no log of etcd's: {fault}", path = .path.display())]
-    Damaged {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong.
-        fault: &'static str,
-    },
+    Damaged { path: PathBuf, fault: &'static str },
 }
 
 /// Returns the member and the cluster that the WAL in a data directory belongs to, or `None` if
@@ -106,14 +94,11 @@ pub(crate) fn end(data: &Path) -> Result<Option<End>, WalError> {
         let data = record.data.as_slice();
         match record.r#type {
             // An entry replaces the one with the same index, and all entries after that.
-            ENTRY => end.last = Entry::decode(data).map_or(end.last, |entry| entry.index),
-            STATE => {
-                end.committed = HardState::decode(data).map_or(end.committed, |state| state.commit);
-            }
+            ENTRY if let Ok(entry) = Entry::decode(data) => end.last = entry.index,
+            STATE if let Ok(state) = HardState::decode(data) => end.committed = state.commit,
             // A received snapshot replaces entries that never were in this WAL.
-            SNAPSHOT => {
-                end.last = Snapshot::decode(data)
-                    .map_or(end.last, |snapshot| end.last.max(snapshot.index));
+            SNAPSHOT if let Ok(snapshot) = Snapshot::decode(data) => {
+                end.last = end.last.max(snapshot.index);
             }
             _ => {}
         }
@@ -154,12 +139,9 @@ pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
 
 /// Returns the index of the first entry that a WAL file can hold, from the file's name.
 pub(crate) fn first_index(file: &Path) -> u64 {
-    let index =
-        file.file_stem().and_then(|stem| stem.to_str()?.split_once('-')).map(|(_, index)| index);
-    index.and_then(|index| u64::from_str_radix(index, 16).ok()).unwrap_or_default()
+    parse_name(file).unwrap_or_default()
 }
 
-/// Opens a WAL file.
 pub(crate) fn open(file: &Path) -> Result<File, WalError> {
     File::open(file).map_err(|cause| WalError::Unreadable { path: file.to_owned(), cause })
 }
@@ -181,7 +163,7 @@ pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalErro
     let mut files = Vec::new();
     for entry in entries {
         let path = entry.map_err(unreadable)?.path();
-        if is_wal_file(&path) {
+        if parse_name(&path).is_some() {
             files.push(path);
         }
     }
@@ -190,14 +172,12 @@ pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalErro
     Ok(Some(files))
 }
 
-/// Whether a file is named `<sequence>-<index>.wal`, with 16 hexadecimal digits each.
-fn is_wal_file(path: &Path) -> bool {
-    let hexadecimal =
+/// Returns the index in the name `<sequence>-<index>.wal`, which has 16 hexadecimal digits each.
+fn parse_name(file: &Path) -> Option<u64> {
+    let (sequence, index) = file.file_name()?.to_str()?.strip_suffix(".wal")?.split_once('-')?;
+    let is_number =
         |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let stem =
-        path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.split_once('-'));
-    path.extension().is_some_and(|extension| extension == "wal")
-        && stem.is_some_and(|(sequence, index)| hexadecimal(sequence) && hexadecimal(index))
+    if is_number(sequence) && is_number(index) { u64::from_str_radix(index, 16).ok() } else { None }
 }
 
 fn read_ids(mut file: impl Read) -> Result<(MemberId, ClusterId), &'static str> {
@@ -242,8 +222,7 @@ pub(crate) fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'sta
     let mut bytes =
         Vec::with_capacity(usize::try_from((length + padding).min(1 << 20)).unwrap_or_default());
     file.take(length + padding).read_to_end(&mut bytes).map_err(|_| CUT_OFF)?;
-    let whole = usize::try_from(length + padding).is_ok_and(|expected| bytes.len() == expected);
-    if !whole {
+    if bytes.len() as u64 != length + padding {
         return Err(CUT_OFF);
     }
 
@@ -285,18 +264,15 @@ mod tests {
 
     const IDS: Metadata = Metadata { node_id: 0x9a44_a9dd_aae3_0810, cluster_id: 7 };
 
-    fn in_directory(
-        files: &[(&str, &[u8])],
-    ) -> (tempfile::TempDir, Result<Option<(MemberId, ClusterId)>, WalError>) {
-        let directory = tempfile::tempdir().unwrap();
-        let wal = directory.path().join(DIRECTORY);
+    /// Returns a data directory with these files in its WAL directory.
+    fn data_with(files: &[(&str, &[u8])]) -> tempfile::TempDir {
+        let data = tempfile::tempdir().unwrap();
+        let wal = directory(data.path());
         fs::create_dir_all(&wal).unwrap();
         for (name, bytes) in files {
             fs::write(wal.join(name), bytes).unwrap();
         }
-
-        let read = read(directory.path());
-        (directory, read)
+        data
     }
 
     #[test]
@@ -309,31 +285,24 @@ mod tests {
     fn member_is_read_from_the_oldest_file() {
         let other = Metadata { node_id: 1, cluster_id: 1 };
         let (old, new) = (log(5, &IDS), log(0, &other));
-        let files: [(&str, &[u8]); 3] = [
+        let data = data_with(&[
             ("0000000000000003-0000000000000021.wal", &new),
             ("0000000000000002-0000000000000011.wal", &old),
             ("0.tmp", b"being made"),
-        ];
-        let (_directory, read) = in_directory(&files);
-        assert_eq!(read.unwrap(), Some((MemberId(IDS.node_id), ClusterId(7))));
+        ]);
+        assert_eq!(read(data.path()).unwrap(), Some((MemberId(IDS.node_id), ClusterId(7))));
     }
 
     #[test]
     fn end_is_read_from_the_newest_file() {
+        let record = |r#type, data| Record { r#type, crc: 0, data };
         let entry = |index| {
-            let entry = Entry { r#type: 0, term: 2, index, data: vec![7; 9] };
-            Record { r#type: ENTRY, crc: 0, data: entry.encode_to_vec() }
+            record(ENTRY, Entry { r#type: 0, term: 2, index, data: vec![7; 9] }.encode_to_vec())
         };
-        let state = |commit| {
-            let state = HardState { term: 2, vote: 1, commit };
-            Record { r#type: STATE, crc: 0, data: state.encode_to_vec() }
-        };
+        let state = |commit| record(STATE, HardState { term: 2, vote: 1, commit }.encode_to_vec());
+        let snapshot = |index| record(SNAPSHOT, Snapshot { index, term: 2 }.encode_to_vec());
+        assert_eq!(end(data_with(&[]).path()).unwrap(), None);
 
-        let snapshot = |index| Record {
-            r#type: SNAPSHOT,
-            crc: 0,
-            data: Snapshot { index, term: 2 }.encode_to_vec(),
-        };
         for (records, last, committed) in [
             (&[][..], 16, 0),
             (&[state(15)], 16, 15),
@@ -343,21 +312,13 @@ mod tests {
             (&[snapshot(900), state(900)], 900, 900),
             (&[entry(17), snapshot(12)], 17, 0),
         ] {
-            let directory = tempfile::tempdir().unwrap();
-            let wal = directory.path().join(DIRECTORY);
-            fs::create_dir_all(&wal).unwrap();
-            assert_eq!(end(directory.path()).unwrap(), None);
-
             let old: Vec<u8> = [entry(1), state(1)].iter().flat_map(framed).collect();
-            fs::write(wal.join("0000000000000000-0000000000000000.wal"), old).unwrap();
-            let mut new: Vec<u8> = records.iter().flat_map(framed).collect();
-            new.extend([0; 64]);
-            fs::write(wal.join("0000000000000001-0000000000000011.wal"), new).unwrap();
-            assert_eq!(
-                end(directory.path()).unwrap(),
-                Some(End { last, committed }),
-                "{records:?}"
-            );
+            let new: Vec<u8> = records.iter().flat_map(framed).chain([0; 64]).collect();
+            let data = data_with(&[
+                ("0000000000000000-0000000000000000.wal", &old),
+                ("0000000000000001-0000000000000011.wal", &new),
+            ]);
+            assert_eq!(end(data.path()).unwrap(), Some(End { last, committed }), "{records:?}");
         }
     }
 
@@ -365,8 +326,7 @@ mod tests {
     fn missing_log_is_none_and_empty_directory_an_error() {
         let directory = tempfile::tempdir().unwrap();
         assert_eq!(read(directory.path()).unwrap(), None);
-        let (_directory, read) = in_directory(&[("0.tmp", b"")]);
-        assert!(matches!(read, Err(WalError::NoFile(_))));
+        assert!(matches!(read(data_with(&[("0.tmp", b"")]).path()), Err(WalError::NoFile(_))));
     }
 
     #[test]

@@ -13,7 +13,7 @@ mod write;
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io;
 use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 use std::sync::Arc;
@@ -25,8 +25,9 @@ pub(crate) use self::tree::Buckets;
 use self::tree::{BUCKETS, DamagedPage, TreeSurvey};
 pub(crate) use self::write::{Alarms, LEASE_SECONDS, Repairs, mark_as_salvaged, write_empty};
 use super::database::{self, Change, Position, Revisions};
+use super::format::read_start;
 use super::leaf::{self, Pair, Revision};
-use super::page::{self, Entry, MetaPage, PAGE_SIZES, PageBuffer, SEARCHED_BYTES};
+use super::page::{self, Entry, MetaPage, PAGE_SIZES, PageBuffer};
 
 /// The readable part of a database.
 #[derive(Debug)]
@@ -106,7 +107,7 @@ impl Salvage {
             Self { pages, runs, buckets: buckets.into(), revisions, loss: Arc::default() };
 
         let mut last = revisions.last;
-        salvage.visit_runs(salvage.runs.last(), |_, revision| {
+        salvage.visit_runs(salvage.runs.last(), |_, _, revision| {
             last = last.max(revision.main);
             Ok(())
         })?;
@@ -123,36 +124,27 @@ impl Salvage {
     /// otherwise among the dropped changes.
     fn find_suspects(&self, loss: &Loss) -> io::Result<BTreeSet<(Vec<u8>, i64)>> {
         let mut found = BTreeSet::new();
-        if loss.keeps_suspects {
-            let mut page = PageBuffer::default();
-            for run in &self.runs {
-                self.pages.read_again(run.leaf, &mut page)?;
-                for number in run.entries.clone() {
-                    found.extend(self.suspect_at(&page, number)?);
-                }
+        let mut inspect = |page: &[u8], entry: &Entry<'_>, revision: Revision| {
+            if self.pages.is_suspect(entry, page) {
+                let key = Pair::decode(entry.value).unwrap_or_default().key;
+                found.insert((key.to_vec(), revision.main));
             }
+            Ok(())
+        };
+        if loss.keeps_suspects {
+            self.visit_runs(&self.runs, inspect)?;
             return Ok(found);
         }
 
         for (_, page) in loss.pages.iter().filter_map(|number| self.pages.read(*number)) {
             for (number, revision) in leaf::check(&page, |_| false).into_iter().enumerate() {
                 if revision.is_some_and(|revision| loss.touches(revision.main..=revision.main)) {
-                    found.extend(self.suspect_at(&page, number)?);
+                    let (entry, revision) = reread_entry(&page, number)?;
+                    inspect(&page, &entry, revision)?;
                 }
             }
         }
         Ok(found)
-    }
-
-    /// Returns the key and the revision of a leaf's entry, if the value seems overwritten.
-    fn suspect_at(&self, page: &[u8], number: usize) -> io::Result<Option<(Vec<u8>, i64)>> {
-        let (entry, revision) = reread_entry(page, number)?;
-        if !self.pages.is_suspect(&entry, page) {
-            return Ok(None);
-        }
-
-        let key = Pair::decode(entry.value).unwrap_or_default().key;
-        Ok(Some((key.to_vec(), revision.main)))
     }
 
     pub(super) const fn suspects(&self) -> Suspects {
@@ -194,18 +186,18 @@ impl Salvage {
         Ok(())
     }
 
-    /// Visits the entries of some runs, the oldest first.
+    /// Visits the entries of some runs, the oldest first, each with its page.
     fn visit_runs<'r>(
         &self,
         runs: impl IntoIterator<Item = &'r Run>,
-        mut visit: impl FnMut(&Entry<'_>, Revision) -> io::Result<()>,
+        mut visit: impl FnMut(&[u8], &Entry<'_>, Revision) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut page = PageBuffer::default();
         for run in runs {
             self.pages.read_again(run.leaf, &mut page)?;
             for number in run.entries.clone() {
                 let (entry, revision) = reread_entry(&page, number)?;
-                visit(&entry, revision)?;
+                visit(&page, &entry, revision)?;
             }
         }
 
@@ -239,9 +231,8 @@ fn reread_entry(page: &[u8], number: usize) -> io::Result<(Entry<'_>, Revision)>
 }
 
 fn guess_page_size(file: &File) -> usize {
-    let mut start = Vec::new();
     // What a failing disk has returned is enough for a guess.
-    let _ = file.take(SEARCHED_BYTES).read_to_end(&mut start);
+    let start = read_start(file).unwrap_or_default();
     page::guess_size(&start).unwrap_or(PAGE_SIZES[0])
 }
 

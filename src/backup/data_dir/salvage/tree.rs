@@ -93,10 +93,9 @@ struct KeyBounds<'a> {
 
 impl KeyBounds<'_> {
     fn fit(self, entries: &[Entry<'_>]) -> bool {
+        let found = entries.first().map(|entry| entry.key);
         entries.is_sorted_by(|one, next| one.key < next.key)
-            && self
-                .first
-                .is_none_or(|first| entries.first().is_some_and(|entry| entry.key == first))
+            && self.first.is_none_or(|first| found == Some(first))
             && self.end.is_none_or(|end| entries.last().is_none_or(|last| last.key < end))
     }
 
@@ -134,16 +133,10 @@ impl TreeSurvey {
     pub(super) fn from_pages(pages: &Pages, root: Option<MetaPage>) -> Self {
         let (mut walker, directory) = TreeWalker::begin(pages, root);
         let buckets = walker.read_buckets(&directory);
-        let mut changes = ChangeSurveyor {
-            pages,
-            complete_after: if root.is_some_and(MetaPage::is_salvaged) {
-                None
-            } else {
-                buckets.compacted()
-            },
-            next: Revision::MIN,
-            survey: Self::default(),
-        };
+        let is_salvaged = root.is_some_and(MetaPage::is_salvaged);
+        let complete_after = if is_salvaged { None } else { buckets.compacted() };
+        let mut changes =
+            ChangeSurveyor { pages, complete_after, next: Revision::MIN, survey: Self::default() };
 
         match directory.starts.get(&b"key"[..]) {
             Some(start) => walker.walk(start, &mut changes),
@@ -197,12 +190,8 @@ impl<'a> TreeWalker<'a> {
     fn read_buckets(&mut self, directory: &BucketDirectory<'_>) -> Buckets {
         let mut buckets = Buckets::default();
         for name in BUCKETS {
-            let mut copy = BucketCopier {
-                pages: self.pages,
-                name,
-                bucket: FoundBucket::new(),
-                is_incomplete: false,
-            };
+            let bucket = FoundBucket::new();
+            let mut copy = BucketCopier { pages: self.pages, name, bucket, is_incomplete: false };
             match directory.starts.get(name.as_bytes()) {
                 Some(start) => self.walk(start, &mut copy),
                 None => copy.is_incomplete = directory.is_incomplete,
@@ -403,9 +392,8 @@ impl LeafVisitor for ChangeSurveyor<'_> {
 
         let survey = &mut self.survey;
         // If a disk drops a write, an intact but outdated page stays in the file.
-        survey
-            .gaps
-            .extend(self.complete_after.and_then(|after| leaf::find_hole(self.next, first, after)));
+        let hole = self.complete_after.and_then(|after| leaf::find_hole(self.next, first, after));
+        survey.gaps.extend(hole);
         self.next = last.next();
         survey.runs.push(Run { leaf, entries: 0..entries.len(), first });
         survey.last = last.main;

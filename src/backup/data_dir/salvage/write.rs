@@ -45,7 +45,7 @@ impl Salvage {
 
         let mut keys = TreeBuilder::default();
         let mut orphans = HashMap::new();
-        self.visit_runs(&self.runs, |entry, _| {
+        self.visit_runs(&self.runs, |_, entry, _| {
             let Pair { key, lease, .. } = Pair::decode(entry.value).unwrap_or_default();
             if lease == 0 || leases.contains_key(&lease.to_be_bytes()[..]) {
                 orphans.remove(key);
@@ -105,10 +105,8 @@ pub(crate) fn mark_as_salvaged(file: &File) -> io::Result<()> {
 
 fn write_meta_pages(file: &File, root: MetaPage) -> io::Result<()> {
     (0..2).try_for_each(|number| {
-        file.write_all_at(
-            &MetaPage { transaction: number, ..root }.encode(number),
-            number * root.page_size as u64,
-        )
+        let page = MetaPage { transaction: number, ..root }.encode(number);
+        file.write_all_at(&page, number * root.page_size as u64)
     })
 }
 
@@ -139,10 +137,8 @@ impl<'a> PageWriter<'a> {
 
         let page = names.finish(&mut self)?;
         self.file.flush()?;
-        write_meta_pages(
-            self.file.get_ref(),
-            MetaPage { pages: self.pages, page_size: PAGE_BYTES, page, transaction: 0 },
-        )
+        let root = MetaPage { pages: self.pages, page_size: PAGE_BYTES, page, transaction: 0 };
+        write_meta_pages(self.file.get_ref(), root)
     }
 }
 
@@ -188,9 +184,8 @@ impl PendingPage {
         out.file.write_all(&page::header(number, flags, stated, word(pages - 1)?))?;
 
         for (at, &TableEntry { start, key_length, last_field }) in self.table.iter().enumerate() {
-            let place = [word((count - at) * HEADER_BYTES + start)?, word(key_length)?]
-                .map(u32::to_le_bytes)
-                .concat();
+            let offset = word((count - at) * HEADER_BYTES + start)?;
+            let place = [offset, word(key_length)?].map(u32::to_le_bytes).concat();
             out.file.write_all(&if flags == BRANCH {
                 [&place[..], &last_field.to_le_bytes()].concat()
             } else {

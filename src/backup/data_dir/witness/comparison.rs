@@ -11,11 +11,12 @@ use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 
 use super::puts::{PutFingerprint, PutMatcher};
-use super::request::{Compare, DISARM, LoggedRequest, Operation, RequestKind, Txn};
+use super::request::{Compare, LoggedRequest, Operation, RequestKind, Txn};
 use crate::backup::data_dir::database::DatabaseError;
 use crate::backup::data_dir::doubt::DoubtedPart;
 use crate::backup::data_dir::leaf::Pair;
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
+use crate::backup::request::DISARM;
 use crate::base::pb::walpb::{DeleteRange, UserHeader};
 
 /// Number of requests after the newest put that are checked. Each is held against every key.
@@ -85,10 +86,10 @@ impl<'a> TxnComparison<'a> {
     /// database.
     pub(super) fn relate(&mut self, request: &LoggedRequest, is_applied: bool) {
         let RequestKind::Txn(txn) = &request.kind else { return };
+        // A database without a consistent index may have applied any request.
+        let is_applied = is_applied || self.file.position.index == 0;
         for put in txn.puts() {
-            // A database without a consistent index may have applied any request.
-            self.puts
-                .relate(PutFingerprint::from_put(put), is_applied || self.file.position.index == 0);
+            self.puts.relate(PutFingerprint::from_put(put), is_applied);
         }
     }
 
@@ -103,11 +104,8 @@ impl<'a> TxnComparison<'a> {
             RequestKind::Txn(txn) => self.add_transaction(txn, is_permitted),
             RequestKind::Compact(_) if self.puts.is_anchored_by_compaction() => self.set_anchor(),
             RequestKind::GrantLease(lease) => {
-                set_expectation(
-                    &mut self.leases,
-                    lease.id,
-                    (is_permitted && lease.ttl <= TTL_SECONDS_MAX).then_some(true),
-                );
+                let is_sure = is_permitted && lease.ttl <= TTL_SECONDS_MAX;
+                set_expectation(&mut self.leases, lease.id, is_sure.then_some(true));
             }
             RequestKind::RevokeLease(lease) => {
                 set_expectation(&mut self.leases, lease.id, is_permitted.then_some(false));
@@ -158,7 +156,7 @@ impl<'a> TxnComparison<'a> {
     }
 
     fn add_transaction(&mut self, txn: Txn, is_permitted: bool) {
-        let puts: Vec<PutFingerprint> = txn.puts().map(PutFingerprint::from_put).collect();
+        let puts: Vec<_> = txn.puts().into_iter().map(PutFingerprint::from_put).collect();
         let is_unconditional = txn.compare.is_empty() && txn.failure.is_empty();
         let success = self.effect(txn.success);
         for put in &puts {
@@ -202,9 +200,8 @@ impl<'a> TxnComparison<'a> {
 
     pub(super) fn finish(mut self) -> Result<Agreement, DatabaseError> {
         if self.puts.lacks_certain_put() || self.lacks_change()? {
-            return Ok(Agreement::Differs(DoubtedPart::Keys {
-                since: self.puts.oldest_compared(),
-            }));
+            let since = self.puts.oldest_compared();
+            return Ok(Agreement::Differs(DoubtedPart::Keys { since }));
         }
 
         let has = |bucket, key: &[u8]| self.file.buckets.get(bucket, key).is_some();
@@ -234,17 +231,13 @@ impl<'a> TxnComparison<'a> {
                 return Ok(());
             }
 
+            // A key that was deleted since the anchor may have existed at the time of the request.
+            let is_known = change.revision <= anchor;
             for KeyRequest { conditions, success, failure } in &mut self.attempts {
-                for (condition, held) in
-                    conditions.iter_mut().filter(|(condition, _)| condition.key == pair.key)
-                {
-                    // A key that was deleted since the anchor may have existed at the time of the
-                    // request.
-                    *held = if change.revision > anchor {
-                        None
-                    } else {
-                        evaluate_condition(condition, &pair)
-                    };
+                for (condition, held) in conditions {
+                    if condition.key == pair.key {
+                        *held = if is_known { evaluate_condition(condition, &pair) } else { None };
+                    }
                 }
                 for effect in [success, failure] {
                     effect.is_missing |= !change.is_deletion && effect.deletes(&pair);

@@ -17,12 +17,13 @@ use prost::Message as _;
 pub(crate) use self::comparison::Agreement;
 use self::comparison::TxnComparison;
 pub(crate) use self::reach::LogReach;
-use self::request::{LoggedRequest, RAISE, RequestKind, changed_member};
+use self::request::{LoggedRequest, RequestKind, changed_member};
 use super::database::{self, DatabaseError};
 use super::doubt::{CorruptMember, Doubt};
 use super::search::snap_directory_of;
 use super::snapshot::{Changes as _, SnapshotFile};
 use super::wal::{self, WalError};
+use crate::backup::request::RAISE;
 use crate::base::member::MemberId;
 use crate::base::pb::etcdserverpb::{AlarmMember, AlarmType};
 
@@ -86,9 +87,8 @@ impl Witnesses {
             fs::read_dir(&snap).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
         let files: BTreeSet<PathBuf> = listed.unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
-                witnesses
-                    .doubts
-                    .push(Doubt::Unreadable(format!("can't read {}: {error}", snap.display())));
+                let why = format!("can't read {}: {error}", snap.display());
+                witnesses.doubts.push(Doubt::Unreadable(why));
             }
             BTreeSet::new()
         });
@@ -166,10 +166,8 @@ impl Witnesses {
     /// Whether a directory is the member's `snap` directory or WAL directory.
     pub(crate) fn contain(&self, directory: &Path) -> bool {
         let own = [snap_directory_of(&self.database), self.wal.clone()];
-        own.iter()
-            .flatten()
-            .flat_map(|own| own.canonicalize())
-            .any(|own| directory.canonicalize().is_ok_and(|directory| directory == own))
+        let Ok(directory) = directory.canonicalize() else { return false };
+        own.iter().flatten().flat_map(|own| own.canonicalize()).any(|own| own == directory)
     }
 
     fn name_of(&self, member: MemberId, file: Option<&SnapshotFile>) -> Option<String> {
@@ -295,8 +293,6 @@ impl Testimony {
 /// Whether a member is or was in the database's cluster, or the database lists no members.
 fn knows_member(file: &SnapshotFile, member: MemberId) -> bool {
     let key = format!("{:x}", member.0);
-    file.buckets.keys("members").next().is_none()
-        || ["members", "members_removed"]
-            .iter()
-            .any(|name| file.buckets.get(name, key.as_bytes()).is_some())
+    let is_in = |bucket| file.buckets.get(bucket, key.as_bytes()).is_some();
+    file.buckets.keys("members").next().is_none() || is_in("members") || is_in("members_removed")
 }

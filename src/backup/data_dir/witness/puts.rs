@@ -57,10 +57,8 @@ impl PutMatcher {
             file.visit(after, |change| {
                 if !change.is_deletion && stored.len() < STORED_MAX.into() {
                     let pair = change.decode()?;
-                    stored.push((
-                        change.revision,
-                        PutFingerprint { key: hash(pair.key), value: Some(hash(pair.value)) },
-                    ));
+                    let put = PutFingerprint { key: hash(pair.key), value: Some(hash(pair.value)) };
+                    stored.push((change.revision, put));
                 }
                 Ok(())
             })?;
@@ -80,10 +78,8 @@ impl PutMatcher {
 
     /// Returns the stored puts after the last compaction.
     fn uncompacted(&self) -> impl Iterator<Item = PutFingerprint> {
-        self.stored
-            .iter()
-            .take_while(|(revision, _)| *revision > self.compacted)
-            .map(|(_, print)| *print)
+        let newest = self.stored.iter().take_while(|(revision, _)| *revision > self.compacted);
+        newest.map(|(_, print)| *print)
     }
 
     /// Returns the revision after which the database has only deletions.

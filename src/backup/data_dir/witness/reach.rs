@@ -67,9 +67,8 @@ impl LogReach {
     /// Reads the WAL files in a directory, for a database whose last entry is `applied`.
     pub(crate) fn read(directory: &Path, applied: u64) -> Result<Self, WalError> {
         let mut files = wal::files_in(directory)?.unwrap_or_default();
-        files.drain(
-            ..files.iter().rposition(|file| wal::first_index(file) <= applied).unwrap_or_default(),
-        );
+        let start = files.iter().rposition(|file| wal::first_index(file) <= applied);
+        files.drain(..start.unwrap_or_default());
         let first = files.first().ok_or_else(|| WalError::NoFile(directory.to_owned()))?;
         let before = wal::first_index(first).saturating_sub(1);
 
@@ -236,11 +235,8 @@ mod tests {
         let mut crc = 0;
         for (position, word) in (0..).zip(words.split(' ')) {
             let kind = word.trim_start_matches('!');
-            let numbers: Vec<u64> = kind
-                .trim_start_matches(char::is_alphabetic)
-                .split('/')
-                .map(|it| it.parse().unwrap())
-                .collect();
+            let numbers = kind.trim_start_matches(char::is_alphabetic).split('/');
+            let numbers: Vec<u64> = numbers.map(|it| it.parse().unwrap()).collect();
 
             let (term, index) = (numbers[0], numbers[numbers.len() - 1]);
             let (r#type, data) = match &kind[..1] {
@@ -266,11 +262,8 @@ mod tests {
         files.last_mut().unwrap().1.extend(vec![0; 1 << 18]);
         let directory = tempfile::tempdir().unwrap();
         for (sequence, (index, content)) in files.iter().enumerate() {
-            std::fs::write(
-                directory.path().join(format!("{sequence:016x}-{index:016x}.wal")),
-                content,
-            )
-            .unwrap();
+            let name = format!("{sequence:016x}-{index:016x}.wal");
+            std::fs::write(directory.path().join(name), content).unwrap();
         }
         directory
     }

@@ -140,11 +140,8 @@ impl<'a> Segment<'a> {
         let mut rest = SegmentTail::Zeros;
         let mut piece = Vec::new();
         for start in (from..self.length).step_by(READ_BYTES) {
-            piece.resize(
-                usize::try_from(self.length - start)
-                    .map_or(READ_BYTES, |left| left.min(READ_BYTES)),
-                0,
-            );
+            let left = usize::try_from(self.length - start).unwrap_or(usize::MAX);
+            piece.resize(left.min(READ_BYTES), 0);
             let is_read = self.reader.get_ref().get_ref().read_exact_at(&mut piece, start).is_ok();
             if is_read && is_zero(&piece) {
                 continue;

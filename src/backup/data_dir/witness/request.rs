@@ -4,13 +4,10 @@
 use bytes::Bytes;
 use prost::{Message, Oneof};
 
+use crate::backup::request::{DISARM, RAISE};
 use crate::base::pb::walpb::{
     Alarm, DeleteRange, Empty, Entry, LeaseGrant, LeaseRevoke, UserHeader,
 };
-
-/// Actions of a request about an alarm.
-pub(super) const RAISE: i32 = 1;
-pub(super) const DISARM: i32 = 2;
 
 /// A client's request that can change the database.
 pub(super) struct LoggedRequest {
@@ -162,17 +159,15 @@ impl LoggedRequest {
     }
 }
 
-impl Operation {
-    /// Returns the operation's puts in order, including the puts in both branches of a nested
-    /// transaction.
-    fn puts(&self) -> Vec<&Put> {
-        self.put.iter().chain(self.txn.iter().flat_map(Txn::puts)).collect()
-    }
-}
-
 impl Txn {
-    pub(super) fn puts(&self) -> impl Iterator<Item = &Put> {
-        self.success.iter().chain(&self.failure).flat_map(Operation::puts)
+    /// Returns the puts of both branches in order, including those of nested transactions.
+    pub(super) fn puts(&self) -> Vec<&Put> {
+        let mut puts = Vec::new();
+        for Operation { put, txn, .. } in self.success.iter().chain(&self.failure) {
+            puts.extend(put);
+            puts.extend(txn.iter().flat_map(Self::puts));
+        }
+        puts
     }
 }
 
