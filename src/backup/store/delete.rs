@@ -60,7 +60,7 @@ impl Store {
                 refusals += 1;
             }
 
-            remaining.error.get_or_insert_with(|| self.failed(format!("delete {name}"))(cause));
+            remaining.error.get_or_insert_with(|| self.failed("delete", &name)(cause));
             remaining.names.push(name);
             if is_store_down || refusals >= REFUSALS_MAX {
                 break;

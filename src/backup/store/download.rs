@@ -30,9 +30,22 @@ struct Download {
     size: u64,
     read: u64,
     pieces: Pieces,
+    /// `None` after the last piece.
+    opener: Option<Opener>,
 }
 
 impl Download {
+    /// Returns the next decrypted piece, and the download of the rest.
+    async fn decrypt_next(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
+        let Some(opener) = self.opener.take() else { return Ok(None) };
+        let plain = match self.next().await? {
+            Some(piece) => self.opener.insert(opener).update(&piece),
+            None => opener.finish(),
+        };
+        let plain = plain.map_err(self.store.cipher(&self.name))?;
+        Ok(Some((plain.into(), self)))
+    }
+
     async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
         let mut failures = 0;
         while self.read < self.size {
@@ -47,7 +60,7 @@ impl Download {
 
             failures += 1;
             if failures > RESUMES_MAX {
-                return Err(self.store.failed(format!("read {}", self.name))(error));
+                return Err(self.store.failed("read", &self.name)(error));
             }
 
             tracing::info!(%error, name = self.name, from = self.read, "resumes the download");
@@ -57,7 +70,7 @@ impl Download {
             self.pieces = match self.store.get(&self.name, options).await {
                 Ok(found) => pieces_of(found),
                 Err(cause @ Cause::Answer(_)) => {
-                    return Err(self.store.failed(format!("read {}", self.name))(cause));
+                    return Err(self.store.failed("read", &self.name)(cause));
                 }
                 Err(cause) => stream::iter([Err(generic(cause))]).boxed(),
             };
@@ -108,35 +121,18 @@ impl Store {
         &self,
         name: &str,
     ) -> Result<(u64, BoxStream<'static, Result<Bytes, StoreError>>), StoreError> {
-        let found = self
-            .get(name, GetOptions::default())
-            .await
-            .map_err(self.failed(format!("read {name}")))?;
-        let size = found.meta.size;
-        let e_tag = found.meta.e_tag.clone();
+        let found =
+            self.get(name, GetOptions::default()).await.map_err(self.failed("read", name))?;
         let download = Download {
             store: self.clone(),
             name: name.to_owned(),
-            e_tag,
-            size,
+            e_tag: found.meta.e_tag.clone(),
+            size: found.meta.size,
             read: 0,
             pieces: pieces_of(found),
+            opener: Some(Opener::new(self.keys.as_ref(), name)),
         };
-
-        let opener = Opener::new(self.keys.as_ref(), name);
-        let cipher = self.cipher(name);
-        let plain = stream::try_unfold(
-            (download, Some(opener), cipher),
-            async |(mut download, opener, cipher)| {
-                let Some(mut opener) = opener else { return Ok(None) };
-                let (plain, opener) = match download.next().await? {
-                    Some(piece) => (opener.update(&piece).map_err(&cipher)?, Some(opener)),
-                    None => (opener.finish().map_err(&cipher)?, None),
-                };
-                Ok(Some((Bytes::from(plain), (download, opener, cipher))))
-            },
-        );
-        Ok((size, plain.boxed()))
+        Ok((download.size, stream::try_unfold(download, Download::decrypt_next).boxed()))
     }
 }
 
@@ -179,6 +175,6 @@ impl Prefetch {
             None => Err(Cause::Other("all objects were read".to_owned())),
         };
         self.request();
-        read.map_err(self.store.failed("read the next object".to_owned()))?
+        read.map_err(self.store.failed("read", "the next object"))?
     }
 }

@@ -24,38 +24,18 @@ pub(crate) enum StoreError {
     Credentials(String),
     /// The settings are wrong.
     #[error("can't use {location}: {cause}")]
-    Setup {
-        /// The store.
-        location: String,
-        /// The client's error.
-        cause: object_store::Error,
-    },
+    Setup { location: String, cause: object_store::Error },
     /// An object can't be encrypted or decrypted.
     #[error("{name} in {location}: {cause}")]
-    Cipher {
-        /// The store.
-        location: String,
-        /// The object.
-        name: String,
-        /// What is wrong.
-        cause: CipherError,
-    },
+    Cipher { location: String, name: String, cause: CipherError },
     /// A directory doesn't exist, or is gone.
     #[error(
         "there is no directory {0}: create it, mount its volume, or write a URL such as \
          s3://bucket/path"
     )]
     Gone(String),
-    /// A request failed.
     #[error("{}: {cause}: can't {action}{}", shortened(.location, LOCATION_MAX), .cause.hint())]
-    Request {
-        /// The store.
-        location: String,
-        /// What was tried.
-        action: String,
-        /// What went wrong.
-        cause: Cause,
-    },
+    Request { location: String, action: String, cause: Cause },
 }
 
 impl StoreError {

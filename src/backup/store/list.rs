@@ -37,7 +37,7 @@ impl Store {
         mut visit: impl FnMut(&str, u64),
     ) -> Result<(), StoreError> {
         self.must_exist()?;
-        let failed = || self.failed("list its objects".to_owned());
+        let failed = || self.failed("list", "its objects");
 
         let mut seen = HashSet::new();
         if let Some(encoded) = &self.prefix.encoded {

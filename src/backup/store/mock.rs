@@ -40,6 +40,18 @@ pub(in crate::backup) fn error(status: u16, code: &str) -> Reply {
     (status, format!("<Error><Code>{code}</Code><Message>No.</Message></Error>"))
 }
 
+pub(super) fn secret(files: &[(&str, &str)]) -> Credentials {
+    let files = files.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+    Credentials::of_files("the Secret", files).unwrap()
+}
+
+/// Returns a Secret with made-up keys for S3 and Azure, and with further files.
+pub(super) fn keys_with(files: &[(&str, &str)]) -> Credentials {
+    let s3 = [("accessKeyID", "me"), ("secretAccessKey", "made-up")];
+    let azure = [("storageAccount", "me"), ("storageKey", "bWFkZS11cA==")];
+    secret(&[&s3, &azure, files].concat())
+}
+
 /// Returns the key that a request is about.
 pub(in crate::backup) fn key(request: &HttpRequest) -> Option<String> {
     let path = ObjectPath::from_url_path(request.uri().path()).unwrap();
@@ -69,15 +81,7 @@ impl Mock {
     }
 
     pub(in crate::backup) fn open(&self, url: &str) -> Store {
-        let files = [
-            ("accessKeyID", "me"),
-            ("secretAccessKey", "made-up"),
-            ("sseCustomerKey", CUSTOMER_KEY),
-            ("storageAccount", "me"),
-            ("storageKey", "bWFkZS11cA=="),
-        ];
-        let files = files.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let credentials = Credentials::of_files("the Secret", files).unwrap();
+        let credentials = keys_with(&[("sseCustomerKey", CUSTOMER_KEY)]);
         let endpoint = Some("http://127.0.0.1:1".to_owned());
         let location = Location { endpoint, ..url.parse().unwrap() };
         Store::open_with(location, &credentials, self.clone()).unwrap()

@@ -59,18 +59,14 @@ const SILENCE: Duration = Duration::from_secs(30);
 pub(crate) enum Provider {
     /// Amazon S3, and everything with the same protocol.
     S3,
-    /// Azure Blob Storage.
     Azure,
-    /// Google Cloud Storage.
     Google,
-    /// A directory.
     Directory,
 }
 
 /// Where the backups of an etcd are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Location {
-    /// Type of the store.
     pub provider: Provider,
     /// Bucket or container, or the path of the directory.
     pub container: String,
@@ -182,16 +178,13 @@ impl Credentials {
         let mut files = Vec::new();
         for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, &error))? {
             let path = entry.map_err(|error| unreadable(directory, &error))?.path();
-            let Some(name) = path.file_name().and_then(|name| name.to_str()).map(str::to_owned)
-            else {
-                continue;
-            };
+            let Some(name) = path.file_name().and_then(|name| name.to_str()) else { continue };
 
             // Kubernetes mounts a Secret with links, whose targets are in hidden directories.
             if !name.starts_with('.') && path.is_file() {
                 let text =
                     FileText::read(&path).and_then(|text| text.without_inner_marks().exact());
-                files.push((name, text.map_err(|error| unreadable(&path, &error))?));
+                files.push((name.to_owned(), text.map_err(|error| unreadable(&path, &error))?));
             }
         }
 
@@ -216,10 +209,8 @@ impl Credentials {
                         StoreError::Credentials(format!("can't read {name} of {origin}: {error}"))
                     })?;
                 for (key, value) in fields {
-                    found.insert(
-                        key,
-                        value.as_str().map_or_else(|| value.to_string(), str::to_owned),
-                    );
+                    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+                    found.insert(key, text);
                 }
             } else {
                 // Files that people write end with a line break.
@@ -342,7 +333,6 @@ fn with_pages(
 /// An object in a store, with its size.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Listed {
-    /// The object.
     pub object: Object,
     /// The object's size in bytes.
     pub size: u64,
@@ -426,7 +416,6 @@ impl Store {
         Self { patience: Duration::ZERO, ..self }
     }
 
-    /// Returns the store's location.
     pub(crate) fn location(&self) -> &Location {
         &self.location
     }
@@ -434,23 +423,25 @@ impl Store {
     /// Fails if a directory is gone. The client would create the directory again, for example in
     /// the place of a volume that isn't mounted any more.
     fn must_exist(&self) -> Result<(), StoreError> {
-        if self.location.provider != Provider::Directory
-            || Path::new(&self.location.container).is_dir()
-        {
-            return Ok(());
+        let Location { provider, container, .. } = &self.location;
+        let is_gone = *provider == Provider::Directory && !Path::new(container).is_dir();
+        if is_gone { Err(StoreError::Gone(container.clone())) } else { Ok(()) }
+    }
+
+    /// Names the request in which a cause has occurred, such as `read` of an object.
+    fn failed(&self, verb: &str, object: &str) -> impl FnOnce(Cause) -> StoreError {
+        move |cause| {
+            let action = format!("{verb} {object}");
+            StoreError::Request { location: self.location.to_string(), action, cause }
         }
-        Err(StoreError::Gone(self.location.container.clone()))
     }
 
-    fn failed(&self, action: String) -> impl FnOnce(Cause) -> StoreError + use<> {
-        let location = self.location.to_string();
-        move |cause| StoreError::Request { location, action, cause }
-    }
-
-    fn cipher(&self, name: &str) -> impl Fn(CipherError) -> StoreError + use<> {
-        let location = self.location.to_string();
-        let name = name.to_owned();
-        move |cause| StoreError::Cipher { location: location.clone(), name: name.clone(), cause }
+    fn cipher(&self, name: &str) -> impl FnOnce(CipherError) -> StoreError {
+        move |cause| StoreError::Cipher {
+            location: self.location.to_string(),
+            name: name.to_owned(),
+            cause,
+        }
     }
 }
 
@@ -564,11 +555,7 @@ mod tests {
 
     #[test]
     fn missing_credential_is_named() {
-        let credentials = Credentials {
-            files: [("accessKeyID".to_owned(), "me".to_owned())].into(),
-            ..Credentials::default()
-        };
-
+        let credentials = mock::secret(&[("accessKeyID", "me")]);
         for (url, key) in [("s3://b", "secretAccessKey"), ("azure://c", "storageAccount")] {
             let error = Store::open(url.parse().unwrap(), &credentials).unwrap_err().to_string();
             assert!(error.contains(key), "{error}");
@@ -603,11 +590,8 @@ mod tests {
         for (after, found) in
             [("warden/7/log/", 1), ("warden/7/log/0000000000000000", 1), ("warden/7/log/1", 0)]
         {
-            assert_eq!(
-                store.list_after("warden/7/log", after).await.unwrap().len(),
-                found,
-                "{after}"
-            );
+            let listed = store.list_after("warden/7/log", after).await.unwrap();
+            assert_eq!(listed.len(), found, "{after}");
         }
 
         store.delete(vec![name.to_owned(), name.to_owned()]).await.unwrap();
@@ -618,11 +602,8 @@ mod tests {
     #[tokio::test]
     async fn upload_exists_only_when_it_is_complete() {
         let directory = tempfile::tempdir().unwrap();
-        let store = Store::open(
-            directory.path().to_str().unwrap().parse().unwrap(),
-            &Credentials::default(),
-        )
-        .unwrap();
+        let location = directory.path().to_str().unwrap().parse().unwrap();
+        let store = Store::open(location, &Credentials::default()).unwrap();
         let mut upload = store.upload("v2/a").unwrap();
         upload.write(&vec![1; CHUNK + 9]).await.unwrap();
 
@@ -639,9 +620,7 @@ mod tests {
         let (size, pieces) = store.stream("v2/a").await.unwrap();
         let pieces: Vec<Bytes> = pieces.try_collect().await.unwrap();
         let expected = 5 * (CHUNK / 2 + 9);
-        assert_eq!(
-            (size, pieces.iter().map(Bytes::len).sum::<usize>()),
-            (expected as u64, expected)
-        );
+        assert_eq!(size, expected as u64);
+        assert_eq!(pieces.concat().len(), expected);
     }
 }

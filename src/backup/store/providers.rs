@@ -58,10 +58,8 @@ impl Credentials {
     /// Whether an endpoint, the Secret's key `host_key` or a TLS setting lets another server answer
     /// for the provider.
     fn redirects(&self, endpoint: Option<&str>, host_key: &str) -> bool {
-        endpoint.is_some()
-            || [host_key, "trustedCaCert", "insecureSkipVerify"]
-                .iter()
-                .any(|key| self.get(key).is_some())
+        let keys = [host_key, "trustedCaCert", "insecureSkipVerify"];
+        endpoint.is_some() || keys.iter().any(|key| self.get(key).is_some())
     }
 
     /// Returns the path of the file with the web identity token.
@@ -97,16 +95,13 @@ fn check_endpoint(endpoint: &str) -> Result<(), StoreError> {
 
 fn checked_host_part<'a>(key: &str, value: &'a str) -> Result<&'a str, StoreError> {
     let is_valid = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
-    is_valid
-        .then_some(value)
-        .ok_or_else(|| invalid(key, "write only letters, digits, hyphens and dots"))
+    let remedy = "write only letters, digits, hyphens and dots";
+    if is_valid { Ok(value) } else { Err(invalid(key, remedy)) }
 }
 
 fn checked_header_part<'a>(key: &str, value: &'a str) -> Result<&'a str, StoreError> {
-    let is_valid = !value.contains(char::is_control);
-    is_valid
-        .then_some(value)
-        .ok_or_else(|| invalid(key, "remove line breaks and other control characters"))
+    let remedy = "remove line breaks and other control characters";
+    if value.contains(char::is_control) { Err(invalid(key, remedy)) } else { Ok(value) }
 }
 
 fn is_plain(endpoint: &str) -> bool {
@@ -174,12 +169,9 @@ pub(super) fn s3(
             .with_config(AmazonS3ConfigKey::RoleArn, role)
             .with_config(AmazonS3ConfigKey::WebIdentityTokenFile, credentials.token_file()?)
     } else {
-        AmazonS3Builder::new()
-            .with_access_key_id(checked_header_part(
-                "accessKeyID",
-                credentials.required("accessKeyID")?,
-            )?)
-            .with_secret_access_key(credentials.required("secretAccessKey")?)
+        let id = checked_header_part("accessKeyID", credentials.required("accessKeyID")?)?;
+        let key = credentials.required("secretAccessKey")?;
+        AmazonS3Builder::new().with_access_key_id(id).with_secret_access_key(key)
     };
 
     if let Some(region) = credentials.get("region") {
@@ -264,6 +256,11 @@ pub(super) fn azure(
     })
 }
 
+fn is_external_account(key: &str) -> bool {
+    let key: serde_json::Value = serde_json::from_str(key).unwrap_or_default();
+    key.get("type").is_some_and(|kind| kind == "external_account")
+}
+
 pub(super) fn google(
     credentials: &Credentials,
     endpoint: Option<&str>,
@@ -272,11 +269,7 @@ pub(super) fn google(
     // Only the system's CA certificates are trusted.
     let options = client_options(&Credentials::default(), endpoint)?;
     let mut builder = match credentials.get(SERVICE_ACCOUNT) {
-        Some(key)
-            if serde_json::from_str::<serde_json::Value>(key).is_ok_and(|key| {
-                key.get("type").is_some_and(|kind| kind == "external_account")
-            }) =>
-        {
+        Some(key) if is_external_account(key) => {
             return Err(StoreError::Credentials(
                 "Google credentials of the type external_account aren't supported: use a service \
                  account's key, or GKE's workload identity"
@@ -304,23 +297,13 @@ pub(super) fn google(
 #[cfg(test)]
 mod tests {
     use super::super::Store;
+    use super::super::mock::{keys_with, secret};
     use super::*;
 
     const TOKEN: &str = "eyJhbGciOi.made-up";
 
-    fn secret(files: &[(&str, &str)]) -> Credentials {
-        let files = files.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-        Credentials::of_files("the Secret", files).unwrap()
-    }
-
     #[test]
     fn invalid_value_is_named_and_not_quoted() {
-        let keys = [
-            ("accessKeyID", "me"),
-            ("secretAccessKey", "hidden"),
-            ("storageAccount", "me"),
-            ("storageKey", "aGlkZGVu"),
-        ];
         for (url, key, value, named) in [
             ("s3://b", "endpoint", "127.0.0.1:7070", "endpoint"),
             ("s3://b", "endpoint", "localhost:7070", "endpoint"),
@@ -333,7 +316,7 @@ mod tests {
             ("azure://c", "domain", "local host", "endpoint"),
             ("gs://b", GOOGLE_ENDPOINT, "localhost:4443", "endpoint"),
         ] {
-            let credentials = secret(&[&keys[..], &[(key, value)]].concat());
+            let credentials = keys_with(&[(key, value)]);
             let error = Store::open(url.parse().unwrap(), &credentials).unwrap_err().to_string();
             assert!(error.contains(&format!("{named} is invalid")), "{error}");
             assert!(!error.contains(value), "{error}");
@@ -350,11 +333,8 @@ mod tests {
             ("azure://c", &[("storageAccount", "me"), ("domain", "localhost")], true),
             ("azure://c", &[("storageAccount", "me"), ("insecureSkipVerify", "true")], true),
         ] {
-            assert_eq!(
-                secret(files).exposes_own_identity(&url.parse().unwrap()),
-                exposes,
-                "{files:?}"
-            );
+            let location = url.parse().unwrap();
+            assert_eq!(secret(files).exposes_own_identity(&location), exposes, "{files:?}");
         }
     }
 
@@ -366,10 +346,8 @@ mod tests {
 
     #[test]
     fn regions_in_china_have_their_own_domain() {
-        let keys = [("accessKeyID", "me"), ("secretAccessKey", "made-up")];
         let urls = |region, endpoint| {
-            let credentials = secret(&[&keys[..], &[("region", region)]].concat());
-            let builder = s3(&credentials, "b", endpoint).unwrap();
+            let builder = s3(&keys_with(&[("region", region)]), "b", endpoint).unwrap();
             [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::StsEndpoint]
                 .map(|key| builder.get_config_value(&key).unwrap_or_default())
         };
@@ -388,10 +366,8 @@ mod tests {
         let file = directory.path().join("token");
         for (token, expected) in [(TOKEN, file.to_str().unwrap()), ("/run/token", "/run/token")] {
             std::fs::write(&file, token).unwrap();
-            assert_eq!(
-                Credentials::read(directory.path()).unwrap().token_file().unwrap(),
-                expected
-            );
+            let mounted = Credentials::read(directory.path()).unwrap();
+            assert_eq!(mounted.token_file().unwrap(), expected);
             let error = secret(&[("token", token)]).token_file().unwrap_err().to_string();
             assert!(!error.contains(token), "{error}");
         }

@@ -95,6 +95,7 @@ mod tests {
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::TcpListener;
 
+    use super::super::mock::keys_with;
     use super::super::{Location, Store};
     use super::*;
     use crate::backup::object::OWN;
@@ -105,21 +106,6 @@ mod tests {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "a CA");
         (params, KeyPair::generate().unwrap())
-    }
-
-    fn credentials_trusting(pem: &str) -> Credentials {
-        let files = [
-            ("accessKeyID", "me"),
-            ("secretAccessKey", "made-up"),
-            ("storageAccount", "me"),
-            ("storageKey", "bWFkZS11cA=="),
-            ("trustedCaCert", pem),
-        ];
-        Credentials::of_files(
-            "the Secret",
-            files.map(|(key, value)| (key.to_owned(), value.to_owned())),
-        )
-        .unwrap()
     }
 
     /// Lists an empty store on a loopback port that serves this certificate. Returns the error.
@@ -155,7 +141,7 @@ mod tests {
 
         let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
         let without_proxy = || reqwest::Client::builder().no_proxy();
-        let credentials = credentials_trusting(trusted);
+        let credentials = keys_with(&[("trustedCaCert", trusted)]);
         let connector = Connector::from_credentials(&credentials, without_proxy).unwrap().unwrap();
         let store = Store::open_with(location, &credentials, connector).unwrap();
         let listed = store.list_after(OWN, "").await;
@@ -186,7 +172,8 @@ mod tests {
 
         if let Ok(endpoint) = std::env::var(ENDPOINT) {
             let (params, key) = authority("127.0.0.1");
-            let credentials = credentials_trusting(&params.self_signed(&key).unwrap().pem());
+            let pem = params.self_signed(&key).unwrap().pem();
+            let credentials = keys_with(&[("trustedCaCert", &pem)]);
             let location = Location { endpoint: Some(endpoint), .."s3://b".parse().unwrap() };
             // The parent only awaits the request, and answers nothing.
             Store::open(location, &credentials).unwrap().list_after(OWN, "").await.unwrap_err();

@@ -56,49 +56,34 @@ impl Store {
         let error = loop {
             let is_conditional = !self.rejects_conditions.load(Ordering::Relaxed);
             let mode = if is_conditional { PutMode::Create } else { PutMode::Overwrite };
-            match within(time, self.objects.put_opts(&path, content.clone().into(), mode.into()))
-                .await
-            {
-                Ok(_) => return Ok(true),
-                // S3 also answers 409 to a write that must be repeated.
-                Err(error)
-                    if matches!(
-                        error.status(),
-                        Some(StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED)
-                    ) =>
-                {
-                    match within(SILENCE, self.objects.head(&path)).await {
-                        Ok(_) => return Ok(false),
-                        Err(cause)
-                            if cause.status() == Some(StatusCode::NOT_FOUND)
-                                && conflicts < CONFLICT_RETRIES =>
-                        {
-                            conflicts += 1;
-                        }
-                        Err(_) => break error,
-                    }
-                    sleep(CONFLICT_DELAY).await;
+            let request = self.objects.put_opts(&path, content.clone().into(), mode.into());
+            let Err(error) = within(time, request).await else { return Ok(true) };
+
+            // S3 also answers 409 to a write that must be repeated.
+            if let Some(StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED) = error.status() {
+                let Err(cause) = within(SILENCE, self.objects.head(&path)).await else {
+                    return Ok(false);
+                };
+                if cause.status() != Some(StatusCode::NOT_FOUND) || conflicts == CONFLICT_RETRIES {
+                    break error;
                 }
-                Err(error) if is_conditional && lacks_conditions(&error) => {
-                    self.rejects_conditions.store(true, Ordering::Relaxed);
-                }
-                Err(error) => break error,
+                conflicts += 1;
+                sleep(CONFLICT_DELAY).await;
+            } else if is_conditional && lacks_conditions(&error) {
+                self.rejects_conditions.store(true, Ordering::Relaxed);
+            } else {
+                break error;
             }
         };
-        Err(self.failed(format!("create {name}"))(error))
+        Err(self.failed("create", name)(error))
     }
 
     /// Begins to upload an object of unknown size. The object exists only once the upload is
     /// finished.
     pub(crate) fn upload(&self, name: &str) -> Result<Upload, StoreError> {
         let sealer = self.sealer(name)?;
-        Ok(Upload {
-            store: self.clone(),
-            name: name.to_owned(),
-            small: BytesMut::new(),
-            large: None,
-            sealer,
-        })
+        let name = name.to_owned();
+        Ok(Upload { store: self.clone(), name, small: BytesMut::new(), large: None, sealer })
     }
 }
 
@@ -141,23 +126,17 @@ impl Upload {
     async fn send(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         if let Some(large) = &mut self.large {
             large.write(bytes);
-            let waited = within(
-                time_to_send(CHUNK * CONCURRENT_CHUNKS),
-                large.wait_for_capacity(CONCURRENT_CHUNKS),
-            )
-            .await;
-            return waited.map_err(self.store.failed(format!("write {}", self.name)));
+            let time = time_to_send(CHUNK * CONCURRENT_CHUNKS);
+            let waited = within(time, large.wait_for_capacity(CONCURRENT_CHUNKS)).await;
+            return waited.map_err(self.store.failed("write", &self.name));
         }
 
         self.small.extend_from_slice(bytes);
         if self.small.len() >= CHUNK {
             self.store.must_exist()?;
-            let upload = within(
-                SILENCE,
-                self.store.objects.put_multipart(&self.store.prefix.path(&self.name)),
-            )
-            .await;
-            let upload = upload.map_err(self.store.failed(format!("create {}", self.name)))?;
+            let path = self.store.prefix.path(&self.name);
+            let upload = within(SILENCE, self.store.objects.put_multipart(&path)).await;
+            let upload = upload.map_err(self.store.failed("create", &self.name))?;
             let large = self.large.insert(WriteMultipart::new_with_chunk_size(upload, CHUNK));
             large.put(self.small.split().freeze());
         }
@@ -169,10 +148,8 @@ impl Upload {
     /// content, as far as the store shows.
     pub(crate) async fn finish_if_new(mut self) -> Result<bool, StoreError> {
         // An upload in parts has no condition.
-        if within(SILENCE, self.store.objects.head(&self.store.prefix.find(&self.name)))
-            .await
-            .is_ok()
-        {
+        let path = self.store.prefix.find(&self.name);
+        if within(SILENCE, self.store.objects.head(&path)).await.is_ok() {
             self.abort().await;
             return Ok(false);
         }
@@ -186,7 +163,7 @@ impl Upload {
             Some(large) => {
                 let finished =
                     within(time_to_send(CHUNK * (CONCURRENT_CHUNKS + 1)), large.finish()).await;
-                finished.map(|_| true).map_err(self.store.failed(format!("write {}", self.name)))
+                finished.map(|_| true).map_err(self.store.failed("write", &self.name))
             }
             None => self.store.put(&self.name, self.small.freeze()).await,
         }
