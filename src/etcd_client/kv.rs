@@ -115,6 +115,11 @@ pub(crate) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
     (key, range_end)
 }
 
+fn page_request(from: &[u8], prefix: &[u8], revision: i64) -> RangeRequest {
+    let (key, range_end) = prefix_range(from, prefix);
+    RangeRequest { key, range_end, limit: PAGE_KEYS, revision, ..RangeRequest::default() }
+}
+
 impl Endpoint {
     /// Returns the id of the member's cluster, if the cluster has a quorum. The request needs no
     /// permission for a key.
@@ -141,16 +146,7 @@ impl Endpoint {
 
     /// Reads the first keys with a prefix, from a key on.
     pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<RangePage, Fault> {
-        let (key, range_end) = prefix_range(from, prefix);
-        self.range(RangeRequest {
-            key,
-            range_end,
-            limit: PAGE_KEYS,
-            revision: 0,
-            serializable: false,
-            keys_only: false,
-        })
-        .await
+        self.range(page_request(from, prefix, 0)).await
     }
 
     /// Reads the first keys with a prefix at an earlier revision. `None` if that revision is
@@ -160,17 +156,7 @@ impl Endpoint {
         prefix: &[u8],
         revision: i64,
     ) -> Result<Option<RangePage>, Fault> {
-        let (key, range_end) = prefix_range(prefix, prefix);
-        match self
-            .range(RangeRequest {
-                key,
-                range_end,
-                limit: PAGE_KEYS,
-                revision,
-                ..RangeRequest::default()
-            })
-            .await
-        {
+        match self.range(page_request(prefix, prefix, revision)).await {
             Err(fault) if fault.is(Kind::Compacted) => Ok(None),
             page => page.map(Some),
         }

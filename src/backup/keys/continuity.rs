@@ -116,11 +116,8 @@ impl Running {
         }
 
         let at_moment = from.keys.iter().map(|(key, version)| {
-            (
-                key,
-                version,
-                if from.may_be_outdated(version) { version.mod_revision } else { from.revision },
-            )
+            let is_outdated = from.may_be_outdated(version);
+            (key, version, if is_outdated { version.mod_revision } else { from.revision })
         });
         let deleted =
             trail.deleted.iter().map(|(key, version)| (key, version, version.mod_revision));

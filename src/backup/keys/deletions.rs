@@ -63,13 +63,9 @@ impl Deletions {
 
     fn from_counts(counts: &BTreeMap<i64, usize>) -> Option<Self> {
         let all: usize = counts.values().sum();
-        match counts.iter().find(|(_, keys)| **keys * 2 > all) {
-            Some((&revision, &keys)) => Some(Self { keys, first: revision, last: revision }),
-            None => Some(Self {
-                keys: all,
-                first: *counts.keys().next()?,
-                last: *counts.keys().next_back()?,
-            }),
+        if let Some((&revision, &keys)) = counts.iter().find(|(_, keys)| **keys * 2 > all) {
+            return Some(Self { keys, first: revision, last: revision });
         }
+        Some(Self { keys: all, first: *counts.keys().next()?, last: *counts.keys().next_back()? })
     }
 }

@@ -90,33 +90,25 @@ impl Details {
             },
             "statefulsets" => {
                 let start = spec().get((11, "ordinals")).number((1, "start"));
+                let templates = spec().items((4, "volumeClaimTemplates")).into_iter();
+                let retention = spec().get((10, "persistentVolumeClaimRetentionPolicy"));
                 Self::Set {
-                    templates: spec()
-                        .items((4, "volumeClaimTemplates"))
-                        .iter()
-                        .map(|template| template.get(METADATA).text((1, "name")))
+                    templates: templates
+                        .map(|claim| claim.get(METADATA).text((1, "name")))
                         .collect(),
-                    prunes: spec()
-                        .get((10, "persistentVolumeClaimRetentionPolicy"))
-                        .text((2, "whenScaled"))
-                        == "Delete",
+                    prunes: retention.text((2, "whenScaled")) == "Delete",
                     ordinals: start..start.saturating_add(spec().number((1, "replicas"))),
                 }
             }
             DEFINITIONS => {
-                let names = spec().get((3, "names"));
+                let listed = spec().get((3, "names"));
+                let mut names = vec![listed.text((2, "singular"))];
+                names.extend(listed.texts((3, "shortNames")));
+                names.extend(listed.texts((6, "categories")));
+                let versions = spec().items((7, "versions")).into_iter();
                 Self::Definition {
-                    names: [
-                        vec![names.text((2, "singular"))],
-                        names.texts((3, "shortNames")),
-                        names.texts((6, "categories")),
-                    ]
-                    .concat(),
-                    versions: spec()
-                        .items((7, "versions"))
-                        .iter()
-                        .map(|version| version.text((1, "name")))
-                        .collect(),
+                    names,
+                    versions: versions.map(|item| item.text((1, "name"))).collect(),
                 }
             }
             API_BINDINGS => {
@@ -152,11 +144,9 @@ fn read_service(spec: ValueNode<'_>) -> Details {
 }
 
 fn is_of_controller(metadata: ValueNode<'_>) -> bool {
-    metadata
-        .entry((11, "labels"), "endpointslice.kubernetes.io/managed-by")
-        .ends_with("-controller.k8s.io")
-        || metadata
-            .items((17, "managedFields"))
-            .iter()
-            .any(|fields| fields.text((1, "manager")) == "kube-controller-manager")
+    let label = metadata.entry((11, "labels"), "endpointslice.kubernetes.io/managed-by");
+    let is_manager =
+        |fields: ValueNode<'_>| fields.text((1, "manager")) == "kube-controller-manager";
+    label.ends_with("-controller.k8s.io")
+        || metadata.items((17, "managedFields")).into_iter().any(is_manager)
 }

@@ -51,10 +51,8 @@ pub(super) fn as_update(object: &Object, earlier: &[u8], present: &[u8]) -> Vec<
     let present = unwrap(present);
     let generation = present.get(METADATA).number(GENERATION);
     let next = if generation == 0 { Nothing } else { Number(generation.saturating_add(1)) };
-    wrap(
-        earlier,
-        replace(object, earlier, &[(GENERATION, next)], Encoded(present.get(STATUS).bytes)),
-    )
+    let status = Encoded(present.get(STATUS).bytes);
+    wrap(earlier, replace(object, earlier, &[(GENERATION, next)], status))
 }
 
 pub(super) fn without_owners(value: &[u8]) -> Vec<u8> {

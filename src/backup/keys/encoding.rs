@@ -63,11 +63,8 @@ impl<'a> ValueNode<'a> {
 
     pub(super) fn get(self, (number, name): Field) -> Self {
         let found = if self.is_json {
-            self.members()
-                .remove(name)
-                .map(RawJson::<&str>::text)
-                .filter(|text| *text != "null")
-                .map(str::as_bytes)
+            let text = self.members().remove(name).map(RawJson::<&str>::text);
+            text.filter(|text| *text != "null").map(str::as_bytes)
         } else {
             self.numbered(number).last().map(|node| node.bytes)
         };

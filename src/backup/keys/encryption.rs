@@ -19,12 +19,8 @@ impl Encryption {
         const HEADER_BYTES_MAX: usize = 512;
 
         let sealed = value.strip_prefix(b"k8s:enc:")?;
-        let text = sealed
-            .get(..HEADER_BYTES_MAX)
-            .unwrap_or(sealed)
-            .utf8_chunks()
-            .next()
-            .map_or("", |chunk| chunk.valid());
+        let head = sealed.get(..HEADER_BYTES_MAX).unwrap_or(sealed);
+        let text = head.utf8_chunks().next().map_or("", |chunk| chunk.valid());
         let header = text.rsplit_once(':').map_or(text, |(header, _)| header);
 
         // The key's name ends at the third colon, unless that colon is within a time.

@@ -8,7 +8,7 @@ use super::layout::shows_prefix;
 use super::names::NAMESPACES;
 use super::object::Object;
 use super::place::ControlPlane;
-use super::state::{Keys, Version};
+use super::state::{Keys, Version, objects};
 
 /// Selects the keys that meet all conditions. An empty list is no condition.
 #[derive(Clone, Debug, Default)]
@@ -80,12 +80,10 @@ impl Filter {
 
         // Objects aren't placed yet, so an opaque object shows only the first segment of its
         // prefix.
+        let plane = object.plane.as_ref();
         key.starts_with(&self.prefix)
             || first_segment(key) == first_segment(&self.prefix)
-            || object
-                .plane
-                .as_ref()
-                .is_some_and(|plane| self.prefix.starts_with(plane.prefix.as_bytes()))
+            || plane.is_some_and(|plane| self.prefix.starts_with(plane.prefix.as_bytes()))
     }
 
     /// Returns the control planes in which the filter selects an object.
@@ -101,22 +99,14 @@ impl Filter {
 
     /// Adds the custom resources that the filter's kinds mean by a short name or a category.
     pub(crate) fn resolve(mut self, states: &[&Keys]) -> Self {
-        let words: Vec<String> = self
-            .kinds
-            .iter()
-            .map(|word| word.to_ascii_lowercase())
-            .filter(|word| !is_built_in(word))
-            .collect();
+        let words = self.kinds.iter().map(|word| word.to_ascii_lowercase());
+        let words: Vec<String> = words.filter(|word| !is_built_in(word)).collect();
 
         if words.is_empty() {
             return self;
         }
 
-        for object in states
-            .iter()
-            .flat_map(|keys| keys.values())
-            .filter_map(|version| version.object.as_deref())
-        {
+        for (_, object) in states.iter().flat_map(|keys| objects(keys)) {
             let Details::Definition { names, .. } = &object.details else { continue };
             let is_meant = |(name, group)| {
                 names.iter().any(|known| known == name) && split(&object.name).1.starts_with(group)
@@ -134,27 +124,19 @@ impl Filter {
     /// Returns the selected keys that differ, sorted by key. A key that was written again with its
     /// old value doesn't differ.
     pub(crate) fn compare<'k>(&self, from: &'k Keys, to: &'k Keys) -> Vec<ChangedKey<'k>> {
-        let earlier = from.iter().map(|(key, before)| ChangedKey {
-            key,
-            before: Some(before),
-            after: to.get(key),
-        });
-        let created = to.iter().filter(|(key, _)| !from.contains_key(*key));
-
-        let mut changes: Vec<ChangedKey<'_>> = earlier
-            .chain(created.map(|(key, after)| ChangedKey { key, before: None, after: Some(after) }))
-            .filter(|change| match (change.before, change.after) {
-                (Some(old), Some(new)) => !old.has_value_of(new) || old.lease != new.lease,
-                _ => true,
-            })
-            .filter(|change| {
-                change
-                    .before
-                    .into_iter()
-                    .chain(change.after)
-                    .any(|version| self.takes(change.key, version))
-            })
-            .collect();
+        let created = to.keys().filter(|key| !from.contains_key(*key));
+        let mut changes = Vec::new();
+        for key in from.keys().chain(created) {
+            let before = from.get(key);
+            let after = to.get(key);
+            let is_same = match (before, after) {
+                (Some(old), Some(new)) => old.has_value_of(new) && old.lease == new.lease,
+                _ => false,
+            };
+            if !is_same && before.into_iter().chain(after).any(|version| self.takes(key, version)) {
+                changes.push(ChangedKey { key, before, after });
+            }
+        }
 
         changes.sort_by_key(|change| change.key);
         changes

@@ -26,16 +26,11 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let path = scratch.path().join("snapshot");
     fs::write(&path, content)?;
     let mut loss = None;
-    for file in [Suspects::Dropped, Suspects::Kept]
-        .into_iter()
-        .flat_map(|it| SnapshotFile::salvage(&path, scratch.path(), it))
-    {
+    for suspects in [Suspects::Dropped, Suspects::Kept] {
+        let Ok(file) = SnapshotFile::salvage(&path, scratch.path(), suspects) else { continue };
         loss = Some(file.loss());
-        assert_eq!(
-            Tally::read(&file, b"").err().map(|error| error.to_string()),
-            None,
-            "a salvage checks all that it visits"
-        );
+        let error = Tally::read(&file, b"").err().map(|error| error.to_string());
+        assert_eq!(error, None, "a salvage checks all that it visits");
     }
 
     let file = SnapshotFile::open(&path, scratch.path())?;
@@ -45,12 +40,8 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
         keeps: &|_, _| false,
     };
 
-    Tally::read(&file, b"")?.0.groups(Grouping {
-        by_kind: true,
-        by_namespace: true,
-        by_plane: true,
-        depth: 1,
-    });
+    let grouping = Grouping { by_kind: true, by_namespace: true, by_plane: true, depth: 1 };
+    Tally::read(&file, b"")?.0.groups(grouping);
 
     let mut keys = reader.state(&file, None)?.keys;
     let is_intact = loss.as_ref().is_some_and(|loss| loss.has_all_changes() && !loss.is_unlocated);
@@ -60,11 +51,8 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let mut trail = Trail::begin(&State::default());
     trail.read_on(reader, &file, None)?;
     let none = Keys::new();
-    plan(
-        States { from: &keys, to: &none, live: &none, trail: &trail },
-        &Filter::default(),
-        &Options::default(),
-    )?;
+    let states = States { from: &keys, to: &none, live: &none, trail: &trail };
+    plan(states, &Filter::default(), &Options::default())?;
     Ok((keys, file.checksum().is_ok()))
 }
 

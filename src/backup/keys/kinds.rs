@@ -11,12 +11,8 @@ impl Object {
         let (name, group) = split(&word);
         let built_in = BuiltIn::of_resource(&self.resource);
         let further = built_in.into_iter().flat_map(|row| row.names);
-        let mut names = self
-            .resource
-            .rsplit('/')
-            .take(1)
-            .filter(|name| *name != "specs")
-            .chain(further.copied());
+        let plural = self.resource.rsplit('/').take(1).filter(|name| *name != "specs");
+        let mut names = plural.chain(further.copied());
         let is_named = self.kind.eq_ignore_ascii_case(name)
             || names.any(|known| known == name || is_plural(known, name));
 
@@ -49,10 +45,8 @@ pub(super) fn is_built_in(word: &str) -> bool {
 pub(super) fn split(word: &str) -> (&str, &str) {
     let (name, rest) = word.split_once('.').unwrap_or((word, ""));
     let is_version = |text: &str| matches!(text.as_bytes(), [b'v', b'0'..=b'9', ..]);
-    (
-        name,
-        rest.split_once('.')
-            .filter(|(first, _)| is_version(first))
-            .map_or(rest, |(_, group)| group),
-    )
+    match rest.split_once('.') {
+        Some((version, group)) if is_version(version) => (name, group),
+        _ => (name, rest),
+    }
 }

@@ -21,7 +21,7 @@ use super::details::Details;
 use super::names::API_SERVICES;
 use super::object::Object;
 use super::place::{ControlPlane, Reading, directory, name_resource};
-use super::state::{Keys, Version};
+use super::state::{Keys, Version, objects};
 
 /// The prefixes of the API servers.
 #[derive(Debug, Default)]
@@ -46,11 +46,7 @@ impl Layout {
     /// Applications keep copies of objects in JSON, under keys that no API server would choose.
     /// Such copies count as objects only with `with_copies`.
     pub(crate) fn apply(states: &mut [&mut Keys], with_copies: bool) {
-        let versions = states.iter().flat_map(|keys| keys.iter());
-        let layout = Self::learn(
-            versions
-                .filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?))),
-        );
+        let layout = Self::learn(states.iter().flat_map(|keys| objects(keys)));
         for (key, version) in states.iter_mut().flat_map(|keys| keys.iter_mut()) {
             layout.place_version(key, version, with_copies);
         }
@@ -66,11 +62,8 @@ impl Layout {
         for (key, object) in objects {
             match &object.plane {
                 None if object.uid.is_none() => {
-                    opaque.extend(
-                        str::from_utf8(key)
-                            .ok()
-                            .and_then(|key| Some((key.rsplit_once('/')?.0, key))),
-                    );
+                    let key = str::from_utf8(key).unwrap_or_default();
+                    opaque.extend(key.rsplit_once('/').map(|(directory, _)| (directory, key)));
                 }
                 Some(plane) if BuiltIn::of_resource(&object.resource).is_some() => {
                     layout.add(&plane.prefix, plane.workspace.is_some());
@@ -221,14 +214,11 @@ impl Layout {
     fn place_irregular(&self, key: &str, object: &mut Object) {
         let is_foreign =
             object.resource.is_empty() && directory(key, &object.namespace, &object.name).is_some();
-        let Some(reading) = self
-            .read(key)
-            .filter(|reading| is_foreign && self.aggregated.contains_key(reading.prefix))
-        else {
-            return;
-        };
-
-        if reading.namespace == object.namespace {
+        if is_foreign
+            && let Some(reading) = self.read(key)
+            && self.aggregated.contains_key(reading.prefix)
+            && reading.namespace == object.namespace
+        {
             let plural = reading.resource.rsplit('/').next().unwrap_or_default();
             object.resource = name_resource(&object.group, plural, /* is_custom */ true);
             object.plane = Some(ControlPlane::new(reading.prefix, None));

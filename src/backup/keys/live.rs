@@ -118,10 +118,8 @@ impl Running {
             // Some releases send nothing for a deletion at the compacted revision. A watch from an
             // earlier revision is answered with the compacted revision.
             let is_compacted = self.endpoint.is_compacted(trail.end.revision).await;
-            let mut watch = self
-                .endpoint
-                .watch_all(trail.end.revision + i64::from(!is_compacted), trail.has_gap)
-                .await?;
+            let start = trail.end.revision + i64::from(!is_compacted);
+            let mut watch = self.endpoint.watch_all(start, trail.has_gap).await?;
             while trail.end.revision < until {
                 let WatchEvents { changes, canceled, compact_revision, cancel_reason } =
                     watch.next().await?;

@@ -26,6 +26,11 @@ static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 /// The keys of one moment.
 pub(crate) type Keys = BTreeMap<Vec<u8>, Version>;
 
+/// Returns the Kubernetes objects among some keys.
+pub(super) fn objects(keys: &Keys) -> impl Iterator<Item = (&[u8], &Object)> {
+    keys.iter().filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
+}
+
 /// The keys at a revision.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct State {
@@ -192,15 +197,8 @@ pub(crate) enum KeysError {
 
 impl<'a> From<&'a KeyValue> for Pair<'a> {
     fn from(pair: &'a KeyValue) -> Self {
-        let KeyValue { create_revision, mod_revision, lease, .. } = *pair;
-        Self {
-            key: &pair.key,
-            value: &pair.value,
-            create_revision,
-            mod_revision,
-            lease,
-            version: 0,
-        }
+        let KeyValue { ref key, ref value, create_revision, mod_revision, lease } = *pair;
+        Self { key, value, create_revision, mod_revision, lease, version: 0 }
     }
 }
 
@@ -227,33 +225,29 @@ impl Reader<'_> {
         database: &(impl Changes + ?Sized),
         revision: Option<i64>,
     ) -> Result<State, KeysError> {
-        let (found, has) = self.collect(
-            database,
-            0,
-            |found: &mut BTreeMap<Vec<u8>, Option<Version>>, change, pair| {
-                if revision.is_some_and(|wanted| change.revision > wanted) {
-                    return Ok(());
-                }
+        let add = |found: &mut BTreeMap<_, Option<Version>>, change: Change<'_>, pair: Pair<'_>| {
+            if revision.is_some_and(|wanted| change.revision > wanted) {
+                return Ok(());
+            }
 
-                match found.get_mut(pair.key) {
-                    None => {
-                        let version =
-                            (!change.is_deletion).then(|| self.version(pair)).transpose()?;
-                        found.insert(pair.key.to_vec(), version);
-                    }
-                    Some(Some(last))
-                        if last.restorable().is_ending()
-                            && last.create_revision == pair.create_revision =>
-                    {
-                        last.intact =
-                            Some(Box::new((self.version(pair)?, last.restorable().mod_revision)));
-                    }
-                    Some(_) => {}
+            match found.get_mut(pair.key) {
+                None => {
+                    let version = (!change.is_deletion).then(|| self.version(pair)).transpose()?;
+                    found.insert(pair.key.to_vec(), version);
                 }
+                Some(Some(last))
+                    if last.restorable().is_ending()
+                        && last.create_revision == pair.create_revision =>
+                {
+                    let began = last.restorable().mod_revision;
+                    last.intact = Some(Box::new((self.version(pair)?, began)));
+                }
+                Some(_) => {}
+            }
 
-                Ok(())
-            },
-        )?;
+            Ok(())
+        };
+        let (found, has) = self.collect(database, 0, add)?;
 
         let wanted = revision.unwrap_or(has.last);
         if !(has.compacted.max(1)..=has.last).contains(&wanted) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::names::{NAMESPACES, REPLICA_SETS};
 use super::state::{Keys, KeysError, Reader, State, Version};
-use crate::backup::data_dir::database;
+use crate::backup::data_dir::database::{Change, Pair};
 use crate::backup::data_dir::salvage::Loss;
 use crate::backup::data_dir::snapshot::Changes;
 
@@ -68,27 +68,20 @@ impl Trail {
         database: &(impl Changes + ?Sized),
         until: Option<i64>,
     ) -> Result<(), KeysError> {
-        let read = |after| {
-            reader.collect(
-                database,
-                after,
-                |changes: &mut Vec<_>, change: database::Change<'_>, pair| {
-                    if until.is_none_or(|until| change.revision <= until) {
-                        let version =
-                            (!change.is_deletion).then(|| reader.version(pair)).transpose()?;
-                        changes.push((pair.key.to_vec(), change.revision, version));
-                    }
-                    Ok(())
-                },
-            )
+        let add = |changes: &mut Vec<_>, change: Change<'_>, pair: Pair<'_>| {
+            if until.is_none_or(|until| change.revision <= until) {
+                let version = (!change.is_deletion).then(|| reader.version(pair)).transpose()?;
+                changes.push((pair.key.to_vec(), change.revision, version));
+            }
+            Ok(())
         };
 
-        let (mut changes, mut has) = read(self.end.revision)?;
+        let (mut changes, mut has) = reader.collect(database, self.end.revision, add)?;
         let is_more_complete = !self.end.loss.is_empty() && database.loss().is_empty();
         if has.compacted > self.end.revision || is_more_complete {
             self.skip_to(has.compacted);
             self.end = State { revision: self.end.revision, ..State::default() };
-            (changes, has) = read(0)?;
+            (changes, has) = reader.collect(database, 0, add)?;
         }
 
         for (key, revision, version) in changes.into_iter().rev() {
@@ -125,11 +118,8 @@ impl Trail {
     /// Forgets the version of a key, if a lost write may have replaced that version before a
     /// revision.
     pub(super) fn forget_if_outdated(&mut self, key: &[u8], revision: i64) {
-        if self
-            .end
-            .keys
-            .get(key)
-            .is_some_and(|version| self.end.loss.may_be_outdated(version.mod_revision, revision))
+        if let Some(version) = self.end.keys.get(key)
+            && self.end.loss.may_be_outdated(version.mod_revision, revision)
         {
             self.end.keys.remove(key);
         }

@@ -118,10 +118,8 @@ impl Tally {
                     place::directory(key, &object.namespace, &object.name).is_some()
                 })
             });
-            self.objects.insert(
-                slot.into(),
-                object.map(|object| Box::new(Sample { key: key.to_vec(), object })),
-            );
+            let sample = object.map(|object| Box::new(Sample { key: key.to_vec(), object }));
+            self.objects.insert(slot.into(), sample);
         }
     }
 

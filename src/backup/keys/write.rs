@@ -75,11 +75,8 @@ impl Writer<'_> {
             };
 
             let owners = needs().filter(|need| matches!(need.role, Role::Owner(_)));
-            if let Some(time) = owners
-                .filter_map(|need| written.get(&*need.key)?.known_at)
-                .chain(adoptable.remove(key))
-                .max()
-            {
+            let known = owners.filter_map(|need| written.get(&*need.key)?.known_at);
+            if let Some(time) = known.chain(adoptable.remove(key)).max() {
                 sleep_until(time).await;
             }
 
@@ -132,12 +129,8 @@ impl Writer<'_> {
         }
 
         for (written, step) in objects {
-            let now = self
-                .running
-                .endpoint
-                .get(step.change.key)
-                .await?
-                .map(|pair| Version::from_pair((&pair).into()));
+            let now = self.running.endpoint.get(step.change.key).await?;
+            let now = now.map(|pair| Version::from_pair((&pair).into()));
             if now.is_none_or(|now| {
                 now.create_revision != written.create_revision || now.is_terminating()
             }) {
@@ -215,11 +208,8 @@ impl Writer<'_> {
     ) -> Result<Option<i64>, KeysError> {
         let own =
             TxnCondition::modified_at(step.change.key, present.map_or(0, |pair| pair.mod_revision));
-        Ok(self
-            .running
-            .endpoint
-            .write_if([conditions, &[own]].concat(), self.request(step, present)?)
-            .await?)
+        let request = self.request(step, present)?;
+        Ok(self.running.endpoint.write_if([conditions, &[own]].concat(), request).await?)
     }
 
     fn request(&self, step: &UndoStep<'_>, present: Option<&KeyValue>) -> io::Result<WriteOp> {

@@ -49,12 +49,8 @@ impl TooLate {
             _ => return None,
         };
 
-        let began = version
-            .intact
-            .as_ref()
-            .filter(|intact| !intact.0.is_terminating())
-            .map(|intact| intact.1);
-        Some(Self { what, name: name.clone(), began })
+        let intact = version.intact.as_deref().filter(|(intact, _)| !intact.is_terminating());
+        Some(Self { what, name: name.clone(), began: intact.map(|(_, began)| *began) })
     }
 }
 
@@ -185,15 +181,12 @@ impl Cluster<'_> {
                     return Some(unknown());
                 };
 
-                let address = addresses
-                    .iter()
-                    .find(|address| used.contains(address))
-                    .map(|address| format!("address {address}"));
-                let port = node_ports
-                    .iter()
-                    .find(|port| open.contains(port))
-                    .map(|port| format!("node port {port}"));
-                let taken = address.or(port)?;
+                let address = addresses.iter().find(|address| used.contains(address));
+                let port = node_ports.iter().find(|port| open.contains(port));
+                let taken = match address {
+                    Some(address) => format!("address {address}"),
+                    None => format!("node port {}", port?),
+                };
                 Some(format!("the Service {}/{} has its {taken} now", other.namespace, other.name))
             }),
             _ => (object.resource == SERVICES).then(unknown),
@@ -230,12 +223,8 @@ impl Cluster<'_> {
     }
 
     fn repeated_work(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
-        let last = self
-            .states
-            .trail
-            .deleted
-            .get(step.change.key)
-            .filter(|last| last.uid() == object.uid.as_deref());
+        let last = self.states.trail.deleted.get(step.change.key);
+        let last = last.filter(|last| last.uid() == object.uid.as_deref());
         let why = match last {
             _ if object.uid.is_none() && ["jobs", "cronjobs"].contains(&&*object.resource) => {
                 "it is encrypted, and may have finished"

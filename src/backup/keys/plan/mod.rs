@@ -127,15 +127,11 @@ pub(crate) fn plan<'k>(
         .filter_map(ChangedKey::object)
         .flat_map(|object| companions(object, filter))
         .collect();
-    let further = further
-        .iter()
-        .filter(|key| !to.contains_key(*key))
-        .filter_map(|key| from.get_key_value(key));
-    changes.extend(further.map(|(key, before)| ChangedKey {
-        key,
-        before: Some(before),
-        after: None,
-    }));
+    for key in further.iter().filter(|key| !to.contains_key(*key)) {
+        if let Some((key, before)) = from.get_key_value(key) {
+            changes.push(ChangedKey { key, before: Some(before), after: None });
+        }
+    }
 
     let cluster = Cluster::new(states, options);
     let mut steps = UndoSteps::new();
@@ -265,12 +261,8 @@ impl<'k> UndoStep<'k> {
             ),
         ];
 
-        written
-            .into_iter()
-            .chain(
-                others.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()),
-            )
-            .collect()
+        let others = others.into_iter().filter_map(|(applies, text)| applies.then_some(text));
+        written.into_iter().chain(others.map(str::to_owned)).collect()
     }
 
     /// Returns the verdict that follows from the step's own key, regardless of other objects.

@@ -13,7 +13,7 @@ use crate::backup::keys::names::{
 };
 use crate::backup::keys::object::{Object, Owner};
 use crate::backup::keys::place::ControlPlane;
-use crate::backup::keys::state::{Keys, Version};
+use crate::backup::keys::state::{Version, objects};
 use crate::base::text::printable;
 
 pub(super) const DERIVED: &str = "its controller maintains it";
@@ -99,10 +99,6 @@ pub(super) struct Cluster<'k> {
     pub(super) former_owners: HashSet<Scoped<'k>>,
 }
 
-fn objects(keys: &Keys) -> impl Iterator<Item = (&[u8], &Object)> {
-    keys.iter().filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
-}
-
 /// Returns the keys that are restored together with an object, even if the filter doesn't select
 /// these keys.
 pub(super) fn companions(object: &Object, filter: &Filter) -> Vec<Vec<u8>> {
@@ -151,16 +147,14 @@ impl<'k> Cluster<'k> {
         for (key, object) in objects(states.from).chain(objects(states.live)) {
             match &object.uid {
                 Some(uid) => _ = cluster.by_uid.insert(scoped(object, uid), key),
-                None => cluster
-                    .opaque
-                    .entry(scoped(object, &object.name))
-                    .or_default()
-                    .push((key, object)),
+                None => {
+                    let namesakes = cluster.opaque.entry(scoped(object, &object.name));
+                    namesakes.or_default().push((key, object));
+                }
             }
             if let Details::Binding { resources } = &object.details {
-                cluster
-                    .bindings
-                    .extend(resources.iter().map(|resource| (scoped(object, resource), key)));
+                let bound = resources.iter().map(|resource| (scoped(object, resource), key));
+                cluster.bindings.extend(bound);
             }
         }
 
@@ -173,9 +167,8 @@ impl<'k> Cluster<'k> {
             let is_derived = matches!(object.details, Details::Pod { .. } | Details::Derived)
                 || is_replaceable(object);
             if !object.is_terminating && !is_derived {
-                cluster
-                    .live_dependents
-                    .extend(object.owners.iter().map(|owner| (scoped(object, &owner.uid), key)));
+                let owners = object.owners.iter().map(|owner| (scoped(object, &owner.uid), key));
+                cluster.live_dependents.extend(owners);
             }
         }
 
@@ -191,11 +184,8 @@ impl<'k> Cluster<'k> {
         start: &str,
     ) -> impl Iterator<Item = (&'k [u8], &'k Object)> + use<'k> {
         let prefix = object.key_of(resource, start);
-        let found = self
-            .states
-            .live
-            .range(prefix.clone()..)
-            .take_while(move |(key, _)| key.starts_with(&prefix));
+        let later = self.states.live.range(prefix.clone()..);
+        let found = later.take_while(move |(key, _)| key.starts_with(&prefix));
         found.filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
     }
 
@@ -245,17 +235,14 @@ impl<'k> Cluster<'k> {
         let mut needs: Vec<_> =
             places.into_iter().filter(exists).map(|key| (key, Role::Place)).collect();
         for owner in &object.owners {
+            let Some(key) = self.owner_key(object, owner) else { continue };
+            let former = self.states.from.get(key).and_then(|version| version.object.as_deref());
             let is_adopted = object.owners.len() == 1
                 && ADOPTIONS.contains(&(&owner.kind, &object.resource))
-                && self.live_owner(object, owner).is_none()
-                && self
-                    .owner_key(object, owner)
-                    .and_then(|key| self.states.from.get(key)?.object.as_deref())
-                    .is_some_and(|owner| owner.custom().is_none());
+                && self.live_with_uid(key, &owner.uid).is_none()
+                && former.is_some_and(|owner| owner.custom().is_none());
             let role = if is_adopted { Role::Adopter } else { Role::Owner };
-            needs.extend(
-                self.owner_key(object, owner).map(|key| (key.to_vec(), role(owner.uid.clone()))),
-            );
+            needs.push((key.to_vec(), role(owner.uid.clone())));
         }
 
         let bound = bound_keys(object).into_iter();
@@ -288,11 +275,9 @@ impl<'k> Cluster<'k> {
     /// only be written after the StatefulSet.
     fn former_claims(&self, set: &Object, template: &str, ordinals: &Range<u64>) -> Vec<Vec<u8>> {
         let prefix = set.key_of(CLAIMS, &format!("{}/{template}-{}-", set.namespace, set.name));
-        let found = self
-            .states
-            .from
-            .range(prefix.clone()..)
-            .map_while(|(key, version)| Some((key, key.strip_prefix(&*prefix)?, version)));
+        let later = self.states.from.range(prefix.clone()..);
+        let found =
+            later.map_while(|(key, version)| Some((key, key.strip_prefix(&*prefix)?, version)));
 
         let used = found.filter_map(|(key, ordinal, version)| {
             let owners = &version.restorable().object.as_ref()?.owners;
@@ -414,10 +399,6 @@ impl<'k> Cluster<'k> {
 
 /// Returns the version that a key is going to get.
 fn written<'k>(steps: &UndoSteps<'k>, key: &[u8]) -> Option<&'k Version> {
-    steps
-        .get(key)
-        .filter(|step| step.verdict == KeyVerdict::Write)?
-        .change
-        .before
-        .map(Version::restorable)
+    let step = steps.get(key).filter(|step| step.verdict == KeyVerdict::Write)?;
+    step.change.before.map(Version::restorable)
 }

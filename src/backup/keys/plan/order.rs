@@ -45,18 +45,13 @@ pub(super) fn sorted(steps: UndoSteps<'_>) -> Vec<UndoStep<'_>> {
     // would act on either object alone.
     let mut neighbours: HashMap<Vec<u8>, (&[u8], i8)> = HashMap::new();
     for (key, need) in needs() {
-        match need.role {
-            Role::Address => neighbours.insert(need.key.clone(), (key, -1)),
-            Role::Volume
-                if steps
-                    .get(&*need.key)
-                    .and_then(UndoStep::object)
-                    .is_some_and(|volume| volume.owners.is_empty()) =>
-            {
-                neighbours.insert(need.key.clone(), (key, 1))
-            }
-            _ => None,
+        let needed = steps.get(&*need.key).and_then(UndoStep::object);
+        let side = match need.role {
+            Role::Address => -1,
+            Role::Volume if needed.is_some_and(|volume| volume.owners.is_empty()) => 1,
+            _ => continue,
         };
+        neighbours.insert(need.key.clone(), (key, side));
     }
 
     let mut steps: Vec<UndoStep<'_>> = steps.into_values().collect();

@@ -230,15 +230,13 @@ fn each_workspace_of_kcp_is_a_control_plane() {
             "a.example/widgets/customresources/one/shop/a"
         ]
     );
-    assert!(
-        keeping(2, &kind("gadgets"))[0]
-            .contains("apibindings/customresources/one/b, which is missing")
-    );
-    assert!(keeping(1, &kind("cm"))[0].contains("core/namespaces/one/shop, which is missing"));
-    assert!(
-        keeping(0, &kind("ns"))[0]
-            .contains("logicalclusters/customresources/one/cluster, which is missing")
-    );
+    for (count, word, needed) in [
+        (2, "gadgets", "apibindings/customresources/one/b"),
+        (1, "cm", "core/namespaces/one/shop"),
+        (0, "ns", "logicalclusters/customresources/one/cluster"),
+    ] {
+        assert!(keeping(count, &kind(word))[0].contains(&format!("{needed}, which is missing")));
+    }
 
     let whole =
         undo(&from, &[], &Filter { planes: vec!["/registry@one".to_owned()], ..Filter::default() });
@@ -295,10 +293,8 @@ fn name_of_an_encryption_key_may_have_colons() {
         Encryption::read(format!("k8s:enc:aescbc:v1:{name}:07:\u{1}").as_bytes()).unwrap()
     };
     for name in ["key", "aescbckey-2026-03-01T10:05:00Z", "aescbckey-2026-03-01T10:05:00+05:30"] {
-        assert_eq!(
-            (read(name).key, read(name).is_called(name)),
-            (format!("aescbc:v1:{name}"), true)
-        );
+        assert_eq!(read(name).key, format!("aescbc:v1:{name}"));
+        assert!(read(name).is_called(name));
     }
     assert!(!read("aescbckey-2026-03-01T10:05:00Z").is_called("aescbckey-2026-03-01T10"));
     assert_eq!(

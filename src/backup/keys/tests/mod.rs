@@ -68,8 +68,19 @@ fn service(key: &str, address: &str, port: i32) -> Stored {
     object(key, json!({"spec": {"clusterIPs": [address], "ports": [{"nodePort": port}]}}))
 }
 
+/// An object that was created again, with another UID.
+fn successor(key: &str) -> Stored {
+    object(key, json!({"metadata": {"uid": "new"}}))
+}
+
 fn terminating(key: &str) -> Stored {
     object(key, json!({"metadata": {"deletionTimestamp": "2026-12-20T10:00:00Z"}}))
+}
+
+const CRD: &str = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
+
+fn definition(version: &str) -> Stored {
+    object(CRD, json!({"spec": {"versions": [{"name": version}]}}))
 }
 
 fn shop() -> Filter {
@@ -146,11 +157,7 @@ fn what_would_do_harm_or_not_last_is_refused() {
         "other/db has its address 10.0.0.7",
     );
     refuses(&web, &[service("services/specs/other/db", "10.0.0.8", 30007)], "node port 30007");
-    refuses(
-        &web,
-        &[object("ipaddresses/10.0.0.7", json!({"metadata": {"uid": "new"}}))],
-        "was given away",
-    );
+    refuses(&web, &[successor("ipaddresses/10.0.0.7")], "was given away");
     refuses(&web, &[terminating("namespaces/shop")], "is being deleted");
     refuses(&[], &[terminating("namespaces/shop")], "first give its PV the reclaim policy Retain");
     refuses(&[terminating("things/shop/a")], &[], "choose an earlier --from");
@@ -160,19 +167,10 @@ fn what_would_do_harm_or_not_last_is_refused() {
         owned("things/shop/b", "things/shop/a"),
         owned("things/shop/c", "things/shop/b"),
     ];
-    refuses(
-        &family,
-        &[object("things/shop/a", json!({"metadata": {"uid": "new"}}))],
-        "has a new UID",
-    );
+    refuses(&family, &[successor("things/shop/a")], "has a new UID");
 
-    let key = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
-    let definition = object(key, json!({"spec": {"versions": [{"name": "v1"}]}}));
-    refuses(
-        &[definition, plain("a.example/widgets/shop/a")],
-        &[],
-        "widgets.a.example, which is missing",
-    );
+    let widget = plain("a.example/widgets/shop/a");
+    refuses(&[definition("v1"), widget], &[], "widgets.a.example, which is missing");
     refuses(
         &[pair("services/specs/shop/web", b"k8s:enc:aesgcm:v1:a:", 2)],
         &[pair("services/specs/other/web", b"k8s:enc:aesgcm:v1:a:", 2)],
@@ -204,7 +202,7 @@ fn volume_returns_only_after_its_own_claim() {
             .contains("select it too. Without it, Kubernetes could delete its disk")
     );
 
-    refuses(&from, &[object(CLAIM, json!({"metadata": {"uid": "new"}}))], "has another UID");
+    refuses(&from, &[successor(CLAIM)], "has another UID");
     for doomed in [terminating(CLAIM), owned(CLAIM, "gone")] {
         assert!(undo(&from, &[doomed], &volumes)[0].contains("is being deleted"));
     }
@@ -244,18 +242,10 @@ fn what_the_garbage_collector_would_take_is_refused() {
 
 #[test]
 fn custom_resource_needs_an_intact_crd_with_its_version() {
-    let key = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
     let widget = object("a.example/widgets/shop/a", json!({"apiVersion": "a.example/v1"}));
-    refuses(
-        &[terminating(key), widget.clone()],
-        &[],
-        "the CRD widgets.a.example was already being deleted",
-    );
-    refuses(
-        &[widget],
-        &[object(key, json!({"spec": {"versions": [{"name": "v2"}]}}))],
-        "it is stored as v1",
-    );
+    let from = [terminating(CRD), widget.clone()];
+    refuses(&from, &[], "the CRD widgets.a.example was already being deleted");
+    refuses(&[widget], &[definition("v2")], "it is stored as v1");
 }
 
 #[test]
@@ -281,7 +271,7 @@ fn last_value_is_no_successor_and_no_hidden_deletion() {
     let mut marked = pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:terminating", 2);
     marked.1.mod_revision = 8;
 
-    for (key, version) in [marked, object(CLAIM, json!({"metadata": {"uid": "new"}}))] {
+    for (key, version) in [marked, successor(CLAIM)] {
         trail.put(key.clone(), version);
         trail.delete(key);
     }
