@@ -104,11 +104,8 @@ impl Segments {
     fn new(key: &Key, salt: &[u8], name: &str) -> Result<Self, CipherError> {
         let derived = Salt::new(HKDF_SHA256, salt).extract(key.0.as_slice());
         let derived = derived.expand(&[PURPOSE], &AES_256_GCM).map_err(|_| CipherError::Sealing)?;
-        Ok(Self {
-            key: LessSafeKey::new(UnboundKey::from(derived)),
-            name: name.to_owned(),
-            number: 0,
-        })
+        let key = LessSafeKey::new(UnboundKey::from(derived));
+        Ok(Self { key, name: name.to_owned(), number: 0 })
     }
 
     /// Returns the nonce of the next segment. No nonce is used twice with a key, since each object
@@ -207,10 +204,8 @@ fn open(
     segment: &[u8],
     is_last: bool,
 ) -> Result<Vec<u8>, CipherError> {
-    for at in 0..candidates.len() {
-        let opened =
-            candidates.get_mut(at).map(|candidate| candidate.open(segment.to_vec(), is_last));
-        if let Some(Ok(plain)) = opened {
+    for (at, candidate) in candidates.iter_mut().enumerate() {
+        if let Ok(plain) = candidate.open(segment.to_vec(), is_last) {
             candidates.swap(0, at);
             candidates.truncate(1);
             return Ok(plain);
@@ -251,9 +246,8 @@ impl Opener {
             OpenerState::Plain => Ok(std::mem::take(&mut self.rest)),
             OpenerState::Encrypted(candidates) => {
                 let mut plain = Vec::new();
-                for segment in take_complete_segments(&mut self.rest, SEGMENT_BYTES + TAG_BYTES)
-                    .chunks(SEGMENT_BYTES + TAG_BYTES)
-                {
+                let length = SEGMENT_BYTES + TAG_BYTES;
+                for segment in take_complete_segments(&mut self.rest, length).chunks(length) {
                     plain.extend(open(candidates, segment, /* is_last */ false)?);
                 }
                 Ok(plain)
@@ -314,11 +308,8 @@ mod tests {
             let content: Vec<u8> = (0..length).map(|at| u8::try_from(at % 251).unwrap()).collect();
             for piece in [1000, SEGMENT_BYTES + TAG_BYTES, usize::MAX] {
                 let encrypted = seal(&content, piece);
-                assert_eq!(
-                    opened(&encrypted, piece, Some(&key(7)), "v2/x").unwrap(),
-                    content,
-                    "{length} {piece}"
-                );
+                let plain = opened(&encrypted, piece, Some(&key(7)), "v2/x").unwrap();
+                assert_eq!(plain, content, "{length} {piece}");
                 assert!(
                     length < 100 || !encrypted.windows(100).any(|part| part == &content[..100])
                 );
@@ -351,9 +342,8 @@ mod tests {
 
     #[test]
     fn replaced_key_still_decrypts() {
-        let both: Keys = format!("{}\n{}\n", STANDARD.encode([8; 32]), STANDARD.encode([7; 32]))
-            .parse()
-            .unwrap();
+        let text = format!("{}\n{}\n", STANDARD.encode([8; 32]), STANDARD.encode([7; 32]));
+        let both: Keys = text.parse().unwrap();
         let content = vec![5; 2 * SEGMENT_BYTES + 9];
         assert_eq!(opened(&seal(&content, 4096), 4096, Some(&both), "v2/x").unwrap(), content);
         assert_eq!(opened(&seal(b"", 1), 9, Some(&both), "v2/x").unwrap(), b"");

@@ -133,10 +133,8 @@ mod tests {
     #[test]
     fn compression_is_known_from_the_name() {
         let text = b"some text, some text, some text";
-        let (mut gzip, mut zlib) = (
-            GzEncoder::new(Vec::new(), Compression::fast()),
-            ZlibEncoder::new(Vec::new(), Compression::fast()),
-        );
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+        let mut zlib = ZlibEncoder::new(Vec::new(), Compression::fast());
         gzip.write_all(text).unwrap();
         zlib.write_all(text).unwrap();
 

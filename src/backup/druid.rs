@@ -36,16 +36,13 @@ pub(crate) struct Snapshot {
     pub is_full: bool,
     /// Revision of the last change in the snapshot.
     pub revision: i64,
-    /// When the snapshot was taken.
     pub taken: Timestamp,
-    /// Name of the object.
     pub name: String,
 }
 
 /// A full snapshot, and the changes since then.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Chain {
-    /// The full snapshot.
     pub full: Snapshot,
     /// The deltas, the oldest first.
     pub changes: Vec<Snapshot>,
@@ -180,10 +177,8 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
 
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
     // A later full snapshot of the same revision shows that nothing was written meanwhile.
-    match all()
-        .filter(|snapshot| reaches_target(snapshot, target))
-        .min_by_key(|snapshot| snapshot.taken)
-    {
+    let later = all().filter(|snapshot| reaches_target(snapshot, target));
+    match later.min_by_key(|snapshot| snapshot.taken) {
         Some(next) if next.revision == reached.revision => None,
         Some(_) => Some(Shortfall::Gap { after: reached.revision }),
         None => all().map(|snapshot| snapshot.taken).max().map(|newest| Shortfall::End { newest }),
@@ -250,9 +245,8 @@ pub(super) fn read_delta(
     let mut decoder = Decoder::of(name);
     let begin = decoder.decode(content)?;
     let plain = [begin, decoder.finish()?].concat();
-    let (json, checksum) = plain
-        .split_at_checked(plain.len().saturating_sub(SHA256_OUTPUT_LEN))
-        .ok_or(ChangesError::Checksum)?;
+    let (json, checksum) =
+        plain.split_last_chunk::<SHA256_OUTPUT_LEN>().ok_or(ChangesError::Checksum)?;
     if digest(&SHA256, json).as_ref() != checksum {
         return Err(ChangesError::Checksum);
     }
@@ -337,10 +331,8 @@ mod tests {
         let at = |second| Target::Time(at_second(second));
         let found = |target| {
             let chain = chain(&names, target)?;
-            Some((
-                chain.full.revision,
-                chain.changes.iter().map(|change| change.revision).collect::<Vec<_>>(),
-            ))
+            let changes: Vec<_> = chain.changes.iter().map(|change| change.revision).collect();
+            Some((chain.full.revision, changes))
         };
 
         assert_eq!(found(Target::Latest), Some((60, vec![70, 80])));
@@ -376,11 +368,8 @@ mod tests {
             (1301, Some(Shortfall::End { newest: at_second(1300) })),
         ] {
             let target = Target::Time(at_second(second));
-            assert_eq!(
-                find_shortfall(&names, &chain(&names, target).unwrap(), target),
-                expected,
-                "{second}"
-            );
+            let chain = chain(&names, target).unwrap();
+            assert_eq!(find_shortfall(&names, &chain, target), expected, "{second}");
         }
     }
 
@@ -393,18 +382,9 @@ mod tests {
     #[test]
     fn each_revision_becomes_a_request() {
         let change = |revision: i64, key: &str, r#type: i32, lease: i64, second: i64| {
-            json!({
-                "etcdEvent": {
-                    "type": r#type,
-                    "kv": {
-                        "key": STANDARD.encode(key),
-                        "value": "eA==",
-                        "mod_revision": revision,
-                        "lease": lease
-                    }
-                },
-                "time": Timestamp::from_second(second).unwrap().to_string(),
-            })
+            let key = STANDARD.encode(key);
+            let kv = json!({"key": key, "value": "eA==", "mod_revision": revision, "lease": lease});
+            json!({"etcdEvent": {"type": r#type, "kv": kv}, "time": at_second(second).to_string()})
         };
 
         let all = [
@@ -417,16 +397,14 @@ mod tests {
         let content = changes(&json!(all));
         let read = |target| {
             let requests = read_delta("v2/Incr-5-7-1", &content, 5, target).unwrap().requests;
-            requests
-                .iter()
-                .map(|request| Request::decode(request.as_slice()).unwrap())
-                .collect::<Vec<_>>()
+            let decode = |request: Vec<u8>| Request::decode(request.as_slice()).unwrap();
+            requests.into_iter().map(decode).collect::<Vec<_>>()
         };
-        let requests_ = read(Target::Latest);
-        assert_eq!(requests_.len(), 3);
-        assert_eq!(requests_[0].lease_grant, Some(LeaseGrant { ttl: DEFAULT_TTL_SECONDS, id: 9 }));
-        assert_eq!(requests_[1].txn.as_ref().unwrap().success.len(), 2);
-        assert_eq!(read(Target::Time(Timestamp::from_second(5).unwrap())).len(), 2);
+        let requests = read(Target::Latest);
+        assert_eq!(requests.len(), 3);
+        assert_eq!(requests[0].lease_grant, Some(LeaseGrant { ttl: DEFAULT_TTL_SECONDS, id: 9 }));
+        assert_eq!(requests[1].txn.as_ref().unwrap().success.len(), 2);
+        assert_eq!(read(Target::Time(at_second(5))).len(), 2);
         assert_eq!(read(Target::Revision(6)).len(), 2);
 
         let error =

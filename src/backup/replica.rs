@@ -89,7 +89,7 @@ impl Replica {
     ) -> Result<Self, ToolsError> {
         tools.restore(database, data, &Member::alone(2)).await?;
         let failed = |cause| ToolsError::NotRun { path: data.to_owned(), cause };
-        let RestoredWal { member, cluster, last_index: index } = read_wal(data).map_err(failed)?;
+        let (member, cluster, index) = read_wal(data).map_err(failed)?;
 
         let alarms = database::alarms(database).map_err(io::Error::other).map_err(failed)?;
         let alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
@@ -116,7 +116,6 @@ impl Replica {
         Ok(Self { etcd, data: data.to_owned(), peer, next, size: 0, sent: VecDeque::new(), alarms })
     }
 
-    /// Returns the path of etcd's database.
     pub(super) fn database(&self) -> PathBuf {
         self.data.join("member/snap/db")
     }
@@ -153,11 +152,10 @@ impl Replica {
 
     /// Returns the hash of all keys at a revision. This endpoint needs no user.
     pub(super) async fn hash(&mut self, revision: i64) -> Result<KeyHash, ToolsError> {
-        #[derive(Deserialize)]
+        #[derive(Default, Deserialize)]
+        #[serde(default)]
         struct Answer {
-            #[serde(default)]
             hash: u32,
-            #[serde(default)]
             compact_revision: i64,
         }
 
@@ -273,20 +271,13 @@ impl Peer {
     }
 }
 
-/// The WAL that etcdutl has written.
-struct RestoredWal {
-    member: MemberId,
-    cluster: ClusterId,
-    last_index: u64,
-}
-
-fn read_wal(data: &Path) -> io::Result<RestoredWal> {
+/// Returns the ids and the last index of the WAL that etcdutl has written.
+fn read_wal(data: &Path) -> io::Result<(MemberId, ClusterId, u64)> {
     let ids = wal::read(data).map_err(io::Error::other)?;
-    let last = wal::end(data).map_err(io::Error::other)?.map(|end| end.last);
-    let (Some((member, cluster)), Some(last_index)) = (ids, last) else {
-        return Err(io::Error::other("etcdutl has written no WAL"));
-    };
-    Ok(RestoredWal { member, cluster, last_index })
+    match (ids, wal::end(data).map_err(io::Error::other)?) {
+        (Some((member, cluster)), Some(end)) => Ok((member, cluster, end.last)),
+        _ => Err(io::Error::other("etcdutl has written no WAL")),
+    }
 }
 
 impl Tools {

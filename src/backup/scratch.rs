@@ -38,13 +38,11 @@ impl Scratch {
         let scratch = Self { _lock: lock, path };
 
         for entry in fs::read_dir(parent).into_iter().flatten().flatten().filter(is_scratch) {
+            let path = entry.path();
             // An empty directory may be about to be locked.
-            let has_files =
-                fs::read_dir(entry.path()).is_ok_and(|mut files| files.next().is_some());
-            if has_files
-                && File::open(entry.path()).is_ok_and(|directory| directory.try_lock().is_ok())
-            {
-                remove(&entry.path());
+            let has_files = fs::read_dir(&path).is_ok_and(|mut files| files.next().is_some());
+            if has_files && File::open(&path).is_ok_and(|directory| directory.try_lock().is_ok()) {
+                remove(&path);
             }
         }
 
@@ -77,16 +75,13 @@ fn remove(directory: &Path) {
     // A child that was just killed can still create a file.
     for attempts_left in (0..10).rev() {
         match fs::remove_dir_all(directory) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound && attempts_left == 0 => {
-                warn(&format!(
-                    "delete {}, which has a copy of the data: {error}",
-                    directory.display()
-                ));
+            Ok(()) => return,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return,
+            Err(_) if attempts_left > 0 => std::thread::sleep(Duration::from_millis(50)),
+            Err(error) => {
+                let directory = directory.display();
+                warn(&format!("delete {directory}, which has a copy of the data: {error}"));
             }
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                std::thread::sleep(Duration::from_millis(50));
-            }
-            _ => return,
         }
     }
 }

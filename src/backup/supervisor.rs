@@ -12,6 +12,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
+use crate::backup::memory;
 use crate::backup::report::{self, OwnPod};
 use crate::backup::ship::State;
 use crate::base::kubernetes::Backoff;
@@ -40,9 +41,7 @@ pub(crate) fn confine() {
     exit_with_parent();
     // At the cgroup's limit, the kernel would kill the whole container. At this lower limit, only
     // an allocation fails.
-    if let Some(limit) =
-        crate::backup::memory::limit().and_then(|limit| limit.checked_sub(RESERVED_BYTES))
-    {
+    if let Some(limit) = memory::limit().and_then(|limit| limit.checked_sub(RESERVED_BYTES)) {
         let _ = setrlimit(Resource::Data, Rlimit { current: Some(limit), maximum: Some(limit) });
     }
 }
@@ -69,7 +68,8 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
         let mut is_stopping = false;
         fault = match run_child(arguments, &fault, &mut signals, &mut is_stopping).await {
             Ok((status, _)) if status.success() => return Ok(()),
-            Ok((status, cause)) => describe_exit(status, cause.as_ref()),
+            Ok((_, Some(cause))) => cause,
+            Ok((status, None)) => format!("the backup process has exited ({status})"),
             Err(error) => format!("the backup process can't be started: {error}"),
         };
 
@@ -84,10 +84,9 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
 
         let pause = async {
             if let Some(pod) = pod_of_environment() {
+                let state = State { fault: Some(fault.clone()), ..State::default() };
                 // If this report fails, the next process reports the fault.
-                let _ =
-                    report::write(&pod, &State { fault: Some(fault.clone()), ..State::default() })
-                        .await;
+                let _ = report::write(&pod, &state).await;
             }
             sleep(backoff.failed()).await;
         };
@@ -106,7 +105,7 @@ async fn run_child(
     fault: &str,
     signals: &mut Signals,
     is_stopping: &mut bool,
-) -> io::Result<(ExitStatus, Option<ExitCause>)> {
+) -> io::Result<(ExitStatus, Option<String>)> {
     let mut command = Command::new(std::env::current_exe()?);
     command.args(arguments).env(SUPERVISED_VARIABLE, fault).stderr(Stdio::piped()).process_group(0);
 
@@ -123,7 +122,7 @@ async fn run_child(
             line = lines.next_segment() => {
                 let Ok(Some(line)) = line else { return Ok((child.wait().await?, cause)) };
                 telemetry::write(&[&line, &b"\n"[..]].concat());
-                cause = ExitCause::from_line(&line).or(cause);
+                cause = describe_exit(&line).or(cause);
             }
             _ = signals.next() => {
                 *is_stopping = true;
@@ -133,32 +132,15 @@ async fn run_child(
     }
 }
 
-/// Why a backup process exits, as its standard error shows.
-enum ExitCause {
-    /// The command has failed with this message, which is only passed on.
-    Failure(String),
-    /// Rust's allocator has aborted the process.
-    OutOfMemory,
-}
-
-impl ExitCause {
-    fn from_line(line: &[u8]) -> Option<Self> {
-        if let Some(message) = line.strip_prefix(b"error: ") {
-            return Some(Self::Failure(String::from_utf8_lossy(message).into_owned()));
-        }
-        line.starts_with(b"memory allocation").then_some(Self::OutOfMemory)
+/// Says why a backup process exits, if a line of its standard error shows that.
+fn describe_exit(line: &[u8]) -> Option<String> {
+    if let Some(message) = line.strip_prefix(b"error: ") {
+        return Some(format!("the backup process can't run: {}", String::from_utf8_lossy(message)));
     }
-}
-
-fn describe_exit(status: ExitStatus, cause: Option<&ExitCause>) -> String {
-    match cause {
-        Some(ExitCause::Failure(error)) => format!("the backup process can't run: {error}"),
-        Some(ExitCause::OutOfMemory) => {
-            "the backup process ran out of memory: raise spec.backup.resources.limits.memory"
-                .to_owned()
-        }
-        None => format!("the backup process has exited ({status})"),
-    }
+    // Rust's allocator writes this before it aborts the process.
+    line.starts_with(b"memory allocation").then(|| {
+        "the backup process ran out of memory: raise spec.backup.resources.limits.memory".to_owned()
+    })
 }
 
 fn pod_of_environment() -> Option<OwnPod> {
