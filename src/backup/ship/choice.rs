@@ -197,8 +197,7 @@ impl Uploader {
     }
 
     /// Returns the latest predecessor, unless its replacement is noted. That is done once, at the
-    /// member's first upload, so that a predecessor stays a head if it has returned, or if a
-    /// person has kept it.
+    /// member's first upload, so that a predecessor that has returned stays a head.
     fn find_newly_replaced<'c>(&self, catalog: &'c Catalog) -> Option<&'c Timeline> {
         let latest = self.find_predecessors(catalog).pop()?;
         let own = catalog.timelines.iter().filter(|timeline| timeline.id.cluster == self.cluster);
@@ -209,8 +208,8 @@ impl Uploader {
             .any(|note| matches!(note, Note::Replaces(it) if it.directory == latest.directory()));
         let has_expired = catalog.next_timeline(self.cluster).number > 1
             && catalog.select(Some(self.cluster)).is_empty();
-        let is_kept = Some(latest.extent().time) > latest.end();
-        if is_noted || has_expired || is_kept || self.has_backups(catalog) {
+        let has_uploaded = self.previous.is_some_and(|it| it.timeline.cluster == self.cluster);
+        if is_noted || has_expired || has_uploaded || self.has_backups(catalog) {
             return None;
         }
         Some(latest)

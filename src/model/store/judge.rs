@@ -44,6 +44,8 @@ pub(super) struct Judge {
     successions: BTreeMap<Who, Succession>,
     /// Whether a directory was deleted by hand since the last `backup keep`.
     is_damaged: bool,
+    /// Whether a directory was ever deleted. Only a clock shows that its snapshots are older.
+    has_lone_snapshots: bool,
     pub(super) has_seen_wrong_clock: bool,
 }
 
@@ -70,7 +72,12 @@ impl Judge {
         let Cluster { who, etcd, .. } = *cluster;
         let Succession { restored, in_place } = self.successions.remove(&who).unwrap_or_default();
 
-        self.backups.retain(|backup| (backup.who, backup.directory) != (who, directory));
+        // Data that was given up, and is uploaded again with an earlier time, adds nothing.
+        let own = |backup: &mut Backup| (backup.who, backup.directory) == (who, directory);
+        let before = self.backups.extract_if(.., own).last();
+        let is_repeated = self.has_seen_wrong_clock
+            && before.is_some_and(|it| it.standing != Standing::Owed && it.data == cluster.data);
+
         for backup in &mut self.backups {
             let is_original = etcd != 0 && backup.etcd != 0 && backup.etcd != etcd;
             let is_source = restored.is_some_and(|(directory, restored_at)| {
@@ -87,7 +94,7 @@ impl Judge {
         }
 
         let data = cluster.data.clone();
-        let standing = Standing::Owed;
+        let standing = if is_repeated { Standing::Dispensable } else { Standing::Owed };
         self.backups.push(Backup { who, etcd, directory, data, standing, changed_at: now });
     }
 
@@ -104,6 +111,7 @@ impl Judge {
     /// backups are outdated, unless a clock was wrong.
     pub(super) fn record_deletion(&mut self, directory: ClusterId, last_snapshot_at: i64) {
         self.is_damaged = true;
+        self.has_lone_snapshots = true;
         self.backups.retain(|backup| backup.directory != directory);
         for backup in self.backups.iter_mut().filter(|it| it.standing == Standing::GivenUp) {
             if self.has_seen_wrong_clock || backup.changed_at > last_snapshot_at {
@@ -135,8 +143,9 @@ impl Judge {
     /// Judges the refusal of a default restore.
     pub(super) fn check_refusal(&self, refusal: &str) -> Result<(), String> {
         let wanted = self.backups.iter().filter(|it| it.standing != Standing::GivenUp);
+        let may_ask = self.is_damaged || (self.has_lone_snapshots && self.has_seen_wrong_clock);
         match wanted.collect::<Vec<_>>()[..] {
-            [only] if only.standing == Standing::Owed && !self.is_damaged => {
+            [only] if only.standing == Standing::Owed && !may_ask => {
                 Err(format!("needless refusal: only {}'s data is wanted, but {refusal}", only.who))
             }
             _ => Ok(()),

@@ -120,30 +120,34 @@ fn restore_in_place_needs_no_command() {
 #[test]
 fn deleted_directory_gets_its_notes_again() {
     let copy = [Hibernate('A'), Start('B', Restore, Pod(2)), Write('B'), Wait];
-    run(Pod(1), &[&[Delete('A')], &copy]);
+    assert_refuses(&run(Pod(1), &[&[Delete('A')], &copy]));
 }
 
 #[test]
-fn deleted_successor_leaves_a_kept_predecessor() {
-    let restore = [Start('B', Latest('A'), InsteadOf('A')), BackUp, Lose('B')];
-    run(Pod(1), &[&restore, &[Delete('B'), Keep('A'), Return('B'), Write('B'), BackUp]]);
+fn deleted_successor_leaves_a_returned_predecessor() {
+    let restore = [Start('B', Latest('A'), InsteadOf('A')), BackUp, Return('A'), BackUp];
+    assert_refuses(&run(Pod(1), &[&restore, &[Delete('B'), BackUp]]));
 }
 
 #[test]
 fn clock_may_go_back_before_a_gap() {
-    run(Pod(1), &[&[Write('A'), ShiftClock('A', -601), ReplaceKey('A'), BackUp]]);
+    let steps = [Write('A'), ShiftClock('A', -601), ReplaceKey('A'), BackUp];
+    assert_restores(&run(Pod(1), &[&steps]), 'A');
 }
 
 #[test]
-fn manifest_stays_used_without_its_cluster() {
-    let first = [Lose('A'), Start('B', Manifest('A'), Pod(1)), Wait, Lose('B'), Keep('A')];
-    let second = [Return('A'), Write('A'), Wait, Months, Months, Lose('A')];
-    run(Pod(1), &[&first, &second, &[Start('C', Manifest('A'), Pod(1))]]);
+fn manifest_stays_used_after_its_cluster_expires() {
+    let first = [Lose('A'), Start('B', Manifest('A'), Pod(1)), Wait, Lose('B')];
+    let second = [Start('C', Restore, Pod(1)), Wait, Return('A'), BackUp, Lose('A'), Months];
+    let third = [Keep('C'), Snapshot('C'), Lose('C'), Start('D', Manifest('A'), Pod(1))];
+    let world = run(Pod(1), &[&first, &second, &third]);
+    assert!(world.reached.contains("expired") && world.reached.contains("manifest refused"));
 }
 
 #[test]
 fn manifest_never_means_a_later_timeline() {
     let first = [Lose('A'), Start('B', Manifest('A'), Pod(1)), Wait, Months, Lose('B')];
     let empty = [Start('C', Empty(Some('A')), Pod(1)), Wait, Write('C'), BackUp];
-    run(Pod(1), &[&first, &empty, &[Start('D', Manifest('A'), Pod(1))]]);
+    let world = run(Pod(1), &[&first, &empty, &[Start('D', Manifest('A'), Pod(1)), Wait]]);
+    assert_eq!(world.timeline_of('D'), None);
 }

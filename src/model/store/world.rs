@@ -142,6 +142,19 @@ impl World {
         self.bucket.delete_directory(directory);
         self.judge.record_deletion(directory, last_snapshot_at);
         self.end_quiet(None);
+        // Two things are recorded only in that directory, so the promises about them end: that the
+        // manifest was used, and that a cluster has already replaced its predecessor in place.
+        if let Some((_, children)) = &mut self.manifest {
+            children.retain(|child| {
+                self.machines[child].timeline.is_none_or(|it| it.directory() != directory)
+            });
+        }
+        for machine in self.machines.values_mut() {
+            let is_attached = machine.process.as_ref().and_then(Process::timeline).is_some();
+            if !is_attached && machine.timeline.is_some_and(|it| it.directory() == directory) {
+                machine.cluster.set_aside.clear();
+            }
+        }
         // A running process goes on within seconds, before another cluster can begin there.
         self.run_process(who, Process::back_up);
         Some(())
