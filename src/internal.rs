@@ -24,10 +24,10 @@ pub mod audit {
 pub mod backup {
     pub use crate::backup::cipher::{NoKey, Opener};
     pub use crate::backup::index::RaftIndex;
-    pub use crate::backup::note::Note;
+    pub use crate::backup::note::{Check, Note};
     pub use crate::backup::object::{Object, Part};
     pub use crate::backup::part::PartContent;
-    pub use crate::backup::snapshot::{Check, Metadata};
+    pub use crate::backup::snapshot::Metadata;
     pub use crate::backup::tools::Tools;
 }
 

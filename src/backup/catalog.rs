@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::note::Note;
-use super::object::{Full, OWN, Object, SNAPSHOTS};
+use super::note::{Note, OWN};
+use super::object::{Full, Object, SNAPSHOTS};
 use super::store::{Store, StoreError};
 use super::stored_notes;
 use super::timeline::Timeline;

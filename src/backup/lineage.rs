@@ -5,24 +5,12 @@
 //! replaces, or that has grown since, is a *head*. A restore uses the only head, and otherwise asks.
 
 use jiff::{SignedDuration, Timestamp};
-use serde::{Deserialize, Serialize};
 
 use super::catalog::Catalog;
-use super::index::RaftIndex;
-use super::note::Note;
+use super::note::{Extent, Note, Parent, Replacement};
 use super::plan::newest_foreign;
 use super::timeline::Timeline;
 use crate::base::member::ClusterId;
-
-/// How far a timeline goes. The default is less than any backup.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Extent {
-    /// The last entry.
-    pub(crate) index: RaftIndex,
-    /// The time of the newest backup, which shows that an idle cluster still runs. It is only
-    /// compared with other times of the same timeline.
-    pub(crate) time: Timestamp,
-}
 
 impl Extent {
     fn exceeds(self, earlier: Self) -> bool {
@@ -30,32 +18,11 @@ impl Extent {
     }
 }
 
-/// Says that a timeline is replaced, as long as it doesn't grow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Replacement {
-    /// The directory of the replaced timeline.
-    pub(crate) directory: ClusterId,
-    pub(crate) extent: Extent,
-    /// When the retention of the replaced timeline begins, in seconds.
-    pub(crate) at: Timestamp,
-}
-
 impl Replacement {
     /// Whether this replaces a timeline as it is now.
     pub(crate) fn applies_to(&self, timeline: &Timeline) -> bool {
         self.directory == timeline.directory() && !timeline.extent().exceeds(self.extent)
     }
-}
-
-/// The timeline that another timeline's first data came from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Parent {
-    /// The parent, and how much of it the restore knew. The extent of a copy is the default.
-    pub(crate) replacement: Replacement,
-    /// The parent's last entry that the child has.
-    pub(crate) index: RaftIndex,
-    /// The digest of the moment that a person has named, or 0 for the default.
-    pub(crate) moment: u64,
 }
 
 impl Timeline {

@@ -2,14 +2,17 @@
 //! doesn't know.
 
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
-use super::lineage::{Extent, Parent, Replacement};
+use super::index::RaftIndex;
 use super::marks::Unmarked;
-use super::object::OWN;
-use super::origin::MemberData;
-use super::snapshot::Check;
-use crate::base::member::ClusterId;
+use crate::base::member::{ClusterId, MemberId};
 use crate::etcd_client::endpoint::KeyHash;
+
+/// Directory of all timelines, below the prefix.
+pub(crate) const OWN: &str = "warden";
+/// The kinds of [`Note::Stored`].
+const STORED_KINDS: [&str; 4] = ["began", "replaced", "asked", "alive"];
 
 /// A fact about a timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +51,60 @@ pub enum Note {
     },
     /// A kind of note that only releases up to 0.8.0 write, with its time in seconds.
     Stored(&'static str, Timestamp),
+}
+
+/// How far a timeline goes. The default is less than any backup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Extent {
+    /// The last entry.
+    pub(crate) index: RaftIndex,
+    /// The time of the newest backup, which shows that an idle cluster still runs. It is only
+    /// compared with other times of the same timeline.
+    pub(crate) time: Timestamp,
+}
+
+/// Says that a timeline is replaced, as long as it doesn't grow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Replacement {
+    /// The directory of the replaced timeline.
+    pub(crate) directory: ClusterId,
+    pub(crate) extent: Extent,
+    /// When the retention of the replaced timeline begins, in seconds.
+    pub(crate) at: Timestamp,
+}
+
+/// The timeline that another timeline's first data came from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Parent {
+    /// The parent, and how much of it the restore knew. The extent of a copy is the default.
+    pub(crate) replacement: Replacement,
+    /// The parent's last entry that the child has.
+    pub(crate) index: RaftIndex,
+    /// The digest of the moment that a person has named, or 0 for the default.
+    pub(crate) moment: u64,
+}
+
+/// Identifies a member's data directory. Equal flags give a new cluster the ids of a former one,
+/// but an empty start and `etcdutl snapshot restore` both create the WAL's directory anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemberData {
+    pub(crate) id: MemberId,
+    /// When the WAL's directory was created, in nanoseconds. 0 if that is unknown, and then the
+    /// rest proves nothing.
+    pub(crate) created: u64,
+    /// The digest of the Etcd's namespace and name, or 0 outside a pod. A copy of a volume differs
+    /// in nothing else.
+    pub(crate) etcd: u64,
+}
+
+/// A hash of a cluster's keys, with its position in the WAL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Check {
+    /// Index of the last entry that the member had applied after the hash was made.
+    pub index: RaftIndex,
+    /// The hash.
+    #[serde(flatten)]
+    pub hash: KeyHash,
 }
 
 impl Note {
@@ -115,7 +172,7 @@ impl Note {
                 Self::Verified { until: parse_second(until)?, at: parse_second(at)? }
             }
             ("note", [kind, at]) => {
-                let kind = super::stored_notes::KINDS.into_iter().find(|known| known == kind)?;
+                let kind = STORED_KINDS.into_iter().find(|known| known == kind)?;
                 Self::Stored(kind, parse_second(at)?)
             }
             ("unmarked", [before, after, from, until]) => Self::Unmarked(Unmarked {
@@ -168,10 +225,8 @@ pub(super) fn parse_millisecond(text: &str) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::index::RaftIndex;
     use crate::backup::object::Object;
     use crate::backup::testing::at_second;
-    use crate::base::member::MemberId;
 
     #[test]
     fn notes_keep_their_names() {

@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 
 use super::index::RaftIndex;
-use super::note::{Note, parse_millisecond, parse_second};
+use super::note::{Note, OWN, parse_millisecond, parse_second};
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
 
@@ -48,8 +48,6 @@ pub enum Object {
 
 /// Directory of the full snapshots, below the prefix.
 pub(crate) const SNAPSHOTS: &str = "v2";
-/// Directory of everything else.
-pub(crate) const OWN: &str = "warden";
 
 impl Full {
     /// Describes a snapshot whose last entry is known exactly.

@@ -11,26 +11,13 @@ use serde::{Deserialize, Serialize};
 
 use super::data_dir::wal;
 use super::index::RaftIndex;
-use super::lineage::Extent;
+use super::note::{Extent, MemberData};
 use crate::base::member::format::{decode, encode};
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::util::moment::{Moment, Target};
 
 /// Where a data directory has its [`Origin`]. etcd warns of unknown files only one level higher.
 const ORIGIN: &str = "member/etcd-warden-origin.json";
-
-/// Identifies a member's data directory. Equal flags give a new cluster the ids of a former one,
-/// but an empty start and `etcdutl snapshot restore` both create the WAL's directory anew.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MemberData {
-    pub(crate) id: MemberId,
-    /// When the WAL's directory was created, in nanoseconds. 0 if that is unknown, and then the
-    /// rest proves nothing.
-    pub(crate) created: u64,
-    /// The digest of the Etcd's namespace and name, or 0 outside a pod. A copy of a volume differs
-    /// in nothing else.
-    pub(crate) etcd: u64,
-}
 
 impl MemberData {
     /// Identifies the member whose WAL is in the directory `wal`.

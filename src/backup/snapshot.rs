@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::compression::{Block, Gzip};
 use super::index::RaftIndex;
+use super::note::Check;
 use super::object::Full;
 use super::request::V2_WARNING;
 use super::store::{Store, StoreError, Upload};
@@ -24,7 +25,7 @@ use crate::base::pb::etcdserverpb::{AlarmType, StatusResponse};
 use crate::base::pb::walpb::Entry;
 use crate::base::text::sha256;
 use crate::base::util::time::next_second;
-use crate::etcd_client::endpoint::{KeyHash, Snapshot};
+use crate::etcd_client::endpoint::Snapshot;
 use crate::etcd_client::{Endpoint, Fault};
 
 /// The version of a description.
@@ -68,16 +69,6 @@ impl Metadata {
         let version = VERSION;
         Self { version, etcd, member, size, sha256, check: None, entry: None, lacks_v2: false }
     }
-}
-
-/// A hash of a cluster's keys, with its position in the WAL.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Check {
-    /// Index of the last entry that the member had applied after the hash was made.
-    pub index: RaftIndex,
-    /// The hash.
-    #[serde(flatten)]
-    pub hash: KeyHash,
 }
 
 /// Why a full snapshot can't be taken.

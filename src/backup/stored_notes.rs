@@ -9,8 +9,6 @@ use super::timeline::Timeline;
 
 const BEGAN: &str = "began";
 const REPLACED: &str = "replaced";
-/// The last two kinds say nothing any more, and are only deleted.
-pub(super) const KINDS: [&str; 4] = [BEGAN, REPLACED, "asked", "alive"];
 
 /// A beginning has whole seconds, and may come from another machine's clock.
 const OVERLAP_MAX: SignedDuration = SignedDuration::from_secs(10);

@@ -10,11 +10,9 @@ use jiff::Timestamp;
 
 use super::index::RaftIndex;
 use super::marks::Unmarked;
-use super::note::Note;
+use super::note::{Check, MemberData, Note};
 use super::object::{Full, Object, Part};
-use super::origin::MemberData;
 use super::runs::{Period, Reach, Runs};
-use super::snapshot::Check;
 use crate::base::member::ClusterId;
 use crate::base::util::moment::TimelineId;
 

@@ -1,8 +1,8 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::backup::lineage::Parent;
 use crate::backup::marks::Unmarked;
+use crate::backup::note::Parent;
 use crate::backup::testing::{at_second, full_at, part_of};
 use crate::base::member::ClusterId;
 use crate::long::by_depth;

@@ -6,9 +6,8 @@
 use jiff::Timestamp;
 
 use crate::backup::catalog::Catalog;
-use crate::backup::lineage::{Extent, Parent, Replacement};
-use crate::backup::note::Note;
-use crate::backup::origin::{DataSource, MemberData, Origin};
+use crate::backup::note::{Extent, MemberData, Note, Parent, Replacement};
+use crate::backup::origin::{DataSource, Origin};
 use crate::backup::timeline::Timeline;
 use crate::base::member::ClusterId;
 use crate::base::util::moment::TimelineId;

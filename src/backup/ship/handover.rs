@@ -4,8 +4,7 @@
 use jiff::Timestamp;
 
 use super::observer::Look;
-use super::periodic::Turn;
-use super::{Link, ShipError, UploadPlace};
+use super::{Link, ShipError, Turn, UploadPlace};
 use crate::backup::note::Note;
 use crate::backup::snapshot::now_in_seconds;
 

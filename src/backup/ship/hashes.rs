@@ -6,8 +6,8 @@ use tokio::time::Instant;
 use super::observer::Look;
 use super::{Link, ShipError, UploadPlace};
 use crate::backup::index::RaftIndex;
-use crate::backup::note::Note;
-use crate::backup::snapshot::{self, Check, SnapshotError};
+use crate::backup::note::{Check, Note};
+use crate::backup::snapshot::{self, SnapshotError};
 
 pub(super) struct Hashes {
     task: JoinSet<Result<Check, SnapshotError>>,

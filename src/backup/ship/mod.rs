@@ -34,7 +34,7 @@ use self::upload::Upload;
 use super::catalog::Catalog;
 use super::expiry::ExpiryError;
 use super::index::RaftIndex;
-use super::origin::MemberData;
+use super::note::MemberData;
 use super::plan::choose_fulls;
 use super::readiness::{OtherBackups, Undecryptable};
 use super::retention::Retention;
@@ -344,6 +344,18 @@ impl Link {
             .state
             .send_if_modified(|state| std::mem::replace(&mut state.fault, fault) != state.fault);
     }
+}
+
+/// What the upload does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Turn {
+    Keep,
+    /// The upload takes over from the leader's upload.
+    TakeOver,
+    /// The upload compares the store with the member again.
+    Detach,
+    /// The upload connects with new credentials.
+    Reconnect,
 }
 
 /// A timeline, and the era of the member's history that belongs to the timeline.

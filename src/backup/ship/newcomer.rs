@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::backup::lineage::Extent;
+use crate::backup::note::Extent;
 use crate::backup::timeline::Timeline;
 use crate::base::util::moment::TimelineId;
 

@@ -11,7 +11,7 @@ use super::handover::Handover;
 use super::hashes::Hashes;
 use super::observer::Look;
 use super::snapshots::Snapshots;
-use super::{Link, ShipError, UploadPlace};
+use super::{Link, ShipError, Turn, UploadPlace};
 use crate::backup::catalog::{Catalog, Listing};
 use crate::backup::index::RaftIndex;
 use crate::backup::note::Note;
@@ -28,18 +28,6 @@ const NOTES_PER_LISTING: u32 = 5;
 /// The next listing waits this much longer for each part, so that a large store is listed less
 /// often.
 const LISTING_DELAY_PER_PART: Duration = Duration::from_millis(50);
-
-/// What the upload does next.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Turn {
-    Keep,
-    /// The upload takes over from the leader's upload.
-    TakeOver,
-    /// The upload compares the store with the member again.
-    Detach,
-    /// The upload connects with new credentials.
-    Reconnect,
-}
 
 /// How far the upload of the WAL is.
 #[derive(Clone, Copy, Debug)]

@@ -10,9 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::attach::UploadStart;
 use super::observer::{EVERY, Look};
-use super::periodic::{PeriodicWork, Turn, UploadProgress};
+use super::periodic::{PeriodicWork, UploadProgress};
 use super::proof::{Proof, TimelineEnd};
-use super::{Link, Session, ShipError, UploadPlace};
+use super::{Link, Session, ShipError, Turn, UploadPlace};
 use crate::backup::data_dir::database;
 use crate::backup::data_dir::follower::{FollowError, Follower};
 use crate::backup::index::RaftIndex;

@@ -461,7 +461,7 @@ mod tests {
 
     use super::upload::CHUNK;
     use super::*;
-    use crate::backup::object::OWN;
+    use crate::backup::note::OWN;
     use crate::base::text::testing::saved_by_powershell;
 
     #[test]

@@ -98,7 +98,7 @@ mod tests {
     use super::super::mock::keys_with;
     use super::super::{Location, Store};
     use super::*;
-    use crate::backup::object::OWN;
+    use crate::backup::note::OWN;
     use crate::base::text::causes;
 
     fn authority(host: &str) -> (CertificateParams, KeyPair) {

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use super::{ETCD, StoreAccess, failed};
 use crate::backup::data_dir::wal;
 use crate::backup::listing::list_while_without_data;
-use crate::backup::object::OWN;
+use crate::backup::note::OWN;
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
 use crate::backup::ship::{Backup, EtcdName, FullsDue, Session, ShipError, State};

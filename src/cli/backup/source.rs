@@ -13,7 +13,7 @@ use super::{ETCD, StoreArgs, StoreName, failed, warn};
 use crate::backup::data_dir::search::{locate, locate_lost, search};
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::backup::error::RecoveryError;
-use crate::backup::object::OWN;
+use crate::backup::note::OWN;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
