@@ -132,8 +132,8 @@ spec:
                         - type: integer
                         - type: string
                         description: >-
-                          Highest quota, such as 8Gi. Volumes grow to twice the quota, and up to 1Gi
-                          more. Changing it can let autoscaling resize or restart members.
+                          Highest quota, such as 8Gi. Volumes grow to three times the quota. Changing it
+                          can let autoscaling resize or restart members.
                         x-kubernetes-int-or-string: true
                     type: object
                 type: object

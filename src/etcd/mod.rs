@@ -40,6 +40,7 @@ pub(crate) mod release;
 pub(crate) mod resource;
 pub(crate) mod settings;
 pub(crate) mod source_names;
+pub(crate) mod space;
 mod store_type;
 pub(crate) mod users;
 
@@ -82,7 +83,7 @@ pub(crate) use resource::config::{
 #[cfg(test)]
 pub(crate) use resource::declared::declared;
 pub(crate) use resource::declared::{json_name, switches};
-pub(crate) use resource::object::{DEFAULT_CAPACITY, OwnedSpec};
+pub(crate) use resource::object::OwnedSpec;
 pub(crate) use resource::operation;
 pub(crate) use resource::operation::{FormerCluster, Operation, OperationResult};
 pub(crate) use resource::security::{
@@ -96,6 +97,7 @@ pub(crate) use resource::status::{
 pub(crate) use resource::tuning::{
     Autoscaled, OwnedCompute, OwnedHealthCheck, Recommendation, Upgrade,
 };
+pub(crate) use space::DEFAULT_CAPACITY;
 pub(crate) use store_type::StoreType;
 
 /// API group of the resource.

@@ -324,7 +324,7 @@ pub(crate) fn times(settings: &Settings) -> [u64; 2] {
 }
 
 /// Returns the value of a numeric setting, if the value is valid.
-fn read_number(settings: &Settings, name: &str) -> Option<u64> {
+pub(crate) fn read_number(settings: &Settings, name: &str) -> Option<u64> {
     let (value, _) = read_setting(name, settings.get(name)?, None).ok()?;
     value.as_u64()
 }

@@ -15,6 +15,7 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::source_names::takes_pod_name;
+use crate::etcd::space::{capacity_for, quantity, wal_bytes};
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
 use crate::etcd_client::{DEFAULT_TXN_OPS, V2Keys};
 use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
@@ -262,6 +263,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         .unwrap_or_default();
     let quota =
         DEFAULT_QUOTA_BYTES.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
+    let capacity = capacity_for(quota.saturating_mul(GIBIBYTE), wal_bytes(None));
 
     let members = survey.members.iter().zip(names_in_spec(survey, wish));
     let members = members.map(
@@ -271,8 +273,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND, "metadata": {"name": wish.name},
         "spec": {
             "replicas": wish.replicas, "labels": {}, "backup": {},
-            // Room for a defragmentation, and for the WAL.
-            "storageCapacity": format!("{}Gi", 2 * quota + 2),
+            "storageCapacity": quantity(capacity),
             "etcd": {
                 "quota": format!("{quota}Gi"),
                 // The gateway is on in a plain etcd, and APISIX needs the gateway.
@@ -411,6 +412,7 @@ mod tests {
             [&etcd["quota"], &etcd["image"]],
             ["3Gi", "gcr.io/etcd-development/etcd:v3.5.37"]
         );
+        assert_eq!(manifest["spec"]["storageCapacity"], "9Gi");
     }
 
     fn silence(survey: &mut Survey, evidence: SignOfLife) {

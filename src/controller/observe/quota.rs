@@ -255,16 +255,6 @@ pub(crate) enum TrialError {
 /// The result of trying a pod.
 pub(crate) type Trial = Result<PodVerdict, TrialError>;
 
-/// Writes bytes as a quantity, in the largest unit that is exact.
-pub(crate) fn quantity(bytes: u64) -> String {
-    for (bits, unit) in [(30, "Gi"), (20, "Mi"), (10, "Ki")] {
-        if bytes.trailing_zeros() >= bits {
-            return format!("{}{unit}", bytes >> bits);
-        }
-    }
-    bytes.to_string()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -12,13 +12,14 @@ use serde_json::{Value, json};
 
 use super::inputs::Inputs;
 use super::object::LiveObject;
-use super::quota::{PodVerdict, QuotaDemand, QuotaRoom, TrialError, quantity, rooms};
+use super::quota::{PodVerdict, QuotaDemand, QuotaRoom, TrialError, rooms};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{claim_name, claim_template};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::typed::PodLike as _;
 use crate::etcd::raw::{at, items_of};
+use crate::etcd::space::quantity;
 
 /// Returns the pod that the StatefulSet would create from a template, under a name that no member
 /// has.

@@ -33,11 +33,11 @@ use crate::base::text::escaped;
 use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::quota::quantity;
 use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
+use crate::etcd::space::{capacity_for, quantity};
 use crate::etcd::{ConditionType, EtcdFix, Minor, OwnedStatus, Recommendation, Release};
 
 /// What is known of an Etcd.
@@ -346,8 +346,8 @@ fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
     let change = if spec.autoscaling.storage.is_some() {
         json!({"autoscaling": {"storage": {"maxQuota": quantity(quota)}}})
     } else {
-        let capacity =
-            bytes(&facts.target.storage_capacity.as_text())?.max(quota.saturating_mul(2));
+        let needed = capacity_for(quota, facts.etcd.desired().wal_bytes());
+        let capacity = bytes(&facts.target.storage_capacity.as_text())?.max(needed);
         json!({"etcd": {"quota": quantity(quota)}, "storageCapacity": quantity(capacity)})
     };
 

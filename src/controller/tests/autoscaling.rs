@@ -56,25 +56,25 @@ fn quota_rises_after_the_volumes_and_up_to_its_bound() {
     world.has_database(3700, 3600);
     assert_eq!(
         (world.scaled().quota, world.scaled().storage_capacity),
-        (None, Some("21Gi".to_owned()))
+        (None, Some("30Gi".to_owned()))
     );
     assert!(
         world
             .decide()
             .writes
             .iter()
-            .any(|step| matches!(step, Write::GrowVolume { size, .. } if size == "21Gi"))
+            .any(|step| matches!(step, Write::GrowVolume { size, .. } if size == "30Gi"))
     );
     world.failures.push(Problem::new(ProblemCode::GrowVolume(1), "no resize"));
     assert_eq!(world.condition("Autoscaling").reason, "VolumeNotGrown");
 
     world.failures.clear();
     for claim in world.pods.iter_mut().flat_map(|pod| &mut pod.claim) {
-        (claim.requested, claim.capacity) = ("21Gi".to_owned(), Some("21Gi".to_owned()));
+        (claim.requested, claim.capacity) = ("30Gi".to_owned(), Some("30Gi".to_owned()));
     }
     world.settle();
     assert!(world.object_text("main-config", Config::KEY).contains(&(10 * 1024 * MI).to_string()));
-    assert_eq!(world.condition("Autoscaling").message, "in force: quota 10Gi, volumes 21Gi");
+    assert_eq!(world.condition("Autoscaling").message, "in force: quota 10Gi, volumes 30Gi");
     world.has_database(6200, 6200);
     assert_eq!(world.condition("Autoscaling").reason, "AtUpperBound");
 
@@ -92,10 +92,25 @@ fn quota_waits_only_for_room_for_the_full_database() {
         let mut world = with_storage();
         world.has_database(3700, 3600);
         let claim = world.pods[0].claim.as_mut().unwrap();
-        (claim.requested, claim.capacity) = ("21Gi".to_owned(), Some(capacity.to_owned()));
+        (claim.requested, claim.capacity) = ("30Gi".to_owned(), Some(capacity.to_owned()));
         world.scale();
         assert_eq!(world.scaled().quota.as_deref(), quota);
     }
+}
+
+#[test]
+fn volumes_at_the_upper_bound_get_room_for_a_restore() {
+    let mut world = with_storage();
+    world.etcd.status.autoscaling = Some(Autoscaled {
+        quota: Some("10Gi".to_owned()),
+        storage_capacity: Some("21Gi".to_owned()),
+        ..Autoscaled::default()
+    });
+    world.has_database(5000, 5000);
+    assert_eq!(world.scaled().storage_capacity.as_deref(), Some("21Gi"));
+
+    world.has_database(5200, 5200);
+    assert_eq!(world.scaled().storage_capacity.as_deref(), Some("30Gi"));
 }
 
 #[test]

@@ -37,7 +37,7 @@ fn each_recommendation_needs_its_evidence() {
         ("KnownDataFault", "etcd:v3.5.26", |world| {
             report_mut(&mut world.pods[1]).etcd_version = Some("3.5.21".to_owned());
         }),
-        ("QuotaNearlyFull", r#""storageCapacity":"32Gi""#, |world| {
+        ("QuotaNearlyFull", r#""storageCapacity":"48Gi""#, |world| {
             report_mut(&mut world.pods[1]).quota_used = Some(80);
         }),
         ("VotersOnOneNode", "DoNotSchedule", |world| {

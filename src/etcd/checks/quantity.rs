@@ -2,6 +2,7 @@
 
 use super::{CheckResult, advise_default, invalid};
 use crate::base::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
+use crate::etcd::DEFAULT_CAPACITY;
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
 use serde_json::Value;
@@ -214,7 +215,7 @@ fn with_unit(example: &'static str) -> Phrase {
 
 /// Checks that a field is the size of a volume. The example has room for the default quota.
 pub(crate) fn storage_capacity(size: &Field<IntOrText<'_>>) -> CheckResult {
-    check_size(size, "16Gi")
+    check_size(size, DEFAULT_CAPACITY)
 }
 
 fn check_size(size: &Field<IntOrText<'_>>, example: &'static str) -> CheckResult {

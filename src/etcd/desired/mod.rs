@@ -14,6 +14,8 @@ mod urls;
 
 use crate::etcd::checks::Quantity;
 use crate::etcd::settings::{self, ELECTION, HEARTBEAT, Settings};
+use crate::etcd::settings::{WALS, read_number};
+use crate::etcd::space::wal_bytes;
 use crate::etcd::users::{OwnedUser, TOKEN_SECONDS, token_seconds};
 use crate::etcd::{CLIENT_PORT, OwnedSpec, PEER_PORT, READINESS_PORT};
 
@@ -60,6 +62,11 @@ impl<'a> Desired<'a> {
 
     pub(crate) fn capacity(self) -> Option<Quantity> {
         Quantity::read(&self.spec.storage_capacity.as_ref()?.as_text())
+    }
+
+    /// Returns the bytes that a member's WAL takes.
+    pub(crate) fn wal_bytes(self) -> u64 {
+        wal_bytes(read_number(&self.spec.etcd.settings, WALS))
     }
 
     /// Returns the `StorageClass` of the volumes, or `None` for the default class.

@@ -17,9 +17,6 @@ use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint,
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
 
-/// The size of a new Etcd's volumes: a restore needs three times the default quota.
-pub(crate) const DEFAULT_CAPACITY: &str = "24Gi";
-
 read! {
     impl 'a;
     /// An `Etcd`. Also what a `Scale` is turned into: its `spec.replicas` and nothing else.

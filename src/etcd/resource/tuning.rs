@@ -41,7 +41,7 @@ resource! {
     impl 'a;
     /// `spec.autoscaling.storage`.
     pub struct StorageBounds<'a>, OwnedStorageBounds = "an object" {
-        /// Highest quota, such as 8Gi. Volumes grow to twice the quota, and up to 1Gi more.
+        /// Highest quota, such as 8Gi. Volumes grow to three times the quota.
         #[effect(Autoscaling)]
         "maxQuota" => max_quota: IntOrText<'a>?,
     }

@@ -3,9 +3,13 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use super::etcd_settings::setting;
 use super::node::JsonNode;
 use super::view::View;
+use crate::base::text::phrase::{Phrase, plain};
 use crate::etcd::checks::Quantity;
+use crate::etcd::settings::WALS;
+use crate::etcd::space::{self, capacity_for, quantity};
 use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Operator, Path, druid};
 
 pub(crate) const QUOTA: &str = "spec.etcd.quota";
@@ -56,6 +60,17 @@ pub(crate) fn capacity<'a>(view: &View<'a>, operator: Operator) -> SizeField<'a>
         Operator::Druid => druid::defaults::STORAGE_CAPACITY,
     };
     SizeField { field, default }
+}
+
+/// Returns the bytes that a member's WAL takes.
+pub(crate) fn wal_bytes(view: &View<'_>) -> u64 {
+    let files = setting(view, WALS).and_then(|files| files.parse::<u16>().ok());
+    space::wal_bytes(files.map(u64::from))
+}
+
+/// Returns the capacity to advise for a quota.
+pub(crate) fn advised_capacity(view: &View<'_>, quota: Quantity) -> Phrase {
+    plain(quantity(capacity_for(quota.rounded_up().unwrap_or_default(), wal_bytes(view))))
 }
 
 /// Whether a StatefulSet of etcd-druid has the capacity already, and can't get another.

@@ -10,11 +10,12 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as KubernetesQuantit
 use super::{all_report, highest};
 use crate::base::member::Usage;
 use crate::controller::observe::Observed;
-use crate::controller::observe::quota::{QuotaDemand, quantity};
+use crate::controller::observe::quota::QuotaDemand;
 use crate::controller::plan::Limit;
 use crate::controller::render::etcd_container;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
+use crate::etcd::space::quantity;
 use crate::etcd::{Autoscaled, ConditionType, IntOrText, OwnedCompute};
 
 /// Above this share of its request, in percent, a member gets more.

@@ -4,11 +4,11 @@
 use super::{all_report, bytes, highest};
 use crate::base::text::size;
 use crate::controller::observe::Observed;
-use crate::controller::observe::quota::quantity;
 use crate::controller::plan::Limit;
 use crate::controller::problem::ProblemCode;
 use crate::etcd::Autoscaled;
 use crate::etcd::checks::Quantity;
+use crate::etcd::space::{capacity_for, quantity};
 
 /// From this share of the quota, in percent, the volumes grow for the next quota.
 const GROW_VOLUMES_PERCENT: u64 = 50;
@@ -16,8 +16,6 @@ const GROW_VOLUMES_PERCENT: u64 = 50;
 const MAKE_ROOM_PERCENT: u64 = 60;
 /// From this share the quota rises, also if a defragmentation would help.
 const URGENT_PERCENT: u64 = 80;
-/// The most room that a volume gets for the WAL, next to two copies of the database.
-const WAL_BYTES_MAX: u64 = 1 << 30;
 
 fn reaches(database: u64, percent: u64, quota: u64) -> bool {
     database.saturating_mul(100) >= quota.saturating_mul(percent)
@@ -65,7 +63,22 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     );
     let acts =
         reaches(database, if is_mostly_unused { URGENT_PERCENT } else { MAKE_ROOM_PERCENT }, quota);
-    if !prepares || (quota >= most && !acts) {
+    if !prepares {
+        return None;
+    }
+
+    let next = quota.saturating_mul(2).min(most).max(quota);
+    let wal = observed.etcd.desired().wal_bytes();
+    let needed = capacity_for(next, wal);
+    let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
+    // The volumes for the spec's own quota are the person's choice.
+    if next > least && capacity < needed {
+        status.storage_capacity = Some(quantity(needed));
+        status.storage_reason = Some(reason);
+        return None;
+    }
+
+    if quota >= most && !acts {
         return None;
     }
     if quota >= most {
@@ -75,17 +88,6 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
              spec.autoscaling.storage.maxQuota, or delete keys",
             quantity(quota)
         )));
-    }
-
-    let next = quota.saturating_mul(2).min(most);
-    let without_copy =
-        next.saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(WAL_BYTES_MAX));
-    let needed = without_copy.saturating_add(next);
-    let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
-    if capacity < needed {
-        status.storage_capacity = Some(quantity(needed));
-        status.storage_reason = Some(reason);
-        return None;
     }
 
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
@@ -106,7 +108,9 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     }
 
     // Volumes grow one after the other, which takes minutes. Until then, only the room for a
-    // defragmentation may be missing.
+    // defragmentation or a restore may be missing.
+    let without_copy =
+        next.saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(wal));
     let has_begun = claims.iter().any(|(_, claim)| !is_below(claim.requested(), needed));
     if acts && has_begun && small().all(|(_, claim)| !is_below(claim.capacity(), without_copy)) {
         status.quota = Some(quantity(next));

@@ -7,7 +7,7 @@ use crate::etcd::checks::{QUOTA_MAX, Quantity, above_quota_max};
 use crate::etcd::raw::at;
 use crate::etcd::{Compute, ComputeBounds, Field, IntOrText, Operator, StorageBounds};
 use crate::rules::finding::{Finding, Report, invalid, required};
-use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
+use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, advised_capacity, capacity, quota};
 use crate::rules::input::{Settings, View};
 
 const COMPUTE_FIELD: &str = "spec.autoscaling.compute";
@@ -102,7 +102,8 @@ fn check_room(view: &View<'_>) -> Option<Finding> {
         QUOTA,
         bare(quota.text)
     ));
-    Some(draft.fix("write at least twice that, or lower the quota").reads(&[QUOTA]))
+    let fix = phrase!("write {}, or lower the quota", value(advised_capacity(view, quota.amount)));
+    Some(draft.fix(fix).reads(&[QUOTA]))
 }
 
 /// A resource that is scaled.

@@ -2,17 +2,14 @@
 
 use crate::base::text::phrase::{bare, phrase, value};
 use crate::etcd::checks::Quantity;
-use crate::etcd::settings::WALS;
 use crate::rules::finding::{WarningCollector, field_warning, warning};
 use crate::rules::input::View;
-use crate::rules::input::etcd_settings::setting;
-use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, has_fixed_capacity, quota};
+use crate::rules::input::sizes::{
+    CAPACITY, MAX_QUOTA, QUOTA, advised_capacity, capacity, has_fixed_capacity, quota, wal_bytes,
+};
 
 /// The largest quota that etcd's documentation advises.
 const ADVISED_QUOTA_MAX: Quantity = Quantity::gibibytes(8);
-/// How many WAL files etcd keeps by default, and the size of each.
-const WAL_FILES: u16 = 5;
-const WAL_FILE_MEBIBYTES: u64 = 64;
 
 pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     let quota = quota(view);
@@ -36,21 +33,18 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     let Some(quota_amount) = quota.amount() else { return };
     let Some(capacity_amount) = capacity.amount() else { return };
 
-    let files = setting(view, WALS).and_then(|files| files.parse().ok()).unwrap_or(WAL_FILES);
-    // etcd also preallocates the next WAL file.
-    let wal_mebibytes = (u64::from(files) + 1) * WAL_FILE_MEBIBYTES;
+    let wal_mebibytes = wal_bytes(view) >> 20;
     let capacity_bytes = capacity_amount.rounded_up().unwrap_or(u64::MAX);
     let room_mebibytes =
         capacity_bytes.saturating_sub(quota_amount.rounded_up().unwrap_or_default()) >> 20;
 
-    let quota_mebibytes = quota_amount.rounded_up().unwrap_or(u64::MAX).div_ceil(1 << 20);
     let fix = if has_fixed_capacity(view, warnings.operator) {
         "lower the quota if the database is smaller, or expand the PVCs themselves".into()
-    } else if quota_mebibytes < wal_mebibytes {
-        phrase!("raise the capacity to {}Mi", 2 * quota_mebibytes + wal_mebibytes)
     } else {
-        "raise the capacity to twice the quota, or lower the quota if the database is smaller"
-            .into()
+        phrase!(
+            "raise the capacity to {}, or lower the quota if the database is smaller",
+            advised_capacity(view, quota_amount)
+        )
     };
     let finding = if quota_amount >= capacity_amount {
         let problem = phrase!(
