@@ -26,6 +26,8 @@ const DEFAULT_TTL_SECONDS: u32 = 3600;
 const NEVER_EXPIRING_KINDS: [&str; 2] = ["restore", "revert"];
 /// How long a full snapshot may take, in seconds, if the Etcd has no time limit for snapshots.
 const DEFAULT_SNAPSHOT_SECONDS: u64 = 900;
+/// The shortest time limit that the CRD of tasks accepts, in seconds.
+const SNAPSHOT_SECONDS_MIN: u64 = 120;
 /// How long a full snapshot may take at most, in seconds.
 const SNAPSHOT_SECONDS_MAX: u64 = 24 * 3600;
 
@@ -41,14 +43,12 @@ pub(crate) fn ops_tasks() -> ApiResource {
 pub(super) fn snapshot_time(etcd: &Etcd) -> u64 {
     Duration::limit(&etcd.spec.backup.etcd_snapshot_timeout)
         .unwrap_or(DEFAULT_SNAPSHOT_SECONDS)
-        .min(SNAPSHOT_SECONDS_MAX)
+        .clamp(SNAPSHOT_SECONDS_MIN, SNAPSHOT_SECONDS_MAX)
 }
 
 /// Returns a task about a full snapshot of an Etcd.
 pub(crate) fn full_snapshot(etcd: &Etcd, name: &str) -> DynamicObject {
-    // The CRD accepts no shorter time.
-    let time = snapshot_time(etcd).max(120);
-    let snapshot = json!({"type": "full", "timeoutSecondsFull": time});
+    let snapshot = json!({"type": "full", "timeoutSecondsFull": snapshot_time(etcd)});
     let spec = json!({"etcdName": etcd.name, "config": {"onDemandSnapshot": snapshot}});
     DynamicObject::new(name, &ops_tasks()).data(json!({"spec": spec}))
 }

@@ -68,7 +68,7 @@ fn parse_pieces(text: &str) -> Option<(Date, Option<Time>, Offset)> {
     let pieces = Pieces::parse(&iso).ok()?;
     let offset = match pieces.to_numeric_offset() {
         Some(offset) => offset,
-        // The program has no database of time zones.
+        // A zone's clock skips and repeats times, so only an offset names one moment.
         None if pieces.time_zone_annotation().is_some() => return None,
         None => Offset::UTC,
     };

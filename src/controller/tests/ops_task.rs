@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::member::{BackupReport, SnapshotRequest, TaskResult};
-use crate::controller::ops_task::TaskStep;
+use crate::controller::ops_task::{TaskStep, full_snapshot, snapshot_time};
 use crate::etcd::operation::OpState;
 
 fn full() -> Value {
@@ -318,4 +318,15 @@ fn no_snapshot_is_taken_while_another_minor_cannot_read_a_log() {
     world.etcd.spec.etcd.image = Some("etcd:v3.7.1".to_owned());
     assert_eq!(world.settle(), []);
     world.assert_message_has("AllMembersUpdated", "the log of main-1 holds what etcd 3.5 wrote");
+}
+
+#[test]
+fn change_waits_as_long_as_its_snapshot_may_take() {
+    for (timeout, seconds) in [("500ms", 120), ("30s", 120), ("5m", 300)] {
+        let etcd = etcd(&json!({"replicas": 3, "backup": {"etcdSnapshotTimeout": timeout}}));
+        let task = full_snapshot(&etcd, "it").data;
+
+        assert_eq!(task["spec"]["config"]["onDemandSnapshot"]["timeoutSecondsFull"], seconds);
+        assert_eq!(snapshot_time(&etcd), seconds, "{timeout}");
+    }
 }
