@@ -12,7 +12,7 @@ use super::change::operation::time_to_next_request;
 use super::change::record::record_status;
 use super::change::secrets::time_to_renewal;
 use super::change::takeover;
-use super::change::takeover::TakeoverState;
+use super::change::takeover::{AwaitedMark, TakeoverState};
 use super::change::verification::is_verifying;
 use super::etcd::Etcd;
 use super::kind::Kind;
@@ -153,8 +153,22 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
 
 /// Returns `None` for an Etcd that the controller runs like any other Etcd.
 fn decide_takeover(derived: &Derived) -> Option<Reconciled> {
+    // A status would stay, and say that a cluster was taken over which never was etcd-druid's.
+    if let Some(AwaitedMark { message, time_left }) = takeover::await_mark(derived) {
+        let etcd = derived.etcd.clone();
+        let status = etcd.status.clone();
+        let event = EtcdEvent::new(&TakeoverState::DruidRuns.to_string(), "Takeover", message);
+        return Some(Reconciled {
+            events: vec![event],
+            ..Reconciled::new(etcd, Plan::default(), status, Risk::Reversible, time_left)
+        });
+    }
+
     let (state, mut plan) = takeover::next(derived)?;
-    if matches!(state, TakeoverState::InProgress | TakeoverState::HandingBack) {
+    if matches!(
+        state,
+        TakeoverState::DruidRuns | TakeoverState::InProgress | TakeoverState::HandingBack
+    ) {
         let changes_client_ca = false;
         let obstacle = find_obstacle(derived, &plan);
         plan.time_waits(derived, changes_client_ca, obstacle);

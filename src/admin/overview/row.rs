@@ -78,6 +78,7 @@ impl Row {
         let is_hindered = !status.last_errors.is_empty() || status.holds(ConditionType::Stalled);
         let level = match Phase::from_status(status) {
             _ if phase.is_empty() => RowLevel::Unknown,
+            Some(Phase::Unmanaged) if status.holds(ConditionType::Stalled) => RowLevel::Degraded,
             Some(Phase::Unmanaged) => RowLevel::Unknown,
             _ if outage.is_some() => RowLevel::Down,
             Some(Phase::Hibernated) if is_current && status.last_errors.is_empty() => {

@@ -131,7 +131,7 @@ impl Collector<'_> {
     /// Reads the Etcd's objects. The watches don't have objects without the controller's label,
     /// which may still be in the way.
     async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
-        // etcd-druid marks an Etcd with its finalizer, but both may begin a new one at once.
+        // etcd-druid marks an Etcd with its finalizer, but may not have seen a new one yet.
         let extents = || self.watches.namespaces.extents();
         let is_new = !inputs.etcd.has_finalizer() && !inputs.etcd.is_terminating;
         if may_concern(&inputs.etcd)

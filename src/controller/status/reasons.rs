@@ -21,8 +21,8 @@ fn explain_takeover(state: TakeoverState) -> Explanation {
             "The cluster is etcd-druid's, and the controller leaves it alone."
         }
         TakeoverState::DruidRuns => {
-            "etcd-druid runs too, and two operators would undo each other's work. The controller \
-             waits until you stop etcd-druid."
+            "etcd-druid runs too and has marked this Etcd, and two operators would undo each \
+             other's work. The controller waits until you stop etcd-druid."
         }
         TakeoverState::ChecksFailed => {
             "A takeover is requested, and the check in the message has failed. Nothing was changed."

@@ -6,7 +6,7 @@ use super::time;
 use crate::controller::change::takeover::TakeoverState;
 use crate::controller::observe::Derived;
 use crate::controller::plan::{Mechanism, Plan};
-use crate::etcd::{ConditionStatus, ConditionType, OwnedStatus};
+use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, OwnedStatus};
 
 /// Returns the phase in a state, unless the controller runs the cluster.
 pub(crate) const fn takeover_phase(state: TakeoverState) -> Option<Phase> {
@@ -69,12 +69,22 @@ pub(crate) fn takeover_status(
         status.last_errors = Vec::new();
     }
 
+    // `observedGeneration` stays unset: etcd-druid would take it for its own, and stop halfway.
+    if state == TakeoverState::DruidRuns {
+        set_condition(&mut status, check_stalled(observed, plan));
+    } else if TakeoverState::from_etcd(&observed.etcd) == Some(TakeoverState::DruidRuns) {
+        status.conditions.retain(|condition| condition.kind != ConditionType::Stalled);
+    }
+
     let message = plan.progress(Mechanism::Takeover).message().unwrap_or_default();
     let own = condition(ConditionType::TakenOver, condition_status(state), message);
-    match status.conditions.iter_mut().find(|condition| condition.kind == ConditionType::TakenOver)
-    {
-        Some(present) => *present = own,
-        None => status.conditions.push(own),
-    }
+    set_condition(&mut status, own);
     status
+}
+
+fn set_condition(status: &mut OwnedStatus, new: OwnedCondition) {
+    match status.conditions.iter_mut().find(|condition| condition.kind == new.kind) {
+        Some(present) => *present = new,
+        None => status.conditions.push(new),
+    }
 }

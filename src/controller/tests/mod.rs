@@ -8,6 +8,7 @@ mod copies;
 mod deadlines;
 mod deletion;
 mod departure;
+mod druid;
 pub(crate) mod effects;
 mod first_data;
 mod first_volumes;

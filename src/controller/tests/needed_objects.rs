@@ -62,15 +62,3 @@ fn hibernated_etcd_keeps_its_pvcs_and_its_protection() {
     );
     assert_eq!(read_annotation(&mut world, "deletion-protection"), "true");
 }
-
-#[test]
-fn new_etcd_gets_no_object_while_etcd_druid_runs() {
-    let mut world = World::new(&json!({"replicas": 3}));
-    world.objects.clear();
-    world.pods.clear();
-    let druid = Some("garden/etcd-druid-0".to_owned());
-    world.inventory = Some(crate::controller::observe::Inventory { druid, ..Default::default() });
-
-    assert_eq!(world.decide().writes, []);
-    world.assert_condition("TakenOver", "False", "etcd-druid runs in the pod garden/etcd-druid-0");
-}

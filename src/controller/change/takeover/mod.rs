@@ -9,6 +9,8 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod as KubernetesPod};
 use serde_json::{Value, json};
 
@@ -21,7 +23,7 @@ use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
 use crate::controller::typed::MetadataExt as _;
 use crate::controller::typed::PodLike as _;
-use crate::controller::way_out::Stall;
+use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::ConditionType;
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
 use crate::etcd::json::own::read_owned;
@@ -34,11 +36,15 @@ pub(crate) use settings::KeptSetting;
 /// Key of etcd-druid's configuration, in the same ConfigMap as the agents'.
 pub(crate) const DRUID_CONFIG: &str = "etcd.conf.yaml";
 
+/// How long a running etcd-druid has to put its finalizer on a new Etcd. It does so before it
+/// creates any object.
+const MARKS_WITHIN: Duration = Duration::from_secs(30);
+
 /// The reason of the condition `TakenOver`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::EnumIter)]
 pub(crate) enum TakeoverState {
     ManagedByDruid,
-    /// etcd-druid runs, and reconciles an Etcd whose cluster it hasn't created.
+    /// etcd-druid runs, and has marked an Etcd whose cluster it hasn't created.
     DruidRuns,
     /// A takeover is requested, and nothing has changed.
     ChecksFailed,
@@ -99,6 +105,35 @@ pub(crate) fn shape(observed: &mut Derived) {
     let present = set.and_then(LiveObject::replicas).or_else(|| Some(observed.config()?.replicas));
     let pods = u32::try_from(inventory.pods.len()).unwrap_or(u32::MAX);
     observed.target.resize(present.unwrap_or(pods));
+}
+
+/// The wait of a new Etcd, which etcd-druid may be about to mark.
+pub(crate) struct AwaitedMark {
+    pub(crate) message: String,
+    pub(crate) time_left: Duration,
+}
+
+/// Keeps both operators from beginning a new Etcd at once. Anyone can give a pod etcd-druid's
+/// label, so the pod alone causes only this short wait.
+pub(crate) fn await_mark(observed: &Derived) -> Option<AwaitedMark> {
+    let etcd = &observed.etcd;
+    let pod = observed.inventory.as_ref()?.druid.as_ref()?;
+    if etcd.has_finalizer() || has_druid_finalizer(etcd) || etcd.is_terminating {
+        return None;
+    }
+
+    // The API server's clock may be ahead.
+    let age = observed.now.duration_since(etcd.created?).unsigned_abs();
+    if age >= MARKS_WITHIN {
+        return None;
+    }
+
+    let message = format!(
+        "the pod {pod} has etcd-druid's label: the controller begins unless etcd-druid marks this \
+         Etcd within {} s",
+        MARKS_WITHIN.as_secs()
+    );
+    Some(AwaitedMark { message, time_left: MARKS_WITHIN.saturating_sub(age) })
 }
 
 /// Decides the next stage. Returns `None` for an Etcd that the controller runs like any other Etcd.
@@ -239,14 +274,9 @@ impl<'a> Takeover<'a> {
         let is_druids =
             !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
         if !is_druids {
-            if let Some(pod) = &self.inventory.druid
-                && !self.etcd.is_terminating
-            {
-                let message = format!(
-                    "the controller changes nothing while etcd-druid runs in the pod {pod}: scale \
-                     its Deployment to 0, or uninstall one of the two"
-                );
-                return Some((TakeoverState::DruidRuns, TakeoverStage::waiting(&message)));
+            if let Some(stall) = self.find_other_operator() {
+                let stage = TakeoverStage::without_writes(stall.into());
+                return Some((TakeoverState::DruidRuns, stage));
             }
             return before.is_some().then(Self::complete);
         }
@@ -256,6 +286,26 @@ impl<'a> Takeover<'a> {
             return Some(self.begin_takeover());
         }
         Some((TakeoverState::ManagedByDruid, self.leave_alone()))
+    }
+
+    /// Returns the stall of an Etcd that a running etcd-druid has marked. The finalizer alone may
+    /// have come with a restored manifest, and the pod alone may be anyone's.
+    fn find_other_operator(self) -> Option<Stall> {
+        let pod = self.inventory.druid.as_ref()?;
+        if !has_druid_finalizer(self.etcd) || self.etcd.is_terminating {
+            return None;
+        }
+
+        let cause = format!(
+            "this Etcd has etcd-druid's finalizer, and the controller changes nothing while \
+             etcd-druid runs in the pod {pod}"
+        );
+        let steps =
+            WayOut::repair(Cause::Manual("takeover.md#if-both-operators-run")).saying(format!(
+                "Scale its Deployment to 0. If that pod isn't etcd-druid, remove the finalizer \
+             {DRUID_FINALIZER}"
+            ));
+        Some(Stall::new(cause, steps))
     }
 
     fn begin_takeover(self) -> (TakeoverState, TakeoverStage) {
