@@ -168,11 +168,6 @@ impl OpsTask {
             && etcd.status.operations.iter().all(|operation| operation.id != self.uid)
     }
 
-    /// Whether the task requests this kind of operation, with these parameters.
-    pub(crate) fn requests(&self, kind: &str, parameters: &Value) -> bool {
-        self.spec.config.get(kind) == Some(parameters)
-    }
-
     /// Decides the next write for the task, given the operations of its Etcd. `operations` is
     /// `None` if there is no such Etcd.
     pub(super) fn next(

@@ -63,6 +63,8 @@ pub(crate) enum Safeguard {
     JudgeAllVoters,
     /// A member id counts only in the cluster that it belongs to.
     MatchCluster,
+    /// No restore, recovery or revert is accepted while another is queued or running.
+    OneSuccession,
 }
 
 #[cfg(test)]

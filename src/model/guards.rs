@@ -218,6 +218,9 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 let found = take_back_join(true, guard.into());
                 assert!(found.contains("another cluster, and is written"), "{found}");
             }
+            Safeguard::OneSuccession => {
+                find(BOOTSTRAP, [RESTORE, RESTORE], "which began after its request");
+            }
             Safeguard::RecallStatus => {
                 find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed");
             }

@@ -215,6 +215,8 @@ impl Pair {
         let has = |changes: &[Change]| self.changes.iter().any(|change| changes.contains(change));
         let is_superseded =
             |task: &&Value| task["status"].to_string().contains("has stopped the cluster");
+        let is_second =
+            |task: &&Value| task["status"].to_string().contains("is replacing the cluster already");
         let is_hindered = has(&[Change::Delete, Change::LoseDisk, DISCARD])
             || has(&[RECOVER]) && has(&[RESTORE, REVERT, Change::Hibernate, Change::ScaleIn])
             || has(&[REVERT]) && has(&[Change::ScaleIn])
@@ -240,7 +242,7 @@ impl Pair {
         let failed = requested.filter(|task| task["status"]["state"] != "Succeeded");
         found.extend(
             failed
-                .filter(|task| must_succeed(task) && !is_superseded(task))
+                .filter(|task| must_succeed(task) && !is_superseded(task) && !is_second(task))
                 .map(|task| format!("doesn't succeed: {task}")),
         );
         found.extend(

@@ -22,8 +22,10 @@ pub(super) struct Aside {
 }
 
 /// A prepared cluster.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Successor {
+    /// The token of its permit, which names the Etcd and the task.
+    token: String,
     /// The log that it was copied from. `None` for a backup.
     from: Option<Log>,
     /// The longest log of that cluster which any volume had then.
@@ -118,7 +120,8 @@ impl World {
             None => None,
         };
 
-        self.upkeep.successors.insert(cluster, Successor { from, longest });
+        let token = permit.token.clone();
+        self.upkeep.successors.insert(cluster, Successor { token, from, longest });
         let length = self.clusters.entry(cluster).or_insert_with(|| initial(permit)).length;
         let record =
             Record { starts: 0, ..facts.next_record(MembershipState::Running { id, cluster }) };
@@ -133,9 +136,12 @@ impl World {
 
     /// Checks a cluster that accepts its first write. Returns whether it succeeds the others.
     pub(super) fn check_successor(&mut self, cluster: ClusterId) -> bool {
-        let Some(Successor { from, longest }) = self.upkeep.successors.remove(&cluster) else {
+        let Some(Successor { token, from, longest }) = self.upkeep.successors.remove(&cluster)
+        else {
             return false;
         };
+        self.check_consent(cluster, &token);
+
         // A person has given up what was only on lost volumes.
         let kept = self.volumes.values().filter_map(|volume| volume.log_of(from?.cluster));
         let kept = kept.map(|log| log.length).fold(longest, usize::max);
@@ -147,5 +153,19 @@ impl World {
         }
 
         true
+    }
+
+    /// Checks that no task gives up the writes of a cluster that began after the task was created.
+    fn check_consent(&mut self, cluster: ClusterId, token: &str) {
+        if let Some(unseen) = self.upkeep.unseen_clusters.get(token) {
+            self.violation(format!("{token} replaces {unseen}, which began after its request"));
+        }
+
+        for site in self.sites.iter().filter(|site| token.starts_with(&site.etcd.uid)) {
+            for task in &site.tasks {
+                let uid = task["metadata"]["uid"].as_str().unwrap();
+                self.upkeep.unseen_clusters.insert(format!("{}/{uid}", site.etcd.uid), cluster);
+            }
+        }
     }
 }

@@ -41,6 +41,8 @@ pub(super) struct Upkeep {
     pub(super) replaced: BTreeSet<String>,
     /// The clusters that are prepared, until they accept a write.
     pub(super) successors: BTreeMap<ClusterId, Successor>,
+    /// The cluster that began after a task was created, by the token that the task would use.
+    pub(super) unseen_clusters: BTreeMap<String, ClusterId>,
     /// The tasks that a person creates once the loss of the quorum shows.
     pub(super) recoveries: Vec<Value>,
     /// The clusters that demand a user, each with the revision of the users that it has.

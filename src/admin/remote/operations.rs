@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::{Named, RemoteError};
 use crate::base::kubernetes::{CallError, Target};
 use crate::base::text::escaped;
-use crate::controller::operation::{OpRequest, annotation_of};
+use crate::controller::operation::{OpRequest, annotation_of, check_rivals_in_status};
 use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
 use crate::etcd::operation::{OpSource, OpStage, OpState};
 use crate::etcd::{ConditionType, Operation};
@@ -96,15 +96,17 @@ pub(crate) async fn patch(named: &Named, change: &Value, dry_run: bool) -> Resul
     Ok(())
 }
 
-/// An equal request that hasn't ended.
+/// An earlier request that hasn't ended: an equal one, or one that excludes the new request.
 pub(crate) enum Earlier {
     Operation(Box<Operation>),
     /// A task that no controller has recorded yet.
     Task(Box<OpsTask>),
+    /// Another request replaces the cluster. The message names it.
+    Rival(String),
 }
 
-/// Finds what an interrupted command has requested, for the kinds of operation that give data up
-/// each time.
+/// Finds what an interrupted command or another person has requested, for the kinds of operation
+/// that give data up each time.
 pub(crate) async fn earlier_request(
     named: &Named,
     request: &OpRequest,
@@ -121,8 +123,23 @@ pub(crate) async fn earlier_request(
         return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
     }
 
-    let task = new.into_iter().find(|task| task.requests(&request.kind, &request.parameters));
-    Ok(task.map(|task| Earlier::Task(Box::new(task))))
+    if let Err(fault) = check_rivals_in_status(&etcd, request) {
+        return Ok(Some(Earlier::Rival(fault.message)));
+    }
+    if let Some(task) = new.iter().find(|task| OpRequest::from_task(task) == *request) {
+        return Ok(Some(Earlier::Task(Box::new(task.clone()))));
+    }
+
+    let rival = new
+        .iter()
+        .find(|task| request.is_succession() && OpRequest::from_task(task).is_succession());
+    Ok(rival.map(|OpsTask { name, .. }| {
+        Earlier::Rival(format!(
+            "EtcdOpsTask {name} replaces the cluster once a controller takes it: wait until it \
+             ends, or take it back: kubectl delete etcdopstasks {name} -n {}",
+            named.namespace
+        ))
+    }))
 }
 
 /// Whether the new cluster of an operation has lost its quorum again, and so needs another

@@ -4,9 +4,11 @@
 use serde_json::json;
 
 use super::Confirmed;
+use super::submit::{admit, check_rivals};
 use super::succession::{STOPS, request, with_member};
 use crate::admin::remote::Named;
-use crate::backup::prepared::Prepared;
+use crate::backup::plan::choose_fulls;
+use crate::backup::prepared::{Prepared, Source};
 use crate::base::util::moment::Moment;
 use crate::base::util::moment::Target as Wanted;
 use crate::cli::backup::{MomentArgs, describe_plan};
@@ -32,23 +34,24 @@ pub(crate) struct Args {
 
 pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     let (named, etcd) = args.confirmed.common.connect().await?;
-    let mut moment = args.moment.moment()?;
-    super::submit::admit(&etcd, &args.request(Moment { target: Wanted::Latest, ..moment }))?;
+    let moment = args.moment.moment()?;
+    admit(&etcd, &args.request(&Moment { target: Wanted::Latest, ..moment }.to_string()))?;
 
     let prepared = if args.unchecked { None } else { check_backup(&named, &etcd, moment).await? };
     let timeline = prepared.as_ref().and_then(Prepared::timeline);
-    if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
-        // A restored cluster has its own indices and revisions, so the number alone would soon mean
-        // another moment.
-        moment.cluster =
-            moment.cluster.or_else(|| timeline.map(|timeline| timeline.id.directory()));
-        if moment.cluster.is_none() {
-            return Err(usage(
-                "--before and --revision need the --cluster that status or backup log shows, since \
-                 the store isn't checked",
-            ));
-        }
+    // A restored cluster has its own indices and revisions, so the number alone would soon mean
+    // another moment.
+    let is_number = matches!(moment.target, Wanted::Before(_) | Wanted::Revision(_));
+    if is_number && moment.cluster.is_none() && timeline.is_none() {
+        return Err(usage(
+            "--before and --revision need the --cluster that status or backup log shows, since \
+             the store isn't checked",
+        ));
     }
+
+    let pinned = prepared.as_ref().and_then(|prepared| pin(moment.target, &prepared.source));
+    let restore = args.request(&pinned.unwrap_or_else(|| moment.to_string()));
+    check_rivals(&named, &restore).await?;
 
     let until = timeline.and_then(|timeline| timeline.newest());
     let newest = until.map_or_default(|until| format!(" (the newest backup is of {until:.0})"));
@@ -62,16 +65,24 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
         describe_moment(moment),
         prepared.as_ref().map_or_else(|| unseen.to_owned(), describe_plan)
     );
-    request(&named, &etcd, &args.confirmed, &args.request(moment), &warning).await
+    request(&named, &etcd, &args.confirmed, &restore, &warning).await
 }
 
 impl Args {
-    fn request(&self, moment: Moment) -> OpRequest {
-        OpRequest::new(
-            "restore",
-            with_member(json!({"moment": moment.to_string()}), self.member.as_deref()),
-        )
+    fn request(&self, moment: &str) -> OpRequest {
+        OpRequest::new("restore", with_member(json!({"moment": moment}), self.member.as_deref()))
     }
+}
+
+/// Returns the moment that means this very plan, whatever is uploaded until the task runs. Returns
+/// `None` for etcd-druid's backups, which have neither timelines nor indices.
+fn pin(target: Wanted, source: &Source) -> Option<String> {
+    let Source::Wal { timeline, last, .. } = source else { return None };
+
+    // No index names the state of a snapshot that the WAL hasn't reached.
+    let by_index = last.map(|last| Wanted::Before((last + 1).0));
+    let target = by_index.filter(|it| choose_fulls(timeline, *it).is_ok()).unwrap_or(target);
+    Some(format!("{} of {}", Moment { target, cluster: None }, timeline.id))
 }
 
 /// Checks that the store of an Etcd has the backup. Returns the plan, or `None` if the store is a
@@ -110,5 +121,60 @@ fn describe_moment(moment: Moment) -> String {
         Wanted::Time(time) => format!("{time:.0}"),
         Wanted::Before(index) => format!("the moment before request {index}"),
         Wanted::Revision(revision) => format!("revision {revision}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+
+    use super::*;
+    use crate::backup::catalog::Catalog;
+    use crate::backup::index::RaftIndex;
+    use crate::backup::object::{Full, Part};
+    use crate::backup::plan::{RecoveryPlan, plan};
+    use crate::base::member::ClusterId;
+
+    const CLUSTER: ClusterId = ClusterId(0x7_0000_0000);
+
+    /// Returns the names of a snapshot at one of the entries 5 to 7, and of these parts of the WAL.
+    fn backups(cluster: ClusterId, parts: &[(u64, u64)]) -> Vec<String> {
+        let taken = Timestamp::from_second(100).unwrap();
+        let full = Full { at_least: RaftIndex(5), at_most: RaftIndex(7), revision: 3, taken };
+        let until = Timestamp::from_second(200).unwrap();
+        let parts = parts.iter().map(|&(first, last)| {
+            Part { first: RaftIndex(first), last: RaftIndex(last), until }.name(cluster)
+        });
+        [full.name(cluster), full.snapshot_name()].into_iter().chain(parts).collect()
+    }
+
+    fn pin_in(names: Vec<String>, target: Wanted, last: Option<u64>) -> String {
+        let timeline = Box::new(Catalog::of_names(names).timelines.remove(0));
+        let last = last.map(RaftIndex);
+        pin(target, &Source::Wal { timeline, fulls: Vec::new(), last }).unwrap()
+    }
+
+    #[test]
+    fn task_keeps_the_timeline_and_the_index_of_the_plan() {
+        let pinned = pin_in(backups(CLUSTER, &[(6, 71)]), Wanted::Latest, Some(71));
+        assert_eq!(pinned, "before 72 of 700000000, timeline 1");
+
+        // Meanwhile the cluster has written more, and has got a second timeline.
+        let second = backups(ClusterId(CLUSTER.0 + 2), &[(6, 80)]);
+        let later = Catalog::of_names([backups(CLUSTER, &[(6, 71), (72, 90)]), second].concat());
+        let Ok(RecoveryPlan::Wal { timeline, .. }) = plan(&later, pinned.parse().unwrap(), false)
+        else {
+            panic!("{pinned} isn't found")
+        };
+        assert_eq!(timeline.directory(), CLUSTER);
+    }
+
+    #[test]
+    fn moment_without_an_index_keeps_its_timeline() {
+        let revision = pin_in(backups(CLUSTER, &[(6, 71)]), Wanted::Revision(9), None);
+        assert_eq!(revision, "revision 9 of 700000000, timeline 1");
+
+        let lone_snapshot = pin_in(backups(CLUSTER, &[]), Wanted::Latest, Some(5));
+        assert_eq!(lone_snapshot, "latest of 700000000, timeline 1");
     }
 }

@@ -35,6 +35,14 @@ pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, Failure>
     })
 }
 
+/// Fails if another request replaces the cluster already, before a person reads a plan.
+pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(), Failure> {
+    match earlier_request(named, request).await? {
+        Some(Earlier::Rival(why)) => Err(Failure::Failed(escaped(&why))),
+        Some(Earlier::Operation(_) | Earlier::Task(_)) | None => Ok(()),
+    }
+}
+
 /// A dry run doesn't reach the controller, so the command runs the controller's checks itself.
 async fn check_preflight(named: &Named, etcd: &Etcd, request: &OpRequest) -> Result<(), Failure> {
     match find_refusal(&named.cluster.client, etcd, request).await {
@@ -103,6 +111,7 @@ pub(super) async fn submit(
     let wait = &common.wait;
 
     let submitted = match earlier_request(named, request).await? {
+        Some(Earlier::Rival(why)) => return Err(Failure::Failed(escaped(&why))),
         Some(Earlier::Operation(first)) => {
             let title = escaped(&first.title());
             wait.say(&format!("{title} is under way already, and isn't requested again\n"))?;

@@ -7,7 +7,7 @@ use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use super::Confirmed;
-use super::submit::{admit, submit_confirmed};
+use super::submit::{admit, check_rivals, submit_confirmed};
 use crate::admin::remote::Named;
 use crate::backup::prepared::Prepared;
 use crate::base::member::{ClusterId, MEMBER_REPORT, Report, Volume};
@@ -88,6 +88,7 @@ pub(super) async fn recover(
     let (named, etcd) = flags.common.connect().await?;
     let parameters = if lost_voters.is_empty() { json!({}) } else { json!({"lost": lost_voters}) };
     let recovery = OpRequest::new("recover", with_member(parameters, from));
+    check_rivals(&named, &recovery).await?;
     admit(&etcd, &recovery)?;
 
     let mut lines =
@@ -228,6 +229,7 @@ pub(super) async fn revert(
         escaped(ended_at)
     );
     let reversal = OpRequest::new("revert", with_member(json!({"cluster": id}), from));
+    check_rivals(&named, &reversal).await?;
     request(&named, &etcd, flags, &reversal, &warning).await
 }
 

@@ -8,7 +8,9 @@ use super::WaitArgs;
 use super::print::PrintedSteps;
 use crate::admin::remote::operations::{Submitted, end_of_task};
 use crate::admin::remote::{Named, RemoteError};
+use crate::base::telemetry;
 use crate::base::text::escaped;
+use crate::base::util::signals::Signals;
 use crate::cli::Failure;
 use crate::controller::Etcd;
 use crate::etcd::Operation;
@@ -23,6 +25,33 @@ const UNRECORDED_TIMEOUT: Duration = Duration::from_mins(2);
 /// Prints the progress of an operation until the operation ends. Returns the final state and
 /// message. `check_active` can end the wait for an operation that goes on.
 pub(super) async fn watch(
+    named: &Named,
+    etcd: &Etcd,
+    is_watched: impl Fn(&Operation) -> bool,
+    check_active: impl Fn(&Operation) -> Result<(), Failure>,
+    submitted: Option<&Submitted>,
+    wait: &WaitArgs,
+) -> Result<(OpState, String), Failure> {
+    let mut signals = Signals::listen()
+        .map_err(|error| Failure::Failed(format!("can't listen for signals: {error}")))?;
+    let number = tokio::select! {
+        end = Box::pin(poll(named, etcd, is_watched, check_active, submitted, wait)) => return end,
+        number = signals.next() => number,
+    };
+
+    telemetry::write(format!("error: interrupted, and {}\n", describe_sequel(named)).as_bytes());
+    Err(Failure::Reported(128 + number))
+}
+
+/// Says what goes on once the command stops waiting.
+fn describe_sequel(Named { name, namespace, .. }: &Named) -> String {
+    format!(
+        "the operation continues: follow it with etcd-warden status {name} -n {namespace}, or stop \
+         it with etcd-warden cancel {name} -n {namespace}"
+    )
+}
+
+async fn poll(
     named: &Named,
     etcd: &Etcd,
     is_watched: impl Fn(&Operation) -> bool,
@@ -77,10 +106,8 @@ pub(super) async fn watch(
             )));
         }
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
-            return Err(Failure::Failed(format!(
-                "--timeout is over, and the operation continues: follow it with \
-                 etcd-warden status {commands}, or stop it with etcd-warden cancel {commands}"
-            )));
+            let sequel = describe_sequel(named);
+            return Err(Failure::Failed(format!("--timeout is over, and {sequel}")));
         }
     }
 }

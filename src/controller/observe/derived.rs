@@ -36,6 +36,8 @@ pub(crate) struct Derived {
     /// Whether a succeeding cluster has just been recorded, so that all knowledge about members is
     /// obsolete.
     pub(crate) is_new: bool,
+    /// Whether a restore, recovery or revert is requested, so that another would be rejected.
+    pub(crate) is_being_replaced: bool,
     /// Whether there are, or were, members of this Etcd.
     pub(crate) has_members: bool,
     /// Why the members' present configuration can't be read. Rendering without that configuration
@@ -149,7 +151,15 @@ impl Derived {
             ..initial_target(&inputs, has_members)
         };
         let unreadable_config = frozen.err();
-        let mut derived = Self { inputs, record, is_new, has_members, unreadable_config, target };
+        let mut derived = Self {
+            inputs,
+            is_being_replaced: false,
+            record,
+            is_new,
+            has_members,
+            unreadable_config,
+            target,
+        };
         derived.shape_join();
         derived.shape_clearances();
         derived

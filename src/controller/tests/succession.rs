@@ -4,7 +4,8 @@ use super::*;
 use crate::base::member::stamp::{RestoredVolume, VoterProbe};
 use crate::base::member::{LastEntry, Task, TaskRequest, TaskResult};
 use crate::controller::observe::node::Placement;
-use crate::etcd::FormerCluster;
+use crate::controller::operation::{OpRequest, check_rivals_in_status};
+use crate::etcd::{FormerCluster, OperationResult};
 
 /// Lets the members answer with these terms and indices. Returns the pod that is asked to prepare
 /// the new cluster.
@@ -337,4 +338,87 @@ fn records_cluster_for(world: &mut World, parameters: &Value) -> bool {
         world.etcd.status = decided.status;
         decided.writes.iter().any(|write| matches!(write, Write::RecordCluster(_)))
     })
+}
+
+/// Returns an Etcd with a backup and a former cluster, whose restore `first` is in this stage.
+fn restoring(stage: Option<&str>) -> World {
+    let store = json!({"provider": "aws", "container": "backups"});
+    let mut world = at_rest(&json!({"replicas": 3, "backup": {"store": store}}));
+    world.etcd.status.former_clusters =
+        vec![FormerCluster { id: "7".to_owned(), members: 3, ..FormerCluster::default() }];
+    world.request("first", &json!({"restore": {"moment": "latest"}}));
+    world.etcd.status = world.reconcile().status;
+
+    let Some(stage) = stage else { return world };
+    let first = &mut world.etcd.status.operations[0];
+    "InProgress".clone_into(&mut first.state);
+    first.stage = Some(stage.to_owned());
+    first.replicas = Some(3);
+    first.cluster_id = Some("a".to_owned());
+    first.results = vec![OperationResult {
+        stage: "Prepare".to_owned(),
+        member: "main-0".to_owned(),
+        ..OperationResult::default()
+    }];
+    world
+}
+
+fn request_second(world: &mut World, config: &Value) {
+    world.request("second", config);
+    world.etcd.status = world.reconcile().status;
+}
+
+#[test]
+fn second_replacement_is_refused_and_names_the_first() {
+    let requests = [
+        ("restore", json!({"moment": "latest"})),
+        ("recover", json!({})),
+        ("revert", json!({"cluster": "7"})),
+    ];
+    for stage in [None, Some("Prepare"), Some("Stop"), Some("Start"), Some("Join")] {
+        for (kind, parameters) in &requests {
+            let mut world = restoring(stage);
+            let request = OpRequest::new(kind, parameters.clone());
+            let early = check_rivals_in_status(&world.etcd, &request).unwrap_err().message;
+            assert!(early.starts_with("restore (first) is replacing"), "{early}");
+            let is_cancellable = matches!(stage, None | Some("Prepare"));
+            assert_eq!(early.ends_with("cancel main first -n shop"), is_cancellable, "{early}");
+
+            request_second(&mut world, &json!({*kind: parameters}));
+            let OperationState { state, message } = world.operation("second");
+            assert_eq!(state, "Rejected", "{kind} in {stage:?}: {message}");
+            assert!(message.starts_with("restore (first) is replacing"), "{message}");
+        }
+    }
+}
+
+#[test]
+fn replacement_that_an_earlier_release_queued_is_refused() {
+    let mut world = restoring(None);
+    let mut second = world.etcd.status.operations[0].clone();
+    "second".clone_into(&mut second.id);
+    world.etcd.status.operations.push(second);
+
+    request_second(&mut world, &json!({"restore": {"moment": "latest"}}));
+    assert_eq!(world.operation("first").state, "InProgress");
+    assert_eq!(world.operation("second").state, "Rejected");
+}
+
+#[test]
+fn new_cluster_that_fails_can_be_replaced_at_once() {
+    for stage in ["Start", "Join"] {
+        let mut world = restoring(Some(stage));
+        for pod in &mut world.pods {
+            pod.is_ready = false;
+            lose_role(pod, WaitReason::DataLost);
+        }
+        world.etcd.status = world.reconcile().status;
+        world.pass(61);
+
+        let request = OpRequest::new("restore", json!({"moment": "latest"}));
+        assert_eq!(check_rivals_in_status(&world.etcd, &request), Ok(()));
+        request_second(&mut world, &json!({"restore": request.parameters}));
+        let OperationState { state, message } = world.operation("second");
+        assert_eq!(state, "Pending", "{stage}: {message}");
+    }
 }

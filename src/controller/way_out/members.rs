@@ -134,6 +134,10 @@ impl WayOut {
 
     /// Recovers without the voters of other owners, if the own members are too few for a quorum.
     pub(crate) fn recover_alone(observed: &Derived) -> Option<Self> {
+        if observed.is_being_replaced {
+            return None;
+        }
+
         let lost = observed.voters_to_give_up()?.to_vec();
         Some(Self::replace_cluster(observed, Command::RecoverWithout(lost)))
     }

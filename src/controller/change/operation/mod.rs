@@ -33,6 +33,7 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, replacement};
+use crate::controller::ops_task::OpsTask;
 use crate::controller::plan::{Plan, Progress};
 use crate::controller::way_out::{Edit, Stall, WayOut};
 use crate::etcd::operation::{OpStage, OpState};
@@ -50,6 +51,7 @@ pub(crate) use records::preflight;
 pub(crate) use remedy::Remedy;
 pub(super) use rotate_ca::CaRotation;
 pub(crate) use sources::{annotation_of, time_to_next_request, unusable_requests};
+pub(crate) use succession::rival::check_rivals_in_status;
 
 /// Reads the parameters of a kind.
 type ReadParameters = fn(&Value) -> serde_json::Result<Box<dyn OperationKind>>;
@@ -97,6 +99,11 @@ impl OpRequest {
         Self { kind: kind.to_owned(), parameters }
     }
 
+    pub(crate) fn from_task(task: &OpsTask) -> Self {
+        let (kind, parameters) = task.spec.config.clone().into_iter().next().unwrap_or_default();
+        Self { kind, parameters }
+    }
+
     fn from_operation(operation: &Operation) -> Self {
         Self::new(&operation.kind, serde_json::from_str(&operation.parameters).unwrap_or_default())
     }
@@ -113,6 +120,11 @@ impl OpRequest {
 
         read(&self.parameters)
             .map_err(|error| unsupported(format!("spec.config.{name} can't be read: {error}")))
+    }
+
+    /// Whether the operation replaces the cluster by a new one.
+    pub(crate) fn is_succession(&self) -> bool {
+        self.read().is_ok_and(|kind| kind.is_succession())
     }
 
     /// Checks that the operation is possible for an Etcd, and returns what would happen.
@@ -149,6 +161,7 @@ pub(super) fn shape(observed: &mut Derived) {
 
     observed.target.resize(members);
     observed.target.restores |= restores;
+    observed.is_being_replaced = succession::rival::is_being_replaced(observed);
 }
 
 /// A restart counts as an update, and a snapshot disrupts nothing: neither is maintenance.

@@ -6,6 +6,7 @@ use super::OpRequest;
 use super::downgrade::snapshot_after_downgrade;
 use super::kind::{Next, OpFault, OperationKind, StageEntry, admit, check_running};
 use super::sources::{RequestedOperation, is_withdrawn, requested};
+use super::succession::rival::check_rivals;
 use crate::base::text::{escaped, shortened};
 use crate::controller::observe::succession::Succession;
 use crate::controller::observe::{Observed, Pod};
@@ -87,7 +88,7 @@ fn create_record(
 /// Checks that the controller would accept a request now: first the admission, and then the
 /// operation's first step.
 pub(crate) fn preflight(observed: &Observed, request: &OpRequest) -> Result<(), OpFault> {
-    check_admission(observed, request)?;
+    check_admission(observed, request, &observed.etcd.status.operations)?;
     if observed.succession().is_some_and(Succession::is_stopped) {
         return Ok(());
     }
@@ -105,7 +106,13 @@ pub(crate) fn preflight(observed: &Observed, request: &OpRequest) -> Result<(), 
     }
 }
 
-fn check_admission(observed: &Observed, request: &OpRequest) -> Result<(), OpFault> {
+fn check_admission(
+    observed: &Observed,
+    request: &OpRequest,
+    earlier: &[Operation],
+) -> Result<(), OpFault> {
+    check_rivals(observed, request, earlier)?;
+
     // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked
     // when its turn comes.
     let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
@@ -121,7 +128,7 @@ fn check_request(
     new: &RequestedOperation,
     records: &[Operation],
 ) -> Result<(), OpFault> {
-    check_admission(observed, &new.request)?;
+    check_admission(observed, &new.request, records)?;
     let queued =
         records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
     if new.source == OpSource::Task && queued >= QUEUE_MAX {
@@ -139,10 +146,18 @@ fn advance_one(
     earlier: &[Operation],
 ) {
     let now = observed.now;
-    let kind = match OpRequest::from_operation(operation).read() {
+    let request = OpRequest::from_operation(operation);
+    let kind = match request.read() {
         Ok(kind) => kind,
         Err(fault) => return operation.fail(OpState::Failed, &fault, now),
     };
+
+    // The first succession may have recovered, or an earlier release has queued this one.
+    if operation.is(OpState::Pending)
+        && let Err(fault) = check_rivals(observed, &request, earlier)
+    {
+        return operation.fail(OpState::Rejected, &fault, now);
+    }
 
     let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
     if let Some(other) = observed.succession().filter(stops).map(|other| other.operation.title()) {

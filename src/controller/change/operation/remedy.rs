@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::kind::OpFault;
 use super::records::preflight;
+use super::succession::rival::REPLACEMENT_UNDER_WAY;
 use super::{OpRequest, recover, replace_member, restore};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::way_out::{Command, WayOut};
@@ -36,6 +37,10 @@ impl Remedy<'_> {
         };
 
         preflight(observed, &request)?;
+        if request.is_succession() && observed.is_being_replaced {
+            let message = "a restore, recovery or revert has just been requested";
+            return Err(OpFault::new(REPLACEMENT_UNDER_WAY, message));
+        }
         Ok(way_out)
     }
 }

@@ -78,14 +78,13 @@ pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
 }
 
 fn task_request(task: &OpsTask) -> RequestedOperation {
-    let (kind, parameters) = task.spec.config.clone().into_iter().next().unwrap_or_default();
     RequestedOperation {
         task: Some(task.name.clone()),
         timeout_seconds: task.spec.timeout_seconds,
         ..RequestedOperation::new(
             OpSource::Task,
             task.uid.clone(),
-            OpRequest { kind, parameters },
+            OpRequest::from_task(task),
             task.created,
         )
     }

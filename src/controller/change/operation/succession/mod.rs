@@ -18,6 +18,7 @@
 //! | `Start`, `Join` | the pods set their data aside. One member starts the new cluster, and the other members join |
 
 mod prepare;
+pub(super) mod rival;
 mod switch;
 
 use jiff::SignedDuration;
@@ -111,11 +112,11 @@ impl<S: Successor> OperationKind for S {
         })
     }
 
-    fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         match operation.stage() {
             Some(OpStage::Stop | OpStage::Switch) => switch(observed, operation),
             Some(OpStage::Start | OpStage::Join) => start(observed, operation),
-            _ => prepare(self, observed, operation, earlier).unwrap_or_else(|next| next),
+            _ => prepare(self, observed, operation).unwrap_or_else(|next| next),
         }
     }
 

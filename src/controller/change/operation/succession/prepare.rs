@@ -30,12 +30,7 @@ pub(super) fn prepare(
     kind: &impl Successor,
     observed: &Observed,
     operation: &Operation,
-    earlier: &[Operation],
 ) -> Result<Next, Next> {
-    if let Some(other) = earlier.iter().find(|other| is_unstarted_succession(other)) {
-        return Err(Next::Waits(format!("waits: {} comes first", other.title())));
-    }
-
     let present =
         if kind.gives_up_others() { abandoned_cluster(observed) } else { own_cluster(observed) };
     let present = present.map_err(Next::Failed)?;
@@ -115,13 +110,6 @@ pub(super) fn prepare(
 
 fn wait_for(stall: Stall) -> Next {
     Next::Stalled(stall.after("waits: "))
-}
-
-/// Whether an operation is a succession whose new cluster has yet to start.
-fn is_unstarted_succession(operation: &Operation) -> bool {
-    operation.is_active()
-        && operation.replicas.is_some()
-        && !operation.is_at(&[OpStage::Start, OpStage::Join])
 }
 
 /// Checks that the chosen member hasn't lost its node or its disk. The member's replacement would

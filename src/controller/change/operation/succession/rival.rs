@@ -1,0 +1,95 @@
+//! One succession at a time. A second one was confirmed for a cluster that the first replaces, and
+//! would give up the writes of a cluster that its author has never seen.
+
+use super::ANSWER_TIMEOUT;
+use crate::base::member::WaitReason;
+use crate::controller::change::operation::kind::OpFault;
+use crate::controller::change::operation::{OpRequest, check_cancellable};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Derived;
+use crate::controller::observe::membership::has_lost_quorum;
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::operation::OpStage;
+use crate::etcd::{ConditionType, Operation};
+
+/// Code of a succession that was requested while another was queued or running.
+pub(crate) const REPLACEMENT_UNDER_WAY: &str = "ERR_REPLACEMENT_UNDER_WAY";
+
+/// Checks that a request is no succession, or that none of the `earlier` operations is in its way.
+pub(crate) fn check_rivals(
+    observed: &Derived,
+    request: &OpRequest,
+    earlier: &[Operation],
+) -> Result<(), OpFault> {
+    if !request.is_succession() || !Safeguard::OneSuccession.is_on() {
+        return Ok(());
+    }
+    match active_successions(earlier).find(|first| !needs_successor(observed, first)) {
+        Some(first) => Err(refuse(&observed.etcd, first)),
+        None => Ok(()),
+    }
+}
+
+/// Does the same for a command, from the status alone. Only the controller can tell whether a new
+/// cluster that doesn't serve has failed.
+pub(crate) fn check_rivals_in_status(etcd: &Etcd, request: &OpRequest) -> Result<(), OpFault> {
+    if !request.is_succession() {
+        return Ok(());
+    }
+
+    let serves = etcd.status.holds(ConditionType::Ready);
+    let is_sure = |first: &&Operation| serves || !first.is_at(&[OpStage::Start, OpStage::Join]);
+    match active_successions(&etcd.status.operations).find(is_sure) {
+        Some(first) => Err(refuse(etcd, first)),
+        None => Ok(()),
+    }
+}
+
+/// Whether another succession would be rejected, also because of a task that has no record yet.
+pub(crate) fn is_being_replaced(observed: &Derived) -> bool {
+    let etcd = &observed.etcd;
+    let tasks = observed.tasks.iter().flatten();
+    let mut new = tasks.filter(|task| task.is_new_to(etcd) && !task.is_copy());
+    new.any(|task| OpRequest::from_task(task).is_succession())
+        || active_successions(&etcd.status.operations)
+            .any(|first| !needs_successor(observed, first))
+}
+
+fn active_successions(operations: &[Operation]) -> impl Iterator<Item = &Operation> {
+    let active = operations.iter().filter(|operation| operation.is_active());
+    active.filter(|operation| OpRequest::from_operation(operation).is_succession())
+}
+
+/// Whether the new cluster of an operation can't start, or has lost its quorum. The operation can't
+/// be cancelled any more, and only another succession may help.
+fn needs_successor(observed: &Derived, operation: &Operation) -> bool {
+    match operation.stage() {
+        Some(OpStage::Start) => is_founder_stuck(observed, operation),
+        Some(OpStage::Join) => has_lost_quorum(observed),
+        _ => false,
+    }
+}
+
+/// Whether the member with the new cluster's data has had its time, and can't start.
+fn is_founder_stuck(observed: &Derived, operation: &Operation) -> bool {
+    let Some(prepared) = operation.results_of(OpStage::Prepare).next() else { return false };
+    let Some(pod) = observed.pod_of(&prepared.member) else { return false };
+
+    let has_had_time =
+        pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER_TIMEOUT);
+    let is_blocked = !matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp));
+    has_had_time && (is_blocked || pod.trouble.is_some() || observed.is_broken(pod))
+}
+
+fn refuse(etcd: &Etcd, first: &Operation) -> OpFault {
+    let Etcd { name, namespace, .. } = etcd;
+    let cancel = match &first.task {
+        Some(task) if check_cancellable(first).is_ok() => {
+            format!(", or cancel it: etcd-warden cancel {name} {task} -n {namespace}")
+        }
+        _ => String::new(),
+    };
+    let message =
+        format!("{} is replacing the cluster already: wait until it ends{cancel}", first.title());
+    OpFault::new(REPLACEMENT_UNDER_WAY, message)
+}
