@@ -52,12 +52,13 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         plan.provide(observed, Need::Configuration, [write]);
     }
 
+    let unused: Vec<&Pod> = observed.pods.iter().filter(|pod| is_unused(observed, pod)).collect();
     let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
     if let Some(stall) = explain_lost_cluster(observed) {
         stall.into()
     } else if observed.target.pods == 0 || is_formed {
         Progress::Done
-    } else if let Some(correction) = first_volumes::next(observed, plan) {
+    } else if let Some(correction) = first_volumes::next(observed, &unused, plan) {
         correction
     } else if let Some(why) = &observed.awaited_source {
         let wait = WayOut::repair(Cause::Source).saying("If that lasts, do what its status says");
@@ -223,6 +224,17 @@ fn has_begun(observed: &Observed) -> bool {
     is_reported || !observed.etcd.status.members.is_empty() || observed.target.starts.has_any()
 }
 
+/// Whether no member of this Etcd has ever started, and this pod's agent can't start one on its
+/// empty volume before the controller grants a permit. A member that joins a source needs none.
+fn is_unused(observed: &Observed, pod: &Pod) -> bool {
+    let has_permit = |pod: &Pod| {
+        pod.permit.is_some() || pod.report().is_some_and(|report| report.used_permit.is_some())
+    };
+    let has_attempt =
+        observed.etcd.status.bootstrap_attempt.is_some() || observed.pods.iter().any(has_permit);
+    may_bootstrap(observed) && !has_attempt && !has_begun(observed) && awaits_permit(pod)
+}
+
 /// Grants the permit of the running attempt to the members that have missed it.
 fn grant_to_late_members<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     let missed: Vec<&'a Pod> =
@@ -289,6 +301,10 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
             Some(why_not_ready(pod))
         } else if pod.claim.is_none() {
             Some(format!("the PVC of {} is not seen yet", pod.name))
+        } else if is_unused(observed, pod)
+            && first_volumes::bound_claim_to_replace(observed, pod).is_some()
+        {
+            Some(format!("{} gets another volume", pod.name))
         } else {
             None
         }

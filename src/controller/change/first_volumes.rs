@@ -2,7 +2,10 @@
 //! volume, and Kubernetes lets neither the PVC template nor an unbound PVC change. So the
 //! StatefulSet is created again, and then each PVC that was never bound.
 //!
-//! Bound PVCs stay. Once the cluster is complete, they grow, or `replaceVolumes` replaces them.
+//! Bound PVCs may take the room that another member's PVC needs, as in a `ResourceQuota`. So while
+//! a member lacks a volume, those that are too large or of another class are created again too, on
+//! the proof that they never had data. Other bound PVCs stay. Once the cluster is complete, they
+//! grow, or `replaceVolumes` replaces them.
 //!
 //! For an unbound PVC that a person has created, the status only shows the command. The same holds
 //! for a PVC of an earlier Etcd, unless `replaceVolumes` is set.
@@ -14,14 +17,15 @@ use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::{ObjectChange, Stall, WayOut};
 use crate::etcd::checks::Quantity;
 
-/// A pod that waits for a PVC which the spec wouldn't create.
+/// A pod with a PVC which the spec wouldn't create.
 struct Misfit<'a> {
     pod: &'a Pod,
     claim: &'a Claim,
 }
 
-/// Returns `None` if nothing is to be corrected.
-pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Option<Progress> {
+/// Returns `None` if nothing is to be corrected. No etcd has run in the `unused` pods, or can
+/// start there meanwhile.
+pub(super) fn next(observed: &Observed, unused: &[&Pod], plan: &mut Plan) -> Option<Progress> {
     if observed.record.is_some() || observed.is_joined() || observed.succession().is_some() {
         return None;
     }
@@ -35,8 +39,12 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Option<Progress> {
         let claim = unbound_claim(pod).filter(|claim| !fits(observed, set, claim))?;
         Some(Misfit { pod, claim })
     });
-    let (own, others): (Vec<_>, Vec<_>) =
+    let (mut own, others): (Vec<_>, Vec<_>) =
         misfits.partition(|misfit| may_delete(observed, misfit.claim));
+    own.extend(unused.iter().filter_map(|pod| {
+        let claim = bound_claim_to_replace(observed, pod)?;
+        Some(Misfit { pod, claim })
+    }));
     if own.is_empty() {
         return explain_misfits(observed, &others).map(Progress::Stalled);
     }
@@ -47,7 +55,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Option<Progress> {
         pod: Some(misfit.pod.into()),
         by_force: false,
     }));
-    Some(Progress::Working("the PVCs without a volume are created again".to_owned()))
+    Some(Progress::Working("the PVCs without data are created again".to_owned()))
 }
 
 /// Whether a member waits for a volume. If a PVC is rejected, as by a quota, its pod is missing.
@@ -74,6 +82,18 @@ fn unbound_claim(pod: &Pod) -> Option<&Claim> {
     (!pod.is_running && !claim.is_deleted && !claim.may_have_data()).then_some(claim)
 }
 
+/// Returns an unused pod's bound PVC if it is to be created again. Once the PVC is deleted, the pod
+/// must follow, even if all members have volumes by then.
+pub(super) fn bound_claim_to_replace<'p>(observed: &Observed, pod: &'p Pod) -> Option<&'p Claim> {
+    let claim = pod.claim.as_ref()?;
+    let is_larger = observed.demanded_size().is_some_and(|size| claim.requested() > Some(size));
+    let is_elsewhere =
+        observed.wanted_class().is_some_and(|class| claim.class.as_deref() != Some(class));
+    let is_due = (is_larger || is_elsewhere) && (claim.is_deleted || lacks_volume(observed));
+
+    (is_due && claim.began_empty && is_own(observed, claim)).then_some(claim)
+}
+
 /// Whether a PVC is like those of a StatefulSet that has the spec's class and size.
 fn fits(observed: &Observed, set: &LiveObject, claim: &Claim) -> bool {
     let has_class = match observed.wanted_class() {
@@ -87,9 +107,12 @@ fn fits(observed: &Observed, set: &LiveObject, claim: &Claim) -> bool {
 /// Whether a PVC is of this Etcd's own making, or the spec allows its deletion. A person or a
 /// backup tool may have prepared any other PVC on purpose.
 fn may_delete(observed: &Observed, claim: &Claim) -> bool {
-    let etcd = &observed.etcd;
-    let is_own = etcd.created.is_some() && claim.created >= etcd.created;
-    !claim.is_unlabelled && (is_own || etcd.spec.replace_volumes)
+    is_own(observed, claim) || (!claim.is_unlabelled && observed.etcd.spec.replace_volumes)
+}
+
+fn is_own(observed: &Observed, claim: &Claim) -> bool {
+    let created = observed.etcd.created;
+    !claim.is_unlabelled && created.is_some() && claim.created >= created
 }
 
 /// Gives the command for the PVCs that the controller leaves alone, once their pods can't start.

@@ -36,6 +36,8 @@ pub(crate) struct Claim {
     pub(crate) is_unlabelled: bool,
     /// Whether the PVC names a volume, or a source of its data such as a snapshot.
     pub(crate) has_origin: bool,
+    /// Whether a provisioner has created an empty volume for this very PVC.
+    pub(crate) began_empty: bool,
     pub(crate) class: Option<String>,
     /// The name of the `PersistentVolume`.
     pub(crate) volume: Option<String>,
@@ -91,6 +93,7 @@ impl Claim {
                     || spec.data_source.is_some()
                     || spec.data_source_ref.is_some()
             }),
+            began_empty: began_empty(claim),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
             volume: claim.spec.as_ref().and_then(|spec| spec.volume_name.clone()),
             requested: requests
@@ -135,6 +138,15 @@ impl Claim {
         let is_older = created.is_some_and(|created| created < since);
         is_older && now.duration_since(since) > ONLINE_EXPANSION_TIMEOUT
     }
+}
+
+/// A provisioner names a volume after its PVC's UID. Any other volume may be older than the PVC.
+fn began_empty(claim: &PersistentVolumeClaim) -> bool {
+    let Some(spec) = &claim.spec else { return false };
+    let Some(uid) = &claim.metadata.uid else { return false };
+
+    let is_provisioned = spec.volume_name.as_ref().is_some_and(|volume| volume.ends_with(uid));
+    is_provisioned && spec.data_source.is_none() && spec.data_source_ref.is_none()
 }
 
 #[cfg(test)]
@@ -190,5 +202,21 @@ mod tests {
             !claim("2Gi", "1Gi", "Resizing")
                 .needs_another_pod(Some(time("2026-12-20T09:00:00Z")), later)
         );
+    }
+
+    #[test]
+    fn only_a_volume_provisioned_for_the_pvc_began_empty() {
+        let source = json!({"kind": "VolumeSnapshot", "name": "nightly"});
+        for (spec, expected) in [
+            (json!({"volumeName": "pvc-5d1c"}), true),
+            (json!({"volumeName": "pvc-77aa"}), false),
+            (json!({"volumeName": "pvc-5d1c", "dataSource": source}), false),
+            (json!({"volumeName": "pvc-5d1c", "dataSourceRef": source}), false),
+            (json!({}), false),
+        ] {
+            let claim = json!({"metadata": {"name": "main-main-0", "uid": "5d1c"}, "spec": spec});
+            let claim = Claim::read(&serde_json::from_value(claim).unwrap()).unwrap();
+            assert_eq!(claim.began_empty, expected, "{spec}");
+        }
     }
 }

@@ -117,3 +117,77 @@ fn pvcs_of_an_earlier_etcd_go_by_command_or_permission() {
     world.etcd.spec.replace_volumes = true;
     assert_eq!(deleted(&world).len(), 3);
 }
+
+/// Returns a new Etcd with two bound PVCs of 24Gi, whose third PVC a quota rejects. Its spec and
+/// its StatefulSet have been corrected to 16Gi.
+fn over_quota() -> World {
+    let mut world = World::new(&json!({"replicas": 3, "storageCapacity": "24Gi"}));
+    world.etcd.created = CREATED.parse().ok();
+    world.pods.pop();
+    change_claims(&mut world, |claim| {
+        "24Gi".clone_into(&mut claim.requested);
+        claim.capacity = Some("24Gi".to_owned());
+        claim.created = CREATED.parse().ok();
+        claim.began_empty = true;
+    });
+    assert_eq!(deleted(&world), [""; 0]);
+
+    world.etcd.spec = etcd(&json!({"replicas": 3, "storageCapacity": "16Gi"})).spec;
+    assert_eq!(renew(&mut world), Some(json!([null, "16Gi"])));
+    world
+}
+
+fn second_claim(world: &mut World) -> &mut Claim {
+    world.pods[1].claim.as_mut().unwrap()
+}
+
+#[test]
+fn smaller_size_replaces_bound_pvcs_that_never_had_data() {
+    assert_eq!(deleted(&over_quota()), ["claim-0", "claim-1"]);
+}
+
+#[test]
+fn bound_pvc_stays_without_the_proof_that_it_is_empty() {
+    let doubts: [Change; 7] = [
+        |world| second_claim(world).began_empty = false,
+        |world| second_claim(world).is_unlabelled = true,
+        |world| second_claim(world).created = EARLIER.parse().ok(),
+        |world| "8Gi".clone_into(&mut second_claim(world).requested),
+        |world| stop(&mut world.pods[1], ReportState::Missing),
+        |world| report_mut(&mut world.pods[1]).volume = Volume::Unreadable("EIO".to_owned()),
+        |world| report_mut(&mut world.pods[1]).waiting = None,
+    ];
+    for (number, doubt) in doubts.into_iter().enumerate() {
+        let mut world = over_quota();
+        doubt(&mut world);
+        assert_eq!(deleted(&world), ["claim-0"], "{number}");
+    }
+}
+
+#[test]
+fn bound_pvcs_stay_once_a_member_may_start() {
+    let starts: [Change; 6] = [
+        |world| world.etcd.status.bootstrap_attempt = Some(1),
+        |world| world.pods[1].permit = Some(HeldPermit::Invalid),
+        |world| report_mut(&mut world.pods[1]).used_permit = Some("5d1c/1".to_owned()),
+        |world| world.pods[1].report_state = voter(1).report_state,
+        |world| world.etcd.spec.etcd = etcd(&joining()).spec.etcd,
+        |world| world.pods.push(pod(2, report(2))),
+    ];
+    for (number, start) in starts.into_iter().enumerate() {
+        let mut world = over_quota();
+        start(&mut world);
+        assert_eq!(deleted(&world), [""; 0], "{number}");
+    }
+}
+
+#[test]
+fn no_cluster_begins_on_a_pvc_whose_pod_has_yet_to_go() {
+    let mut world = over_quota();
+    world.pods.push(pod(2, report(2)));
+    world.make();
+    second_claim(&mut world).is_deleted = true;
+
+    assert_eq!(deleted(&world), ["claim-1"]);
+    assert_eq!(world.decide().status.bootstrap_attempt, None);
+}
