@@ -5,8 +5,10 @@ use std::future::pending;
 
 use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
+use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::backup::replay::Progress;
 use crate::base::member::{LastEntry, TaskRequest};
 
 /// Why a task has failed. Only the message is reported.
@@ -81,6 +83,8 @@ impl RunningTask {
 pub(super) struct VolumeTask {
     pub(super) request: Option<TaskRequest>,
     pub(super) running: Option<RunningTask>,
+    /// How far the running task is with a backup.
+    pub(super) progress: watch::Sender<Option<Progress>>,
 }
 
 impl VolumeTask {

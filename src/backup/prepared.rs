@@ -22,7 +22,7 @@ use super::timeline::Timeline;
 use super::tools::Tools;
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
-use crate::base::util::moment::{Moment, Target};
+use crate::base::util::moment::{Moment, Target, TimelineId};
 use crate::etcd::Minor;
 
 /// A plan, completed by the facts that only the content of a few parts shows.
@@ -119,6 +119,10 @@ impl Prepared {
             Source::Wal { timeline, .. } => Some(timeline),
             Source::Druid { .. } => None,
         }
+    }
+
+    pub(crate) fn timeline_id(&self) -> Option<TimelineId> {
+        self.timeline().map(|timeline| timeline.id)
     }
 
     /// Fails if a replay might not reach the wanted revision. For callers that can't afford to try

@@ -10,6 +10,7 @@ use super::origin::Origin;
 use super::prepared::Outcome;
 use super::tools::{BUMP, Member, Tools};
 use crate::backup::data_dir::database;
+use crate::base::util::moment::TimelineId;
 
 /// The revisions of recovered clusters count the microseconds since this time, 2026-01-01. For 285
 /// years, such revisions stay below 2^53, which JSON's readers keep exact.
@@ -38,17 +39,18 @@ impl Outcome {
     }
 
     /// Creates a data directory, and returns its revision. If `member` has no bump, that is the
-    /// recovered revision.
+    /// recovered revision. `timeline` is that of the backup, if it is one of etcd-warden.
     pub(crate) async fn restore(
         &self,
         tools: &Tools,
         directory: &Path,
         member: &Member,
+        timeline: Option<TimelineId>,
     ) -> Result<i64, RecoveryError> {
         let bumped = member.revision_bump.map(|_| self.bump()).transpose()?;
         let member = Member { revision_bump: bumped.map(|(_, bump)| bump), ..member.clone() };
         tools.restore(&self.recovered.database, directory, &member).await?;
-        Origin::write(directory, self.source.clone(), self.recovered.index)
+        Origin::write(directory, self, timeline)
             .map_err(|cause| RecoveryError::Write { path: directory.to_owned(), cause })?;
         Ok(bumped.map_or(self.recovered.revision, |(revision, _)| revision))
     }

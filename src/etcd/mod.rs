@@ -79,6 +79,7 @@ pub(crate) use resource::backup::{OwnedBackup, OwnedStore};
 pub(crate) use resource::config::{
     CLIENT_PORT, DEFAULT_QUOTA, METRICS_PORT, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT,
 };
+pub(crate) use resource::data_origin::{DataOrigin, OriginType};
 #[cfg(test)]
 pub(crate) use resource::declared::declared;
 pub(crate) use resource::declared::{json_name, switches};

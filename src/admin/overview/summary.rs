@@ -12,8 +12,8 @@ use crate::controller::observe::Pod;
 use crate::controller::status::stall::{MEMBER_WAY_OUT, WAY_OUT};
 use crate::controller::{self, Etcd};
 use crate::etcd::{
-    Autoscaled, ConditionType, FormerCluster, LastError, Operation, OwnedCondition, OwnedStatus,
-    Reason, Recommendation, Upgrade,
+    Autoscaled, ConditionType, DataOrigin, FormerCluster, LastError, Operation, OwnedCondition,
+    OwnedStatus, Reason, Recommendation, Upgrade,
 };
 
 /// How many of the latest events are shown.
@@ -36,6 +36,8 @@ pub(crate) struct Summary {
     pub(crate) up_to_date: bool,
     /// Ids of the clusters that members report: one, if the cluster is healthy.
     pub(crate) clusters: Vec<String>,
+    /// Which data the cluster has begun with, if that is known.
+    pub(crate) data_origin: Option<DataOrigin>,
     /// Votes of the cluster; `None` if no pod reports the member list.
     pub(crate) votes: Option<Votes>,
     /// This Etcd's members, then the other members of the cluster.
@@ -109,6 +111,7 @@ impl Summary {
             replicas: etcd.spec.replicas,
             up_to_date: status.observed_generation == Some(etcd.generation),
             clusters: members::clusters(pods),
+            data_origin: status.data_origin,
             votes,
             members,
             problems: problems(&status.conditions).collect(),

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of, Votes};
 use super::summary::{Event, Summary, is_way_out, problems};
-use crate::base::member::{Progress, Role};
+use crate::base::member::{Progress, Role, WaitReason};
 use crate::base::text::{counted, escaped, size};
 use crate::base::util::table::aligned;
 use crate::controller::status::Phase;
@@ -122,12 +122,26 @@ fn head(summary: &Summary) -> Vec<Line> {
         clusters => clusters.join(", "),
     };
     lines.push(line(mark, format!("cluster  {clusters}")));
+    lines.extend(data_origin(summary));
     lines.extend(summary.votes.map(votes));
 
     lines.extend(
         summary.conditions.iter().find(|it| it.kind == ConditionType::MembersAgree).and_then(keys),
     );
     lines
+}
+
+/// Shows which data the cluster has begun with, or who restores the data of a new Etcd.
+fn data_origin(summary: &Summary) -> Option<Line> {
+    if let Some(origin) = &summary.data_origin {
+        let text = format!("data     since {}: {}", clean(&origin.since), clean(&origin.message));
+        return Some(line(Mark::Plain, text));
+    }
+
+    let restoring = summary.members.iter().find(|member| {
+        member.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::Restoring)
+    })?;
+    Some(line(Mark::Waiting, format!("data     {} is restoring it", clean(&restoring.name))))
 }
 
 /// Shows the last comparison. A difference is shown with the conditions.

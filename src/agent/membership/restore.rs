@@ -111,7 +111,7 @@ async fn recover_in(
 
     let (outcome, _) = recover_backup(scratch, &store, &prepared, &tools, &report).await?;
     let directory = scratch.join("member");
-    outcome.restore(&tools, &directory, member).await?;
+    outcome.restore(&tools, &directory, member, prepared.timeline_id()).await?;
     Ok(directory)
 }
 
@@ -145,7 +145,7 @@ pub(crate) async fn recover_backup(
         tracing::warn!(%damage, "an older snapshot was used instead");
     }
 
-    let cluster = prepared.timeline().map(|timeline| timeline.id.to_string());
+    let cluster = prepared.timeline_id().map(|timeline| timeline.to_string());
     let time = outcome.time.from;
     let Recovered { index, revision, .. } = outcome.recovered;
     tracing::info!(cluster, %time, index = index.0, revision, "the backup is recovered");

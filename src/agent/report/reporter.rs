@@ -41,8 +41,8 @@ enum Precondition<'a> {
 /// must not cause a write each time.
 const MESSAGE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Time between two writes that differ only in a learner's progress. That is often enough for a
-/// person who watches the join.
+/// Time between two writes that differ only in the progress of a learner or a restore. That is
+/// often enough for a person who watches it.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time between two writes that differ only in the committed index, while etcd runs. When etcd
@@ -274,6 +274,13 @@ fn without_deferred_changes(written: &Report, report: &Report, since: Duration) 
         *new = old;
     }
 
+    if let Some(new) = &mut due.stamp.volume.preparing
+        && let Some(old) = &written.stamp.volume.preparing
+        && since < PROGRESS_INTERVAL
+    {
+        new.clone_from(old);
+    }
+
     if !due.usage.is_news(&written.usage) {
         due.usage = written.usage;
     }
@@ -395,6 +402,18 @@ mod tests {
         assert!(!is_news(&at_revision(1), &at_revision(2), PROGRESS_INTERVAL / 2));
         assert!(is_news(&at_revision(1), &at_revision(2), PROGRESS_INTERVAL));
         assert!(is_news(&report(WaitReason::CatchingUp, ""), &at_revision(1), Duration::ZERO));
+    }
+
+    #[test]
+    fn progress_of_a_restore_is_written_every_few_seconds() {
+        let at_step = |step: &str| {
+            let mut report = report(WaitReason::Unhealthy, "");
+            report.stamp.volume.preparing = Some(step.to_owned());
+            report
+        };
+
+        assert!(!is_news(&at_step("1 MiB"), &at_step("2 MiB"), PROGRESS_INTERVAL / 2));
+        assert!(is_news(&at_step("1 MiB"), &at_step("2 MiB"), PROGRESS_INTERVAL));
     }
 
     #[test]

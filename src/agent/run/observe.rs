@@ -16,6 +16,7 @@ use crate::agent::report::reporter::Reporter;
 use crate::agent::state::{Agent, Observation};
 use crate::agent::volume::access::Denied;
 use crate::agent::volume::record::RecordState;
+use crate::backup::origin::Origin;
 use crate::base::member::{Config, Scheme, Starts, WaitReason};
 
 impl Agent {
@@ -222,6 +223,9 @@ impl Agent {
         report.etcd.clone_from(&facts.config.owner.uid);
         report.committed = self.log_end.map(|end| end.committed);
         report.alarms.clear();
+        let data = self.context.volume.data();
+        let origin = facts.data.identity().and_then(|held| Origin::read(&data, held.cluster()));
+        report.stamp.volume.origin = origin.as_ref().map(Origin::to_report);
         report.holds_v2 = None;
         report.etcd_version =
             self.context.binary.as_ref().ok().map(|binary| binary.release.to_string());

@@ -5,6 +5,7 @@ use std::fs;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::{DetachedWork, RunningTask, TaskOutcome, TaskSuccess};
@@ -15,7 +16,7 @@ use crate::agent::state::Agent;
 use crate::agent::volume::Volume;
 use crate::agent::volume::record::{MembershipState, Record};
 use crate::backup::data_dir::wal;
-use crate::backup::replay::Recovered;
+use crate::backup::replay::{Progress, Recovered};
 use crate::backup::salvage::salvage;
 use crate::backup::tools::Tools;
 use crate::base::member::{ClusterId, Identity, Preparation, Scheme, Task};
@@ -54,6 +55,7 @@ impl Agent {
 
         let awaits_stop = stops_etcd && etcd_runs;
         if !is_done && !awaits_stop && !self.volume_task.is_running() {
+            self.volume_task.progress.send_replace(None);
             let work = self.volume_work(facts, &request.task);
             self.volume_task.running = Some(RunningTask::begin(request, work));
         }
@@ -64,7 +66,16 @@ impl Agent {
         {
             self.end_task(facts, request, done).await;
         }
+        self.report_preparation();
         stops_etcd
+    }
+
+    fn report_preparation(&mut self) {
+        let task = &self.volume_task;
+        let progress = if task.is_running() { *task.progress.borrow() } else { None };
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stamp().volume.preparing = progress.map(|progress| progress.to_string());
+        }
     }
 
     /// Aborts the task, and deletes prepared data. A request stays on the pod for as long as the
@@ -73,6 +84,7 @@ impl Agent {
         if let Some(running) = self.volume_task.running.take() {
             running.abort().await;
         }
+        self.report_preparation();
 
         let Some(Task::Prepare(_)) = self.volume_task.request.take().map(|request| request.task)
         else {
@@ -93,7 +105,9 @@ impl Agent {
             }
             Task::Prepare(new) => {
                 let facts = with_peer_scheme_of(&new.permit.initial_cluster, facts);
-                async move { prepare(&volume, &facts, &new).await.map(Into::into) }.boxed()
+                let progress = self.volume_task.progress.clone();
+                async move { prepare(&volume, &facts, &new, &progress).await.map(Into::into) }
+                    .boxed()
             }
             other => blocking(move || Err(format!("the task {} needs etcd", other.kind()).into())),
         }
@@ -149,7 +163,12 @@ fn discard(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
     Ok(format!("has no data {data} any more"))
 }
 
-async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> TaskOutcome {
+async fn prepare(
+    volume: &Volume,
+    facts: &Facts,
+    new: &Preparation,
+    progress: &watch::Sender<Option<Progress>>,
+) -> TaskOutcome {
     let permit = &new.permit;
     let misdirected = "the request is for another member";
     let id = permit.member(&facts.name()).ok_or(misdirected)?;
@@ -163,10 +182,13 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> TaskOutco
 
     let scratch = volume.scratch()?;
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
+    let mut timeline = None;
     let (outcome, origin) = match (&permit.restore, new.from) {
         (Some(backup), _) => {
             let (store, planned) = plan_backup(backup).await?;
-            recover_backup(&scratch, &store, &planned, &tools, &|_| ()).await?
+            timeline = planned.timeline_id();
+            let report = |now| _ = progress.send_replace(Some(now));
+            recover_backup(&scratch, &store, &planned, &tools, &report).await?
         }
         (None, Some(from)) => (
             salvage(&find_cluster_data(volume, from)?.data(), &tools, &scratch).await?,
@@ -176,7 +198,7 @@ async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> TaskOutco
     };
 
     let draft = Volume::new(&scratch.join("member"));
-    outcome.restore(&tools, &draft.data(), &restored_member(facts, permit)).await?;
+    outcome.restore(&tools, &draft.data(), &restored_member(facts, permit), timeline).await?;
     if draft.observe() != Data::Log(Identity::new(id, cluster)) {
         return Err(
             format!("etcdutl has created another member than {id} of cluster {cluster}").into()

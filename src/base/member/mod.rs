@@ -47,6 +47,7 @@ mod id;
 mod listing;
 mod report;
 mod requests;
+pub(crate) mod restored_data;
 pub(crate) mod security;
 pub(crate) mod stamp;
 mod starts;

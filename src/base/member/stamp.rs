@@ -7,7 +7,9 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::base::member::comparison::Comparison;
+use crate::base::member::format::known;
 use crate::base::member::id::MemberId;
+use crate::base::member::restored_data::RestoredData;
 
 /// An agent writes its report at least this often.
 pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
@@ -62,6 +64,12 @@ pub(crate) struct VolumeFindings {
     /// Whether the member's storage is read-only or returns I/O errors.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) disk_fails: bool,
+    /// What the data has begun with, if a restore, recovery or revert on this volume has made it.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
+    pub(crate) origin: Option<RestoredData>,
+    /// How far the member is with the backup from which it prepares a new cluster, for a person.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) preparing: Option<String>,
 }
 
 /// What the agent has found by comparing the members' keys.

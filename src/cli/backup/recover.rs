@@ -20,7 +20,7 @@ use crate::backup::scratch::{Scratch, is_scratch, parent};
 use crate::backup::timeline::Timeline;
 use crate::backup::tools::{Member, Tools, ToolsError};
 use crate::base::text::size;
-use crate::base::util::moment::Target;
+use crate::base::util::moment::{Target, TimelineId};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 
@@ -133,7 +133,7 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
 
     // On the target's file system, so that the result appears by one rename.
     let place = if exists { directory } else { parent(directory) };
-    let Some(RecoveredMoment { outcome, description, tools, scratch }) =
+    let Some(RecoveredMoment { outcome, timeline, description, tools, scratch }) =
         args.source.recover(place).await?
     else {
         return Ok(());
@@ -149,7 +149,7 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     }
 
     let made = scratch.path.join("data");
-    let revision = outcome.restore(&tools, &made, &member).await.map_err(failed)?;
+    let revision = outcome.restore(&tools, &made, &member, timeline).await.map_err(failed)?;
     let moved = if exists {
         fs::rename(made.join("member"), directory.join("member"))
     } else {
@@ -318,6 +318,7 @@ pub(crate) fn describe_plan(prepared: &Prepared) -> String {
 /// A recovered state in its scratch directory.
 struct RecoveredMoment {
     outcome: Outcome,
+    timeline: Option<TimelineId>,
     description: String,
     tools: Tools,
     scratch: Scratch,
@@ -350,6 +351,7 @@ impl SourceArgs {
         Ok(Some(RecoveredMoment {
             description: describe_outcome(&prepared, &outcome),
             outcome,
+            timeline: prepared.timeline_id(),
             tools,
             scratch,
         }))

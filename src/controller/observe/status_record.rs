@@ -112,6 +112,7 @@ fn lasting_status(status: &OwnedStatus) -> OwnedStatus {
         bootstrap_attempt: status.bootstrap_attempt,
         bootstrap_volumes: status.bootstrap_volumes.clone(),
         former_clusters: status.former_clusters.clone(),
+        data_origin: status.data_origin.clone(),
         authentication_revision: status.authentication_revision.clone(),
         passwords_changed_at: status.passwords_changed_at.clone(),
         autoscaling: status.autoscaling.clone(),
@@ -184,6 +185,7 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
     if !is_copy {
         status.members = earlier.members;
         status.other_voters = earlier.other_voters;
+        status.data_origin = earlier.data_origin;
     }
 
     let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };

@@ -73,6 +73,7 @@ pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> V
     }
 
     all.extend(bootstrap_started(before, after));
+    all.extend(super::data_origin::announce(before, after));
     for error in after.last_errors.iter().filter(|error| !before.last_errors.contains(error)) {
         all.push(EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
     }

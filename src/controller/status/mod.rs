@@ -3,6 +3,7 @@
 //! This file assembles the status. `is_ready` decides `status.ready`.
 
 mod conditions;
+mod data_origin;
 mod events;
 mod last_operation;
 mod members;
@@ -76,6 +77,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.health = Some(health(&status, phase).to_owned());
     status.join = join.map(|join| join.summary(observed.target.pods));
     status.bootstrap_with_existing_cluster = observed.snapshot(time(observed.now));
+    status.data_origin = data_origin::find(observed, &status);
 
     // Flux reads no condition of an earlier generation.
     if plan.is_applied || status.holds(ConditionType::Stalled) {

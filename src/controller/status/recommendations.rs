@@ -141,6 +141,15 @@ impl AdviceInputs<'_> {
         )
     }
 
+    /// Whether a restore, a recovery or a revert is under way. Advice that can wait would only
+    /// distract.
+    fn is_restoring(self) -> bool {
+        let restores = |pod: &Pod| {
+            matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed))
+        };
+        self.inputs.succession().is_some() || self.pods.iter().any(restores)
+    }
+
     /// Whether the spec names no source. During a migration, the source decides.
     fn is_alone(self) -> bool {
         self.etcd.spec.source().is_none()
@@ -464,7 +473,7 @@ fn no_backup(facts: AdviceInputs<'_>) -> Option<Advice> {
 fn backup_not_verified(facts: AdviceInputs<'_>) -> Option<Advice> {
     let is_verified = facts.etcd.spec.backup.verification_schedule.is_some()
         || facts.status.holds(ConditionType::BackupVerified);
-    if backup_store(facts.etcd).is_err() || is_verified {
+    if backup_store(facts.etcd).is_err() || is_verified || facts.is_restoring() {
         return None;
     }
 
@@ -477,7 +486,7 @@ fn backup_not_verified(facts: AdviceInputs<'_>) -> Option<Advice> {
 
 /// Names the largest gap in the protection of the data.
 fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
-    if !facts.is_alone() {
+    if !facts.is_alone() || facts.is_restoring() {
         return None;
     }
 

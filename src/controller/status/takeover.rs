@@ -51,6 +51,8 @@ pub(crate) fn takeover_status(
     if matches!(state, TakeoverState::InProgress | TakeoverState::HandingBack) {
         // Admission must not go by a version that etcd-druid doesn't update.
         status.cluster_version = None;
+        // etcd-druid restores a cluster under its former id.
+        status.data_origin = None;
 
         // Nothing updates the other conditions meanwhile.
         let message = "the cluster is being taken over or handed back: see the condition TakenOver";

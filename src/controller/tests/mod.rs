@@ -5,6 +5,7 @@ mod bootstrap;
 mod chance;
 mod comparison;
 mod copies;
+mod data_origin;
 mod deadlines;
 mod deletion;
 mod departure;

@@ -8,6 +8,7 @@
 pub(super) mod advertised;
 pub(super) mod backup;
 pub(super) mod config;
+pub(super) mod data_origin;
 pub(super) mod declared;
 pub(super) mod external;
 pub(super) mod object;

@@ -1,5 +1,6 @@
 //! `status`: the fields that the rules about joins, hibernation and deletion read.
 
+use super::data_origin::DataOrigin;
 use super::operation::{FormerCluster, Operation};
 use super::security::Binding;
 use super::source_member::{OwnedSourceMember, SourceMember};
@@ -77,6 +78,9 @@ resource! {
         /// The clusters that the present one has succeeded, by a restore or a recovery. The last
         /// one is the newest.
         "formerClusters" => former_clusters: [FormerCluster],
+        /// Which data the cluster has begun with. Absent if that is unknown, as for a cluster that
+        /// was already in the volumes.
+        "dataOrigin" => data_origin: DataOrigin?,
         /// The Secret that applications connect with, as the Service Binding specification expects
         /// it.
         "binding" => binding: Binding?,

@@ -180,6 +180,21 @@ fn repaint(main: &Etcd<'_>, expected: &str, next: &str) {
     Output::run(&mut without_proxy(now), "").ok();
 }
 
+/// Checks that `status` shows this origin of the data, and that one event has told it.
+fn assert_origin(main: &Etcd<'_>, origin: &str) {
+    let shown = main.shown();
+    let line = shown.lines().find(|line| line.starts_with("data     since "));
+    assert!(line.is_some_and(|line| line.contains(origin)), "{origin}: {shown}");
+
+    let uid = main.object()["metadata"]["uid"].as_str().unwrap().to_owned();
+    let selector = format!("--field-selector=reason=DataOrigin,involvedObject.uid={uid}");
+    let events = main.shop.kubectl(&["get", "events", &selector, "--output=json"]).ok();
+    let events: Value = serde_json::from_str(&events).unwrap();
+    let [event] = &events["items"].as_array().unwrap()[..] else { panic!("{events}") };
+    assert!(event["message"].as_str().unwrap().contains(origin), "{event}");
+    assert!(event["series"].is_null(), "{event}");
+}
+
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn one_manifest_survives_three_disasters() {
@@ -188,11 +203,29 @@ fn one_manifest_survives_three_disasters() {
     wanted["replicas"] = 1.into();
     let main = Etcd::create(&shop, "main", &wanted);
     repaint(&main, "", "blue");
+    assert_origin(&main, r#"started empty, since the prefix "shop/main" had no backup"#);
 
     for [expected, next] in ["blue", "red", "green", "grey"].array_windows() {
+        let lost = main.members(0).0;
+        let revision = main.endpoint_status(0)["header"]["revision"].clone();
         apply_after_disaster(&main, &wanted, Some("latest-or-empty"));
+        eventually(ROLLOUTS, "the first backup is taken", || {
+            let (status, message) = main.condition("BackupReady");
+            assert_ne!(status, "False", "{message}");
+            status == "True"
+        });
         repaint(&main, expected, next);
+
+        let backup = format!("cluster {lost:x}, timeline 1: revision {revision}, as of ");
+        assert_origin(&main, &format!("restored from the backup of {backup}"));
     }
+
+    let origin = main.object()["status"]["dataOrigin"].clone();
+    let loss = r#"--patch=[{"op": "remove", "path": "/status"}]"#;
+    shop.kubectl(&["patch", "etcd", "main", "--subresource=status", "--type=json", loss]).ok();
+    main.until_ready();
+    assert_eq!(main.object()["status"]["dataOrigin"], origin);
+    assert_origin(&main, "restored from the backup of cluster ");
 
     // A named moment works only once.
     let named = format!("latest of {:x}", main.members(0).0);

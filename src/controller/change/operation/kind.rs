@@ -237,6 +237,10 @@ pub(super) fn follow_task(
 fn describe_work(observed: &Observed, operation: &Operation, stage: OpStage) -> String {
     let pod = operation.member.as_ref().and_then(|member| observed.pod_of(member));
     let member = operation.member.as_deref().unwrap_or("a member");
+    if let Some(step) = pod.and_then(|pod| pod.stamp().volume.preparing.as_ref()) {
+        return format!("{member} {step}");
+    }
+
     let wait = pod.and_then(Pod::waits_for);
     wait.unwrap_or_else(|| format!("{member} is at work: {}", stage.to_string().to_lowercase()))
 }

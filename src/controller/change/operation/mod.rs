@@ -48,6 +48,7 @@ pub(crate) use kind::{NO_MEMBER, OpFault};
 pub(super) use records::advance;
 pub(crate) use records::preflight;
 pub(crate) use remedy::Remedy;
+pub(crate) use revert::NAME as REVERT;
 pub(super) use rotate_ca::CaRotation;
 pub(crate) use sources::{annotation_of, time_to_next_request, unusable_requests};
 

@@ -10,7 +10,7 @@ use crate::base::member::{ClusterId, quorum};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 
-pub(super) const NAME: &str = "revert";
+pub(crate) const NAME: &str = "revert";
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Revert {

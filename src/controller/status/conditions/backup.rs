@@ -15,6 +15,8 @@ use crate::etcd::{ConditionType, OwnedBackup, Reason};
 /// How late the newest recoverable moment may be. A backup process reports that moment every five
 /// minutes.
 const BACKUP_LATE: SignedDuration = SignedDuration::from_mins(15);
+/// The backup process of a new cluster may report for this long that etcd doesn't answer.
+const FIRST_BACKUP_WITHIN: SignedDuration = SignedDuration::from_mins(1);
 /// After this time without another verification, the backup counts as unverified. People verify
 /// backups every night, or every week.
 const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
@@ -59,6 +61,10 @@ fn check_reports(observed: &Observed) -> Assessment {
         return finding(Reason::EncryptionKeyMissing, fault);
     }
 
+    if let Some(why) = explain_pending_backup(observed) {
+        return finding(Reason::NotReported, why);
+    }
+
     let fault = reports().find_map(|report| report.failure());
     let because = fault.map_or_default(|fault| format!(": {fault}"));
     let Some(CoveredSpan { from, until }) = reports().filter_map(covered_span).max() else {
@@ -95,9 +101,56 @@ fn check_reports(observed: &Observed) -> Assessment {
     }
 }
 
-/// Returns how long it is until the newest backup is too old, unless another one is reported.
+/// Says why a cluster that is being created or replaced can't have a backup yet. The backup process
+/// next to an etcd that doesn't serve reports a failure, which says nothing about the store.
+fn explain_pending_backup(observed: &Observed) -> Option<&'static str> {
+    let serving = || observed.pods.iter().filter(|pod| pod.is_ready);
+    if serving().next().is_none() {
+        let is_new = observed.record.is_none() || observed.succession().is_some();
+        return is_new.then_some("backups begin when the new cluster runs");
+    }
+
+    let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    if reports().any(|report| covered_span(report).is_some()) {
+        return None;
+    }
+
+    let has_failure =
+        serving().any(|pod| pod.backup.as_ref().and_then(BackupReport::failure).is_some());
+    let is_starting = match observed.succession() {
+        Some(succession) => succession.is_between_clusters(),
+        None => observed.record.is_none() && observed.etcd.status.bootstrap_attempt.is_some(),
+    };
+    let is_early = is_starting || time_to_first_backup(observed).is_some();
+    (is_early || !has_failure).then_some("no member has reported a backup yet")
+}
+
+/// Returns how long the first backup of a new cluster may still take.
+fn time_to_first_backup(observed: &Observed) -> Option<std::time::Duration> {
+    let status = &observed.etcd.status;
+    let ready = status.find(ConditionType::Ready)?;
+    let serves_since = if status.holds(ConditionType::Ready) {
+        ready.last_transition_time.parse().ok()?
+    } else {
+        observed.now
+    };
+
+    // A restore may have ended long before its cluster serves.
+    let began: Timestamp = status.data_origin.as_ref()?.since.parse().ok()?;
+    if serves_since.duration_since(began) > BACKUP_LATE {
+        return None;
+    }
+    FIRST_BACKUP_WITHIN.checked_sub(observed.now.duration_since(serves_since))?.try_into().ok()
+}
+
+/// Returns how long it is until the newest backup is too old, or the first one is due, unless
+/// another one is reported.
 pub(crate) fn time_to_late_backup(observed: &Observed) -> Option<std::time::Duration> {
-    let newest = observed.pods.iter().filter_map(|pod| covered_span(pod.backup.as_ref()?)).max()?;
+    let newest = observed.pods.iter().filter_map(|pod| covered_span(pod.backup.as_ref()?)).max();
+    let Some(newest) = newest else {
+        let has_report = observed.pods.iter().any(|pod| pod.backup.is_some());
+        return if has_report { time_to_first_backup(observed) } else { None };
+    };
     let due = next_backup(&observed.etcd.spec.backup, newest.until);
     BACKUP_LATE.checked_sub(observed.now.duration_since(due))?.try_into().ok()
 }

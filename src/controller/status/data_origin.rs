@@ -1,0 +1,148 @@
+//! `status.dataOrigin`: which data the cluster has begun with.
+//!
+//! The evidence doesn't last: a permit ends with its pod, and only one volume has the record of a
+//! restore. So the status keeps an origin for as long as its cluster is the Etcd's. Without
+//! evidence, it names none.
+
+use super::{EtcdEvent, time};
+use crate::base::member::ClusterId;
+use crate::base::member::restored_data::{RestoredData, RestoredFrom};
+use crate::base::text::escaped;
+use crate::base::util::moment::TimelineId;
+use crate::controller::change::operation::REVERT;
+use crate::controller::observe::{HeldPermit, Observed, Pod};
+use crate::controller::render::Destination;
+use crate::etcd::{DataOrigin, OriginType, OwnedStatus};
+
+/// Returns the origin, given the rest of the next status.
+pub(super) fn find(observed: &Observed, status: &OwnedStatus) -> Option<DataOrigin> {
+    let known = observed.etcd.status.data_origin.clone();
+    let Some(cluster) = present_cluster(observed) else {
+        return if observed.has_members { known } else { None };
+    };
+
+    known
+        .filter(|known| known.cluster_id == cluster.to_string())
+        .or_else(|| find_restored(observed, status, cluster))
+        .or_else(|| find_joined(status, cluster))
+        .or_else(|| find_empty(observed, cluster))
+}
+
+/// Returns the event about an origin that is new in the status.
+pub(super) fn announce(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEvent> {
+    if after.data_origin == before.data_origin {
+        return None;
+    }
+
+    let DataOrigin { cluster_id, message, .. } = after.data_origin.as_ref()?;
+    Some(EtcdEvent::new("DataOrigin", "Record", format!("cluster {cluster_id}: {message}")))
+}
+
+/// Returns the recorded cluster, or else the one in which the voters are.
+fn present_cluster(observed: &Observed) -> Option<ClusterId> {
+    if observed.record.is_some() {
+        return observed.cluster();
+    }
+
+    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+    let mut reported = voters.filter_map(|pod| pod.report()?.cluster);
+    let first = reported.next()?;
+    reported.all(|other| other == first).then_some(first)
+}
+
+fn new_origin(kind: OriginType, cluster: ClusterId, since: String, message: &str) -> DataOrigin {
+    DataOrigin {
+        kind: kind.to_string(),
+        cluster_id: cluster.to_string(),
+        since,
+        message: escaped(message),
+        ..DataOrigin::default()
+    }
+}
+
+fn find_restored(
+    observed: &Observed,
+    status: &OwnedStatus,
+    cluster: ClusterId,
+) -> Option<DataOrigin> {
+    let mut reported = observed.pods.iter().filter_map(|pod| pod.stamp().volume.origin);
+    let data = reported.find(|data| data.cluster == cluster)?;
+
+    let origin = match data.from {
+        RestoredFrom::Backup { cluster, timeline, until } => {
+            let id = TimelineId { cluster, number: timeline };
+            DataOrigin {
+                from_cluster_id: Some(cluster.to_string()),
+                timeline: Some(timeline),
+                ..describe_backup(&data, &format!("the backup of cluster {id}"), time(until))
+            }
+        }
+        RestoredFrom::Druid { until } => {
+            describe_backup(&data, "a backup of etcd-druid", time(until))
+        }
+        RestoredFrom::Volume { cluster } => describe_volume(&data, cluster.to_string(), status),
+    };
+    Some(DataOrigin { revision: Some(data.revision), ..origin })
+}
+
+fn describe_backup(data: &RestoredData, backup: &str, until: String) -> DataOrigin {
+    let message = format!("restored from {backup}: revision {}, as of {until}", data.revision);
+    let origin = new_origin(OriginType::Restored, data.cluster, time(data.restored_at), &message);
+    DataOrigin { time: Some(until), ..origin }
+}
+
+/// A member prepares a recovery and a revert alike, so only the operation tells them apart.
+fn describe_volume(data: &RestoredData, from: String, status: &OwnedStatus) -> DataOrigin {
+    let new = Some(data.cluster.to_string());
+    let is_revert = status.operations.iter().any(|it| it.kind == REVERT && it.cluster_id == new);
+    let (kind, verb) = if is_revert {
+        (OriginType::Reverted, "reverted to")
+    } else {
+        (OriginType::Recovered, "recovered from")
+    };
+
+    let former = status.former_clusters.iter().find(|former| former.id == from);
+    let ended_at = former.map(|former| former.ended_at.clone());
+    let end = ended_at.as_ref().map_or_default(|at| format!(", which was replaced at {at}"));
+    let message =
+        format!("{verb} a member's data of cluster {from}{end}: revision {}", data.revision);
+    DataOrigin {
+        from_cluster_id: Some(from),
+        time: ended_at,
+        ..new_origin(kind, data.cluster, time(data.restored_at), &message)
+    }
+}
+
+/// The record of a join stays when another cluster succeeds the joined one.
+fn find_joined(status: &OwnedStatus, cluster: ClusterId) -> Option<DataOrigin> {
+    let join = status.bootstrap_with_existing_cluster.as_ref()?;
+    if !status.former_clusters.is_empty() {
+        return None;
+    }
+
+    let names: Vec<&str> = join.members.iter().map(|member| member.name.as_str()).collect();
+    let message = format!("joined the existing cluster of {}", names.join(", "));
+    Some(new_origin(OriginType::Joined, cluster, join.joined_at.clone(), &message))
+}
+
+/// Only a cluster that has just started shows why it is empty: the spec may change later.
+fn find_empty(observed: &Observed, cluster: ClusterId) -> Option<DataOrigin> {
+    let starts_empty = |pod: &Pod| match &pod.permit {
+        Some(HeldPermit::Valid(permit)) => {
+            permit.restore.is_none() && permit.cluster() == Some(cluster)
+        }
+        Some(HeldPermit::Invalid) | None => false,
+    };
+    if observed.record.is_some() || !observed.pods.iter().any(starts_empty) {
+        return None;
+    }
+
+    let why = match Destination::from_etcd(&observed.etcd) {
+        Destination::Store(store, _) => format!("the prefix {:?} had no backup", store.prefix),
+        Destination::None | Destination::Unsupported(_) => {
+            "the Etcd had no backup store".to_owned()
+        }
+    };
+    let message = format!("started empty, since {why}");
+    Some(new_origin(OriginType::Empty, cluster, time(observed.now), &message))
+}
