@@ -9,9 +9,13 @@ use crate::agent::etcd::checked::Adoption;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::state::Agent;
+use crate::backup::data_dir::database;
 use crate::base::member::{Authentication, Config, TlsFiles};
 use crate::etcd::MemberUrl;
 use crate::etcd_client::{Endpoint, Kind};
+
+/// etcd's auth revision before the first user or role is added.
+const AUTH_REVISION_WITHOUT_USERS: u64 = 1;
 
 /// What a running etcd needs after a check of the certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,7 +93,11 @@ impl Agent {
                 Err(fault) => Err(fault),
             }
         } else {
-            endpoint.read().await.map(|()| None)
+            let read = endpoint.read().await;
+            if read.is_ok() {
+                self.check_user_by_certificate(endpoint).await;
+            }
+            read.map(|()| None)
         };
 
         match found {
@@ -98,6 +106,27 @@ impl Agent {
                 self.report_authentication(Some(Authentication::Denied));
             }
             Err(_) => {}
+        }
+    }
+
+    /// Finds out whether the agent may read only because its certificate names a user.
+    async fn check_user_by_certificate(&mut self, endpoint: &Endpoint) {
+        // Authentication needs the user root, so a cluster without users is spared the request.
+        let revision = database::auth_revision(&self.context.volume.database());
+        let found = if revision == Some(AUTH_REVISION_WITHOUT_USERS) {
+            Ok(false)
+        } else {
+            endpoint.has_authentication().await
+        };
+
+        let is_user = match found {
+            Ok(is_enabled) => is_enabled,
+            // Only root may ask.
+            Err(fault) if fault.is(Kind::Authentication) => true,
+            Err(_) => return,
+        };
+        if let Some(reporter) = &mut self.reporter {
+            reporter.security().is_user_by_certificate = is_user;
         }
     }
 

@@ -53,6 +53,9 @@ impl Summary {
             _ if is_false(ConditionType::MembersAgree) => ", but members have different data",
             _ if has_reason(Reason::MembersPartitioned) => ", but members can't reach each other",
             Ok(Phase::Running) if is_false(ConditionType::Writable) => ", but rejects writes",
+            _ if has_reason(Reason::NotInSpec) || has_reason(Reason::EnabledByHand) => {
+                ", but has authentication that the spec lacks"
+            }
             Ok(Phase::Running) if is_false(ConditionType::AllMembersReady) => {
                 ", but not all members are ready"
             }

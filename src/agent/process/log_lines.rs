@@ -32,6 +32,19 @@ pub(crate) struct Lines {
 
 const REMOVED_WORDS: &str = "permanently removed from the cluster";
 
+/// What marks a line about a client's request or connection. Such a line never explains the
+/// member's state, and may quote any key.
+const OF_CLIENTS: [&str; 8] = [
+    r#""msg":"failed to apply request""#,
+    r#""msg":"apply request took too long""#,
+    r#""msg":"request stats""#,
+    r#""msg":"trace"#,
+    r#""msg":"rejected connection on client endpoint""#,
+    r#""caller":"auth/"#,
+    r#""error":"auth: "#,
+    "etcdserver: permission denied",
+];
+
 // Remedies that several lines share.
 const IMAGE_REMEDY: &str = "use an image of the cluster's minor, or one above";
 const HOST_NAMES_REMEDY: &str = "put the member's host names into its peer certificate";
@@ -119,6 +132,10 @@ impl Lines {
 
     fn end_line(&mut self) {
         let line = String::from_utf8_lossy(&std::mem::take(&mut self.part)).into_owned();
+        if OF_CLIENTS.iter().any(|mark| line.contains(mark)) {
+            return;
+        }
+
         self.streams.line(&line);
         if line.starts_with("panic: ")
             || line.starts_with("fatal error: ")
@@ -257,6 +274,28 @@ mod tests {
             lines.feed(b"\n");
         }
         assert_eq!((lines.whole.len(), lines.part.len()), (LINES_KEPT, 0));
+    }
+
+    /// etcd 3.6 and 3.7 have written the first line.
+    #[test]
+    fn request_of_a_client_explains_nothing() {
+        let of_file = r#"{"msg":"failed to open database","error":"open db: permission denied"}"#;
+        for line in [
+            concat!(
+                r#"{"level":"warn","caller":"txn/util.go:46","msg":"failed to apply request","#,
+                r#""request":"put:<key:\"k\" value_size:1 >","error":"auth: permission denied"}"#
+            ),
+            r#"{"msg":"apply request took too long","request":"key:\"crc mismatch\""}"#,
+            r#"{"msg":"request stats","request content":"permanently removed from the cluster"}"#,
+            r#"{"msg":"rejected connection on client endpoint","error":"tls: bad certificate"}"#,
+        ] {
+            let alone = lines(&format!("{line}\n"));
+            assert_eq!((alone.reason(), alone.crash()), (None, None), "{line}");
+
+            let many = format!("{line}\n").repeat(LINES_KEPT);
+            let (_, message) = lines(&format!("{of_file}\n{many}")).reason().unwrap();
+            assert!(message.starts_with("failed to open database"), "{message}");
+        }
     }
 
     #[test]

@@ -88,6 +88,10 @@ pub struct SecurityReport {
     /// Whether the cluster demands a user. `None` if the agent doesn't know, or needs none.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub authentication: Option<Authentication>,
+    /// Whether the cluster demands a user, and accepts the certificate of an agent that has no key
+    /// for tokens. `authentication` is `None` then, since `Enabled` also says that there is a key.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_user_by_certificate: bool,
     /// With which voter a peer handshake has yet to succeed in both directions, since etcd has
     /// started with TLS for peers.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use super::damage::{SalvageArgs, WalArgs, conclude, unusable};
 use super::source::open_file;
-use super::{STORE, StoreArgs, StoreName, failed};
+use super::{STORE, StoreArgs, StoreName, failed, warn};
 use crate::backup;
 use crate::backup::import::ImportError;
 use crate::backup::scratch::Scratch;
@@ -12,6 +12,10 @@ use crate::base::text::in_shell;
 use crate::cli::output::print_as_is;
 use crate::cli::progress::{end_progress, show_bytes};
 use crate::cli::{Failure, usage};
+
+const AUTHENTICATION_WARNING: &str = "the snapshot has authentication enabled, so clients need a \
+    user. An Etcd that restores it needs spec.security.authentication, or isn't ready. That \
+    replaces root's password, unless spec.etcd.authSecretRef names it";
 
 /// The flags of `backup import`.
 #[derive(Debug, clap::Args)]
@@ -44,6 +48,9 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
 
     let scratch = Scratch::create_in(args.scratch_dir.as_deref()).map_err(failed)?;
     let file = open_file(&args.file, &scratch, SalvageArgs::default(), &args.wal)?;
+    if file.buckets.has_authentication() {
+        warn(AUTHENTICATION_WARNING);
+    }
     let store = args.store.open().await?;
 
     let id = backup::import::import(&file, &store, &|done, all| {

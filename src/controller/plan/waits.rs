@@ -209,7 +209,13 @@ fn find_failing_condition(observed: &Derived) -> Option<&OwnedCondition> {
 
 /// Returns the ways out for a cluster that isn't ready, although no mechanism is at work.
 fn explain_unready(observed: &Derived, cause: &str) -> Stall {
-    let is_about_secrets = find_failing_condition(observed).is_some_and(|failing| {
+    let failing = find_failing_condition(observed);
+    if failing.is_some_and(|failing| failing.reason == Reason::NotInSpec) {
+        let steps = WayOut::repair(Cause::Manual("users.md#authentication"));
+        return Stall::new(cause, steps.saying("Set spec.security.authentication"));
+    }
+
+    let is_about_secrets = failing.is_some_and(|failing| {
         failing.kind == ConditionType::TlsReady
             || failing.kind == ConditionType::AuthenticationReady
     });

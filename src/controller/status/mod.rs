@@ -2,6 +2,7 @@
 //!
 //! This file assembles the status. `is_ready` decides `status.ready`.
 
+mod clients;
 mod conditions;
 mod data_origin;
 mod events;
@@ -139,8 +140,9 @@ fn is_secured(observed: &Observed, status: &OwnedStatus) -> bool {
     let holds = |kind| status.find(kind).is_none() || status.holds(kind);
     // The users can't change before the source has left, and a migration waits for `status.ready`
     // before the source leaves.
-    let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
-        && observed.security.wanted.authentication.is_some()
+    let is_as_wanted = observed.security.authentication == Some(Authentication::Enabled)
+        && observed.security.wanted.authentication.is_some();
+    let awaits_source = (is_as_wanted || clients::has_user_by_certificate(observed))
         && status.has_reason(ConditionType::AuthenticationReady, Reason::SharedCluster);
     holds(ConditionType::TlsReady) && (holds(ConditionType::AuthenticationReady) || awaits_source)
 }
@@ -156,6 +158,7 @@ fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
         _ if rejects_writes && Safeguard::PresentEvidence.is_on() => "NotReady",
         Some(True) if !status.holds(ConditionType::AllMembersReady) => "Critical",
         Some(True) if has_endangered_data(status) => "Critical",
+        Some(True) if clients::lacks_authentication(status) => "Critical",
         Some(True) => "Ready",
         Some(False) => "NotReady",
         _ => "Unknown",

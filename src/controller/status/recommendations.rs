@@ -5,6 +5,8 @@
 //! |---|---|
 //! | `QuorumLost` | too many members have lost their node or data, or `spec.replicas` is too low |
 //! | `NodeLost` | a member has lost its node, and the others have a quorum |
+//! | `AuthenticationNotInSpec` | etcd demands a user, and the spec has no authentication |
+//! | `NewCA` | the CA of clients is newer than a backup that was restored in the last 24 hours |
 //! | `KnownDataFault` | a member's etcd release has a known fault |
 //! | `UsersNotIsolated` | a member's etcd release doesn't isolate the declared users |
 //! | `CertificateExpires` | two thirds of a certificate's lifetime have passed |
@@ -27,8 +29,9 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
+use super::clients::{find_backup_before_ca, lacks_authentication};
 use super::unnamed::{UNNAMED_VOTER, UnnamedVoters};
-use crate::base::member::{Authentication, TlsFiles, Volume, WaitReason, quorum};
+use crate::base::member::{TlsFiles, Volume, WaitReason, quorum};
 use crate::base::text::escaped;
 use crate::controller::change::operation::Remedy;
 use crate::controller::change::size::{SizeAdvice, advise_size};
@@ -37,8 +40,8 @@ use crate::controller::observe::quota::quantity;
 use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
-use crate::etcd::desired::default_resources;
-use crate::etcd::{ConditionType, EtcdFix, Minor, OwnedStatus, Recommendation, Release};
+use crate::etcd::desired::{OwnSecret, default_resources};
+use crate::etcd::{ConditionType, EtcdFix, Minor, OwnedStatus, Reason, Recommendation, Release};
 
 /// What is known of an Etcd.
 #[derive(Clone, Copy)]
@@ -65,9 +68,11 @@ struct Advice {
 type RecommendationCheck = (&'static str, fn(AdviceInputs<'_>) -> Option<Advice>);
 
 /// All types, the most urgent first.
-const CHECKS: [RecommendationCheck; 17] = [
+const CHECKS: [RecommendationCheck; 19] = [
     ("QuorumLost", quorum_lost),
     ("NodeLost", node_lost),
+    ("AuthenticationNotInSpec", authentication_not_in_spec),
+    ("NewCA", new_ca),
     ("KnownDataFault", known_data_fault),
     ("UsersNotIsolated", users_not_isolated),
     ("CertificateExpires", certificate_expires),
@@ -264,6 +269,30 @@ fn node_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
 
     let action = format!("if its volume is lost with its node, replace {member}");
     Some(facts.advise(Remedy::Replace(pod), action, evidence))
+}
+
+fn authentication_not_in_spec(facts: AdviceInputs<'_>) -> Option<Advice> {
+    if !facts.status.has_reason(ConditionType::AuthenticationReady, Reason::NotInSpec) {
+        return None;
+    }
+    Some(Advice {
+        action: "set spec.security.authentication, also in your manifest".to_owned(),
+        evidence: "etcd demands a user, and the spec has none for applications".to_owned(),
+        command: facts.patch(&json!({"security": {"authentication": {}}})),
+    })
+}
+
+fn new_ca(facts: AdviceInputs<'_>) -> Option<Advice> {
+    let backed_up = find_backup_before_ca(facts.observed, facts.status)?;
+    let binding = OwnSecret::Binding.name(&facts.etcd.name);
+    Some(Advice {
+        action: format!("give clients the new CA and certificate in the Secret {binding}"),
+        evidence: format!(
+            "the CA is newer than the restored backup of {backed_up:.0}, so TLS fails for clients \
+             with copies from that time"
+        ),
+        command: format!("kubectl get secret {binding} -n {} -o yaml", facts.etcd.namespace),
+    })
 }
 
 fn oldest_release(facts: AdviceInputs<'_>) -> Option<Release> {
@@ -506,11 +535,10 @@ fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
         let action = "remove spec.security.plainClients once all clients use TLS";
         (action, "clients can connect without it", json!({"plainClients": null}))
     } else if config.auth_secret_ref.is_none() && security.authentication.is_none() {
-        let evidence = if facts.observed.security.authentication == Some(Authentication::Enabled) {
-            "etcd has authentication on, as after a restore, but the binding Secret has no password"
-        } else {
-            "each client certificate can also remove members"
-        };
+        if lacks_authentication(facts.status) {
+            return None;
+        }
+        let evidence = "each client certificate can also remove members";
         ("set spec.security.authentication", evidence, json!({"authentication": {}}))
     } else {
         return None;

@@ -3,6 +3,7 @@
 mod autoscaling;
 mod bootstrap;
 mod chance;
+mod clients;
 mod comparison;
 mod copies;
 mod data_origin;

@@ -1,7 +1,6 @@
 //! Each recommendation appears with its evidence, and not without.
 
 use super::*;
-use crate::base::member::Authentication;
 use crate::controller::observe::node::Placement;
 use crate::controller::status::recommend;
 use crate::etcd::Recommendation;
@@ -67,22 +66,6 @@ fn each_recommendation_needs_its_evidence() {
             matches!(&found[..], [one] if one.kind == kind && one.command.contains(command)),
             "{kind}: {found:?}"
         );
-    }
-}
-
-#[test]
-fn authentication_that_the_spec_lacks_is_named() {
-    let mut world = at_rest(&three());
-    world.etcd.spec.security = serde_json::from_value(json!({"tls": {}})).unwrap();
-    for (state, evidence) in [
-        (Authentication::Disabled, "can also remove members"),
-        (Authentication::Enabled, "etcd has authentication on"),
-    ] {
-        for pod in &mut world.pods {
-            report_mut(pod).security.authentication = Some(state);
-        }
-        let text = format!("{:?}", list_recommendations(&world));
-        assert!(text.contains(evidence), "{text}");
     }
 }
 

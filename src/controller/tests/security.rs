@@ -19,7 +19,7 @@ fn secured(security: &Value) -> World {
 }
 
 /// Stores what the controller writes, and returns the names.
-fn write_secrets(world: &mut World) -> Vec<String> {
+pub(super) fn write_secrets(world: &mut World) -> Vec<String> {
     let secret = |write| if let Write::PutSecret(secret) = write { Some(secret) } else { None };
     let written: Vec<Secret> =
         world.reconcile_once().writes.into_iter().filter_map(secret).collect();
@@ -32,7 +32,7 @@ fn write_secrets(world: &mut World) -> Vec<String> {
 }
 
 /// Returns three running members whose Secrets are written.
-fn running(security: &Value) -> World {
+pub(super) fn running(security: &Value) -> World {
     let mut new = secured(security);
     write_secrets(&mut new);
     let mut world = World {

@@ -163,8 +163,11 @@ reasons! {
         "The change waits until the members of the source, and of other Etcds, have left the \
          cluster.";
     EnabledByHand: False, [AuthenticationReady], "users.md#authentication",
-        "Authentication was enabled with etcdctl, and the agents have no user. Name root's \
-         password in `spec.etcd.authSecretRef`.";
+        "Authentication was enabled with etcdctl or came with restored data, and the agents have \
+         no user. Name root's password in `spec.etcd.authSecretRef`.";
+    NotInSpec: False, [AuthenticationReady], "users.md#authentication",
+        "The data has authentication that the spec lacks, so the binding Secret has no user that \
+         the controller maintains. Set `spec.security.authentication`.";
     LoginFailed: False, [AuthenticationReady], "users.md#authentication",
         "etcd rejects the password in a Secret. Request the operation `syncAuthentication`.";
     WithinBounds: True, [Autoscaling], "",

@@ -61,8 +61,9 @@ resource! {
         /// etcd-druid: Unmanaged, TakingOver or HandingBack.
         #[audit(ENUM)]
         "phase" => phase: String?,
-        /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it
-        /// has no quorum, or rejects writes), Provisioning, Halted (hibernated) or Unknown.
+        /// How the cluster is: Ready, Critical (it has a quorum, but lacks a member, or has
+        /// authentication that the spec lacks), NotReady (it has no quorum, or rejects writes),
+        /// Provisioning, Halted (hibernated) or Unknown.
         #[audit(ENUM)]
         "health" => health: String?,
         /// Progress of the join, such as 2/3 joined.

@@ -136,6 +136,60 @@ fn an_empty_cluster_over_the_backups_of_a_restored_one_is_never_green() {
     main.until("BackupReady", "True", "every second from ");
 }
 
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn imported_authentication_and_a_new_ca_are_told() {
+    let shop = Installed::with_controller().namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    wanted["security"] = json!({"tls": {}});
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+
+    // The agents' certificate names root, so only applications are locked out.
+    main.etcdctl(0, &["put", "color", "blue"]).ok();
+    main.etcdctl(0, &["user", "add", "root:first"]).ok();
+    main.etcdctl(0, &["auth", "enable"]).ok();
+    main.until("AuthenticationReady", "False", "the spec has no authentication");
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("saved.db");
+    let backup = |arguments: &[&str]| {
+        let arguments = [&["backup"], arguments, &["--namespace", &shop.name]].concat();
+        let output = without_proxy(main.program(&arguments)).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap())
+    };
+    backup(&["save", "main", file.to_str().unwrap()]);
+    let [printed, warnings] = backup(&["import", file.to_str().unwrap(), "main"]);
+    assert!(warnings.contains("needs spec.security.authentication"), "{warnings}");
+
+    main.delete();
+    main.until_gone();
+    shop.kubectl(&["delete", "pvc", &main.claim(0)]).ok();
+    let secrets = ["ca", "peer-tls", "server-tls", "agent-tls", "binding"];
+    for secret in secrets {
+        shop.kubectl(&["delete", "secret", &format!("main-{secret}"), "--ignore-not-found"]).ok();
+    }
+    let (_, moment) = printed.split_once("etcd-warden.dev/restore: ").unwrap();
+    apply_manifest(&shop, &wanted, Some(moment.trim()));
+
+    let advice = eventually(ROLLOUTS, "authentication is advised", || {
+        let status = main.object()["status"].clone();
+        assert_ne!(status["ready"], true, "{status}");
+        Some(status["recommendations"][0].clone())
+            .filter(|first| first["type"] == "AuthenticationNotInSpec")
+    });
+    let words = shlex::split(advice["command"].as_str().unwrap()).unwrap();
+    shop.kubectl(&words.iter().skip(1).map(String::as_str).collect::<Vec<_>>()).ok();
+    main.until_within(ROLLOUTS, "AuthenticationReady", "True", "");
+    main.until_ready();
+
+    assert!(main.shown().contains("give clients the new CA"), "{}", main.shown());
+    assert_eq!(main.get(0, "color"), "blue");
+    Writer::for_etcd(&main, 1).until_more_than(5);
+}
+
 /// Loses the Etcd with its volume, and applies a manifest with this value of the annotation.
 fn apply_after_disaster(main: &Etcd<'_>, spec: &Value, restore: Option<&str>) {
     main.delete();

@@ -13,6 +13,7 @@ use crate::controller::observe::security::Security;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::render::protection::TlsLevel;
+use crate::controller::status::clients::check_unwanted_authentication;
 use crate::controller::way_out::Stall;
 use crate::etcd::Reason;
 use crate::etcd::desired::Port;
@@ -121,13 +122,18 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<A
     let security = &observed.security;
     let is_denied = security.authentication == Some(Authentication::Denied);
     if security.wanted.authentication.is_none() && security.next.authentication.is_none() {
+        if !is_denied {
+            let (reason, message) = check_unwanted_authentication(observed)?;
+            return Some(finding(reason, message));
+        }
+
         let message = format!(
-            "authentication was enabled by hand, and the agents have no user: {STOPPED}. Put \
-             root's password into the key password of a Secret, name that in \
-             spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run \
+            "authentication was enabled by hand or came with restored data, and the agents have \
+             no user: {STOPPED}. Put root's password into the key password of a Secret, name that \
+             in spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run \
              etcdctl auth disable"
         );
-        return is_denied.then(|| finding(Reason::EnabledByHand, message));
+        return Some(finding(Reason::EnabledByHand, message));
     }
     if let Some(Err(flaw)) = &security.passwords {
         return Some(match secrets_error(plan) {

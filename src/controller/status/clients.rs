@@ -1,0 +1,67 @@
+//! What locks applications out of a cluster that serves its agents: authentication that the spec
+//! lacks, and a CA that is newer than the restored data.
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::controller::observe::secrets::{Secrets, authority};
+use crate::controller::observe::{Observed, Pod};
+use crate::etcd::desired::Port;
+use crate::etcd::{ConditionType, OriginType, OwnedStatus, Reason};
+
+/// Nothing shows when the last client has got a new CA, so the advice ends after this time.
+const NEW_CA_TOLD_FOR: SignedDuration = SignedDuration::from_hours(24);
+
+/// Returns the reason and the message for an Etcd without authentication, if its cluster demands a
+/// user and only accepts the agents for their certificate.
+pub(super) fn check_unwanted_authentication(observed: &Observed) -> Option<(Reason, &'static str)> {
+    if !has_user_by_certificate(observed) {
+        return None;
+    }
+
+    Some(if observed.security.shares_users {
+        let message = "etcd demands a user, and the spec has no authentication: set \
+                       spec.security.authentication once the members of others have left";
+        (Reason::SharedCluster, message)
+    } else {
+        let message = "etcd demands a user, and the spec has no authentication, so it denies \
+                       clients without one: set spec.security.authentication: {}. That replaces \
+                       root's password, unless spec.etcd.authSecretRef names it. Or run etcdctl \
+                       auth disable";
+        (Reason::NotInSpec, message)
+    })
+}
+
+/// Whether a voter's agent has no key for tokens, and passes authentication by its certificate.
+pub(super) fn has_user_by_certificate(observed: &Observed) -> bool {
+    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+    voters.filter_map(Pod::security).any(|report| report.is_user_by_certificate)
+}
+
+/// Whether a status says that the cluster has authentication, and the spec none.
+pub(super) fn lacks_authentication(status: &OwnedStatus) -> bool {
+    [Reason::NotInSpec, Reason::EnabledByHand]
+        .into_iter()
+        .any(|reason| status.has_reason(ConditionType::AuthenticationReady, reason))
+}
+
+/// Returns the time of a backup that was just restored, if its clients can't have known the present
+/// CA of the client port.
+pub(super) fn find_backup_before_ca(
+    observed: &Observed,
+    status: &OwnedStatus,
+) -> Option<Timestamp> {
+    let origin = status.data_origin.as_ref()?;
+    let desired = observed.etcd.desired();
+    if origin.kind.parse() != Ok(OriginType::Restored)
+        || observed.is_older(&origin.since, NEW_CA_TOLD_FOR)
+        || !desired.has_own_ca(Port::Clients)
+    {
+        return None;
+    }
+
+    let backed_up = origin.time.as_ref()?.parse().ok()?;
+    let secret = Secrets::from_inputs(observed)?.find(&desired.ca_secret())?;
+    let ca = authority(secret, Port::Clients)?;
+    // A client that trusts a former CA accepts the successor that this CA has signed.
+    (ca.links.is_empty() && ca.is_newer_than(backed_up, observed.now)).then_some(backed_up)
+}
