@@ -2,6 +2,7 @@
 //! the latest events. The functions are pure: they take an Etcd, its pods and its events from the
 //! API server.
 
+mod druid;
 mod line;
 mod members;
 mod migration;

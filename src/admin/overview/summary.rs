@@ -5,6 +5,7 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde::Serialize;
 
+use super::druid;
 use super::members::{self, Member, Votes};
 use super::migration::Migration;
 use super::stored_messages::without_hint;
@@ -28,6 +29,9 @@ pub(crate) struct Summary {
     pub(crate) uid: String,
     /// The phase, in one word. `None` if no controller has written a phase.
     pub(crate) phase: Option<String>,
+    /// Whether etcd-druid runs the cluster. Its members are then those in the status.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) run_by_druid: bool,
     /// The progress of a join, such as `2/3 joined`. `None` if the Etcd joins no existing cluster.
     pub(crate) join: Option<String>,
     /// Number of members in the spec.
@@ -95,11 +99,14 @@ pub(crate) struct Event {
 impl Summary {
     /// Summarizes an Etcd, its pods and its events.
     pub(crate) fn new(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
-        let members = members::members(&etcd, pods);
+        let run_by_druid = druid::is_run_by_druid(&etcd, pods);
+        let members =
+            if run_by_druid { druid::members(&etcd) } else { members::members(&etcd, pods) };
         let recommendations = etcd.status.recommendations.clone();
         let outage = find_outage(&etcd.status, pods.iter().any(|pod| pod.is_ready)).cloned();
-        let votes = members::votes(pods, &members);
-        let migration = Migration::find(&etcd, &members);
+        // etcd-druid's status doesn't list the voters of other owners.
+        let votes = if run_by_druid { None } else { members::votes(pods, &members) };
+        let migration = if run_by_druid { None } else { Migration::find(&etcd, &members) };
         let status = etcd.status;
 
         Self {
@@ -107,6 +114,7 @@ impl Summary {
             name: etcd.name,
             uid: etcd.uid,
             phase: status.phase,
+            run_by_druid,
             join: status.join,
             replicas: etcd.spec.replicas,
             up_to_date: status.observed_generation == Some(etcd.generation),

@@ -434,3 +434,24 @@ fn outage_shows_whole_clauses_of_an_operation() {
     let words: Vec<&str> = lines.iter().flat_map(|line| line.text.split_whitespace()).collect();
     assert!(words.join(" ").contains("member waits for its volume next step"), "{words:?}");
 }
+
+#[test]
+fn etcd_of_druid_shows_the_members_in_its_status() {
+    let member = |name, role| json!({"name": name, "id": "7", "role": role, "status": "Ready"});
+    let status = json!({
+        "observedGeneration": 3,
+        "members": [member("c2-0", "Leader"), member("c2-1", "Member")],
+    });
+    let mut etcd = joining();
+    etcd.status = serde_json::from_value(status).unwrap();
+    etcd.finalizers = vec![crate::etcd::DRUID_FINALIZER.to_owned()];
+
+    let members = "MEMBER OF ROLE READY ETCD ID c2-0 this Etcd leader yes - 7 \
+                   c2-1 this Etcd voter yes - 7";
+    for (phase, title) in [(None, ""), (Some("Unmanaged"), "Unmanaged, ")] {
+        etcd.status.phase = phase.map(str::to_owned);
+        let text = status_of(&etcd, &[]);
+        let words: Vec<&str> = text.split_whitespace().collect();
+        assert_eq!(words.join(" "), format!("Etcd shop/c2: {title}run by etcd-druid {members}"));
+    }
+}

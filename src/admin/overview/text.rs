@@ -104,12 +104,17 @@ pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line
 }
 
 fn head(summary: &Summary) -> Vec<Line> {
-    let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
+    let phase = match summary.phase.as_deref() {
+        Some(phase) if summary.run_by_druid => format!("{}, run by etcd-druid", clean(phase)),
+        Some(phase) => clean(phase),
+        None if summary.run_by_druid => "run by etcd-druid".to_owned(),
+        None => "not reconciled yet".to_owned(),
+    };
     let join = summary.join.as_deref().map_or_default(|join| format!(", {}", clean(join)));
     let trouble = summary.trouble();
     let title = format!("Etcd {}/{}: {phase}{join}{trouble}", summary.namespace, summary.name);
     let mut lines = vec![line(Mark::Title, title)];
-    if summary.phase.is_none() {
+    if summary.phase.is_none() && !summary.run_by_druid {
         lines.push(line(
             Mark::Bad,
             "no status yet: does the controller run? See \
@@ -117,6 +122,10 @@ fn head(summary: &Summary) -> Vec<Line> {
         ));
     } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));
+    }
+
+    if summary.run_by_druid {
+        return lines;
     }
 
     let mark = if summary.clusters.len() > 1 { Mark::Bad } else { Mark::Plain };
