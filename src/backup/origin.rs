@@ -9,10 +9,10 @@ use std::time::UNIX_EPOCH;
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
-use super::data_dir::wal;
 use super::index::RaftIndex;
 use super::note::{Extent, MemberData};
 use crate::base::member::format::{decode, encode};
+use crate::base::member::restored_data::RestoredData;
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::util::moment::{Moment, Target};
 
@@ -32,49 +32,35 @@ impl MemberData {
 /// Says which data a restore, recovery or revert has put into a data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Origin {
-    /// The new cluster.
-    pub(crate) cluster: ClusterId,
-    pub(crate) source: DataSource,
+    pub(crate) data: RestoredData,
     /// The source's last entry that the data has.
     pub(crate) index: RaftIndex,
+    /// `None` unless the source is a timeline.
+    pub(crate) plan: Option<RestorePlan>,
 }
 
-/// Where restored data comes from.
+/// What a restore knew of its timeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum DataSource {
-    /// A timeline in a store.
-    Timeline {
-        directory: ClusterId,
-        /// The name of the restored snapshot. Another store may have another history in a directory
-        /// of that name, but not this snapshot.
-        snapshot: String,
-        /// How far the timeline went when the restore was planned.
-        extent: Extent,
-        /// See [`digest_of_moment`].
-        moment: u64,
-    },
-    /// The data directory of a member of this cluster.
-    Volume(ClusterId),
-    /// Backups of etcd-druid.
-    Druid,
+pub(crate) struct RestorePlan {
+    /// The name of the restored snapshot. Another store may have another history with the same
+    /// id, but not this snapshot.
+    pub(crate) snapshot: String,
+    pub(crate) extent: Extent,
+    /// See [`digest_of_moment`].
+    pub(crate) moment: u64,
 }
 
 impl Origin {
-    /// Records where the data in a new data directory comes from.
-    pub(super) fn write(data: &Path, source: DataSource, index: RaftIndex) -> io::Result<()> {
-        let ids = wal::read(data).map_err(io::Error::other)?;
-        let (_, cluster) = ids.ok_or(io::ErrorKind::NotFound)?;
-
+    pub(super) fn write(&self, data: &Path) -> io::Result<()> {
         let mut file = File::create_new(data.join(ORIGIN))?;
-        file.write_all(encode(&Self { cluster, source, index }).as_bytes())?;
+        file.write_all(encode(self).as_bytes())?;
         file.sync_all()
     }
 
     /// Returns `None` unless a restore has made this cluster's data in this data directory.
-    pub(super) fn read(data: &Path, cluster: ClusterId) -> Option<Self> {
+    pub(crate) fn read(data: &Path, cluster: ClusterId) -> Option<Self> {
         let origin: Self = decode(&fs::read_to_string(data.join(ORIGIN)).ok()?).ok()?;
-        (origin.cluster == cluster).then_some(origin)
+        (origin.data.cluster == cluster).then_some(origin)
     }
 }
 
@@ -100,8 +86,9 @@ mod tests {
     #[test]
     fn origin_keeps_its_json_and_counts_for_one_cluster() {
         let text = concat!(
-            r#"{"format":1,"cluster":"9","source":{"timeline":{"directory":"7","snapshot":"s","#,
-            r#""extent":{"index":90,"time":"1970-01-01T00:00:05Z"},"moment":0}},"index":11}"#
+            r#"{"format":1,"data":{"cluster":"9","from":{"volume":{"cluster":"7"}},"revision":8,"#,
+            r#""restoredAt":"1970-01-01T00:01:00Z"},"index":11,"plan":{"snapshot":"s","#,
+            r#""extent":{"index":90,"time":"1970-01-01T00:00:05Z"},"moment":0}}"#
         );
         let data = tempfile::tempdir().unwrap();
         fs::create_dir(data.path().join("member")).unwrap();
@@ -109,7 +96,7 @@ mod tests {
 
         let origin = Origin::read(data.path(), ClusterId(9)).unwrap();
         let expected = Extent { index: RaftIndex(90), time: at_second(5) };
-        assert!(matches!(origin.source, DataSource::Timeline { extent, .. } if extent == expected));
+        assert_eq!(origin.plan.as_ref().map(|plan| plan.extent), Some(expected));
         assert_eq!(encode(&origin), text);
         assert_eq!(Origin::read(data.path(), ClusterId(8)), None);
     }

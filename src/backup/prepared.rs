@@ -13,7 +13,7 @@ use super::error::RecoveryError;
 use super::index::RaftIndex;
 use super::marks::{index_at, time_of};
 use super::object::{Full, Part};
-use super::origin::{DataSource, digest_of_moment};
+use super::origin::{RestorePlan, digest_of_moment};
 use super::plan::{RecoveryPlan, Refusal, check_first_use, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, read_part};
 use super::runs::{Period, Reach};
@@ -21,6 +21,7 @@ use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Timeline;
 use super::tools::Tools;
 use crate::base::member::ClusterId;
+use crate::base::member::restored_data::RestoredFrom;
 use crate::base::pb::backuppb::Mark;
 use crate::base::util::moment::{Moment, Target};
 use crate::etcd::Minor;
@@ -64,7 +65,8 @@ pub(crate) struct Outcome {
     pub(super) highest_revision: i64,
     /// Whether the cluster had keys of the v2 API.
     pub(crate) lacks_v2: bool,
-    pub(super) source: DataSource,
+    pub(super) from: RestoredFrom,
+    pub(super) plan: Option<RestorePlan>,
 }
 
 /// The snapshot that a recovery starts from.
@@ -166,7 +168,7 @@ impl Prepared {
     ) -> Result<Outcome, RecoveryError> {
         let cluster = self.timeline().map_or(ClusterId(0), Timeline::directory);
         let recovery = Recovery { store, cluster, tools, scratch, progress };
-        let (recovered, time, skipped, lacks_v2, source) = match &self.source {
+        let (recovered, time, skipped, lacks_v2, plan) = match &self.source {
             Source::Wal { timeline, fulls, last } => {
                 // The WAL is fetched while the snapshot is read. Mostly, the first snapshot is
                 // used.
@@ -190,13 +192,9 @@ impl Prepared {
                     time_of_state(self.target, timeline, &full, &cursor.marks(), cursor.index);
                 let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
                 let recovered = cursor.finish().await?;
-                let source = DataSource::Timeline {
-                    directory: timeline.directory(),
-                    snapshot: full.snapshot_name(),
-                    extent: timeline.extent(),
-                    moment: self.moment,
-                };
-                (recovered, time, skipped, lacks_v2, source)
+                let snapshot = full.snapshot_name();
+                let plan = RestorePlan { snapshot, extent: timeline.extent(), moment: self.moment };
+                (recovered, time, skipped, lacks_v2, Some(plan))
             }
             Source::Druid { chain, sizes, bypass } => {
                 let mut skipped = Vec::new();
@@ -215,7 +213,7 @@ impl Prepared {
                 }
 
                 let (recovered, time) = result?;
-                (recovered, time, skipped, false, DataSource::Druid)
+                (recovered, time, skipped, false, None)
             }
         };
 
@@ -226,7 +224,13 @@ impl Prepared {
         }
 
         let highest_revision = self.highest_revision.max(recovered.revision);
-        Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2, source })
+        // Only the beginning of the period is certain.
+        let until = time.from;
+        let from =
+            self.timeline().map_or(RestoredFrom::Druid { until }, |Timeline { id, .. }| {
+                RestoredFrom::Backup { cluster: id.cluster, timeline: id.number, until }
+            });
+        Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2, from, plan })
     }
 
     /// Downloads the first snapshot that is whole, and not too new.

@@ -1,6 +1,7 @@
 //! Turns a recovered state into the data directory of a new cluster, whose revision exceeds every
 //! earlier revision.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
 use jiff::Timestamp;
@@ -8,8 +9,10 @@ use jiff::Timestamp;
 use super::error::RecoveryError;
 use super::origin::Origin;
 use super::prepared::Outcome;
+use super::replay::Recovered;
 use super::tools::{BUMP, Member, Tools};
-use crate::backup::data_dir::database;
+use crate::backup::data_dir::{database, wal};
+use crate::base::member::restored_data::RestoredData;
 
 /// The revisions of recovered clusters count the microseconds since this time, 2026-01-01. For 285
 /// years, such revisions stay below 2^53, which JSON's readers keep exact.
@@ -48,9 +51,15 @@ impl Outcome {
         let bumped = member.revision_bump.map(|_| self.bump()).transpose()?;
         let member = Member { revision_bump: bumped.map(|(_, bump)| bump), ..member.clone() };
         tools.restore(&self.recovered.database, directory, &member).await?;
-        Origin::write(directory, self.source.clone(), self.recovered.index)
-            .map_err(|cause| RecoveryError::Write { path: directory.to_owned(), cause })?;
-        Ok(bumped.map_or(self.recovered.revision, |(revision, _)| revision))
+
+        let unwritten = |cause| RecoveryError::Write { path: directory.to_owned(), cause };
+        let ids = wal::read(directory)?;
+        let (_, cluster) = ids.ok_or_else(|| unwritten(ErrorKind::NotFound.into()))?;
+        let Recovered { index, revision, .. } = self.recovered;
+        let data =
+            RestoredData { cluster, from: self.from, revision, restored_at: Timestamp::now() };
+        Origin { data, index, plan: self.plan.clone() }.write(directory).map_err(unwritten)?;
+        Ok(bumped.map_or(revision, |(bumped, _)| bumped))
     }
 }
 

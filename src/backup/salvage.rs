@@ -14,7 +14,6 @@ use super::base::check_space;
 use super::cursor::ScratchDatabase;
 use super::error::RecoveryError;
 use super::index::RaftIndex;
-use super::origin::DataSource;
 use super::prepared::Outcome;
 use super::replay::Recovered;
 use super::request::is_replayed;
@@ -23,6 +22,7 @@ use super::tools::Tools;
 use crate::backup::data_dir::witness::LogReach;
 use crate::backup::data_dir::{database, wal};
 use crate::base::member::ClusterId;
+use crate::base::member::restored_data::RestoredFrom;
 use crate::base::pb::etcdserverpb::{AlarmMember, AlarmType};
 
 /// Why a data directory can't be recovered.
@@ -74,7 +74,8 @@ pub(crate) async fn salvage(
         skipped: Vec::new(),
         highest_revision: revision,
         lacks_v2: false,
-        source: DataSource::Volume(ids.map_or(ClusterId(0), |(_, cluster)| cluster)),
+        from: RestoredFrom::Volume { cluster: ids.map_or(ClusterId(0), |(_, cluster)| cluster) },
+        plan: None,
     })
 }
 

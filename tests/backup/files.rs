@@ -306,10 +306,14 @@ fn imports_keep_their_order_and_block_no_backup() {
             .unwrap();
         succeed(&cluster, &["import", file.to_str().unwrap(), &text]);
     }
-    assert_eq!(recovered_revision(&cluster, &text, &[]), last);
+    // A file's time proves nothing, so a restore asks. It names the newer file last.
+    let refusal = super::exact::export(&cluster, &text, &[]).unwrap_err();
+    let flags: Vec<&str> = refusal.lines().last().unwrap().split_whitespace().take(4).collect();
+    assert_eq!(recovered_revision(&cluster, &text, &flags), last);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     until("the cluster is backed up", || count_fulls(&store) == 3);
     backup.stop();
+    assert_eq!(recovered_revision(&cluster, &text, &[]), last);
 
     put(&mut client, b"only in the WAL", b"");
     cluster.kill(0);

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::line::{Line, Mark, clean, line};
 use super::members::{Member, Of, Votes};
 use super::summary::{Event, Summary, is_way_out, problems};
-use crate::base::member::{Progress, Role};
+use crate::base::member::{Progress, Role, WaitReason};
 use crate::base::text::{counted, escaped, size};
 use crate::base::util::table::aligned;
 use crate::controller::status::Phase;
@@ -53,6 +53,9 @@ impl Summary {
             _ if is_false(ConditionType::MembersAgree) => ", but members have different data",
             _ if has_reason(Reason::MembersPartitioned) => ", but members can't reach each other",
             Ok(Phase::Running) if is_false(ConditionType::Writable) => ", but rejects writes",
+            _ if has_reason(Reason::NotInSpec) || has_reason(Reason::EnabledByHand) => {
+                ", but has authentication that the spec lacks"
+            }
             Ok(Phase::Running) if is_false(ConditionType::AllMembersReady) => {
                 ", but not all members are ready"
             }
@@ -101,12 +104,17 @@ pub(super) fn join_parts(parts: impl IntoIterator<Item = Vec<Line>>) -> Vec<Line
 }
 
 fn head(summary: &Summary) -> Vec<Line> {
-    let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
+    let phase = match summary.phase.as_deref() {
+        Some(phase) if summary.run_by_druid => format!("{}, run by etcd-druid", clean(phase)),
+        Some(phase) => clean(phase),
+        None if summary.run_by_druid => "run by etcd-druid".to_owned(),
+        None => "not reconciled yet".to_owned(),
+    };
     let join = summary.join.as_deref().map_or_default(|join| format!(", {}", clean(join)));
     let trouble = summary.trouble();
     let title = format!("Etcd {}/{}: {phase}{join}{trouble}", summary.namespace, summary.name);
     let mut lines = vec![line(Mark::Title, title)];
-    if summary.phase.is_none() {
+    if summary.phase.is_none() && !summary.run_by_druid {
         lines.push(line(
             Mark::Bad,
             "no status yet: does the controller run? See \
@@ -116,18 +124,36 @@ fn head(summary: &Summary) -> Vec<Line> {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));
     }
 
+    if summary.run_by_druid {
+        return lines;
+    }
+
     let mark = if summary.clusters.len() > 1 { Mark::Bad } else { Mark::Plain };
     let clusters = match summary.clusters.as_slice() {
         [] => "no member reports one".to_owned(),
         clusters => clusters.join(", "),
     };
     lines.push(line(mark, format!("cluster  {clusters}")));
+    lines.extend(data_origin(summary));
     lines.extend(summary.votes.map(votes));
 
     lines.extend(
         summary.conditions.iter().find(|it| it.kind == ConditionType::MembersAgree).and_then(keys),
     );
     lines
+}
+
+/// Shows which data the cluster has begun with, or who restores the data of a new Etcd.
+fn data_origin(summary: &Summary) -> Option<Line> {
+    if let Some(origin) = &summary.data_origin {
+        let text = format!("data     since {}: {}", clean(&origin.since), clean(&origin.message));
+        return Some(line(Mark::Plain, text));
+    }
+
+    let restoring = summary.members.iter().find(|member| {
+        member.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::Restoring)
+    })?;
+    Some(line(Mark::Waiting, format!("data     {} is restoring it", clean(&restoring.name))))
 }
 
 /// Shows the last comparison. A difference is shown with the conditions.

@@ -7,9 +7,10 @@ use jiff::Timestamp;
 
 use crate::backup::catalog::Catalog;
 use crate::backup::note::{Extent, MemberData, Note, Parent, Replacement};
-use crate::backup::origin::{DataSource, Origin};
+use crate::backup::origin::{Origin, RestorePlan};
 use crate::backup::timeline::Timeline;
 use crate::base::member::ClusterId;
+use crate::base::member::restored_data::RestoredFrom;
 use crate::base::util::moment::TimelineId;
 
 /// What the member's WAL shows about a timeline with the id of the member's cluster.
@@ -144,20 +145,21 @@ impl Uploader {
 
     /// Returns the timeline in this store that the member's data was made of.
     fn find_parent(&self, catalog: &Catalog, now: Timestamp) -> Option<Parent> {
-        let Origin { source, index, .. } = self.origin.as_ref()?;
-        let (parent, extent, moment) = match source {
-            DataSource::Timeline { directory, snapshot, extent, moment } => {
-                let parent = catalog.find(*directory)?;
+        let Origin { data, index, plan } = self.origin.as_ref()?;
+        let (parent, extent, moment) = match data.from {
+            RestoredFrom::Backup { cluster, timeline, .. } => {
+                let RestorePlan { snapshot, extent, moment } = plan.as_ref()?;
+                let parent = catalog.find(TimelineId { cluster, number: timeline }.directory())?;
                 parent.described().find(|full| full.snapshot_name() == *snapshot)?;
                 // The original of a copy may only be hibernated.
                 let extent = if self.is_other_etcd(parent) { Extent::default() } else { *extent };
                 (parent, extent, *moment)
             }
-            DataSource::Volume(cluster) => {
+            RestoredFrom::Volume { cluster } => {
                 let mut predecessors = self.find_predecessors(catalog).into_iter();
-                (predecessors.find(|it| it.id.cluster == *cluster)?, Extent::default(), 0)
+                (predecessors.find(|it| it.id.cluster == cluster)?, Extent::default(), 0)
             }
-            DataSource::Druid => return None,
+            RestoredFrom::Druid { .. } => return None,
         };
 
         let replacement = Replacement { extent, ..parent.replacement(now) };

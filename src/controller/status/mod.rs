@@ -2,7 +2,9 @@
 //!
 //! This file assembles the status. `is_ready` decides `status.ready`.
 
+mod clients;
 mod conditions;
+mod data_origin;
 mod events;
 mod last_operation;
 mod members;
@@ -76,6 +78,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.health = Some(health(&status, phase).to_owned());
     status.join = join.map(|join| join.summary(observed.target.pods));
     status.bootstrap_with_existing_cluster = observed.snapshot(time(observed.now));
+    status.data_origin = data_origin::find(observed, &status);
 
     // Flux reads no condition of an earlier generation.
     if plan.is_applied || status.holds(ConditionType::Stalled) {
@@ -137,8 +140,9 @@ fn is_secured(observed: &Observed, status: &OwnedStatus) -> bool {
     let holds = |kind| status.find(kind).is_none() || status.holds(kind);
     // The users can't change before the source has left, and a migration waits for `status.ready`
     // before the source leaves.
-    let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
-        && observed.security.wanted.authentication.is_some()
+    let is_as_wanted = observed.security.authentication == Some(Authentication::Enabled)
+        && observed.security.wanted.authentication.is_some();
+    let awaits_source = (is_as_wanted || clients::has_user_by_certificate(observed))
         && status.has_reason(ConditionType::AuthenticationReady, Reason::SharedCluster);
     holds(ConditionType::TlsReady) && (holds(ConditionType::AuthenticationReady) || awaits_source)
 }
@@ -154,6 +158,7 @@ fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
         _ if rejects_writes && Safeguard::PresentEvidence.is_on() => "NotReady",
         Some(True) if !status.holds(ConditionType::AllMembersReady) => "Critical",
         Some(True) if has_endangered_data(status) => "Critical",
+        Some(True) if clients::lacks_authentication(status) => "Critical",
         Some(True) => "Ready",
         Some(False) => "NotReady",
         _ => "Unknown",

@@ -3,8 +3,10 @@
 mod autoscaling;
 mod bootstrap;
 mod chance;
+mod clients;
 mod comparison;
 mod copies;
+mod data_origin;
 mod deadlines;
 mod deletion;
 mod departure;

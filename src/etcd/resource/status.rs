@@ -1,5 +1,6 @@
 //! `status`: the fields that the rules about joins, hibernation and deletion read.
 
+use super::data_origin::DataOrigin;
 use super::operation::{FormerCluster, Operation};
 use super::security::Binding;
 use super::source_member::{OwnedSourceMember, SourceMember};
@@ -60,8 +61,9 @@ resource! {
         /// etcd-druid: Unmanaged, TakingOver or HandingBack.
         #[audit(ENUM)]
         "phase" => phase: String?,
-        /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it
-        /// has no quorum, or rejects writes), Provisioning, Halted (hibernated) or Unknown.
+        /// How the cluster is: Ready, Critical (it has a quorum, but lacks a member, or has
+        /// authentication that the spec lacks), NotReady (it has no quorum, or rejects writes),
+        /// Provisioning, Halted (hibernated) or Unknown.
         #[audit(ENUM)]
         "health" => health: String?,
         /// Progress of the join, such as 2/3 joined.
@@ -77,6 +79,9 @@ resource! {
         /// The clusters that the present one has succeeded, by a restore or a recovery. The last
         /// one is the newest.
         "formerClusters" => former_clusters: [FormerCluster],
+        /// Which data the cluster has begun with. Absent if that is unknown, as for a cluster that
+        /// was already in the volumes.
+        "dataOrigin" => data_origin: DataOrigin?,
         /// The Secret that applications connect with, as the Service Binding specification expects
         /// it.
         "binding" => binding: Binding?,

@@ -1,6 +1,6 @@
 //! An etcd cluster, as far as a backup process sees it.
 
-use super::product::RestoredFrom;
+use super::product::OriginFile;
 use super::step::Who;
 use crate::base::member::ClusterId;
 
@@ -27,7 +27,7 @@ pub(super) struct Cluster {
     pub(super) directory: DataDirectory,
     /// Stands for the Etcd's name. 0 outside a pod.
     pub(super) etcd: u64,
-    pub(super) origin: Option<RestoredFrom>,
+    pub(super) origin: Option<OriginFile>,
     pub(super) set_aside: Vec<DataDirectory>,
     /// Every write that the cluster has acknowledged or has begun with.
     pub(super) data: Data,

@@ -9,7 +9,7 @@ use crate::backup::catalog::Catalog;
 use crate::backup::index::RaftIndex;
 use crate::backup::note::{MemberData, Note};
 use crate::backup::object::{Full, Part};
-use crate::backup::origin::{DataSource, Origin, digest_of_moment};
+use crate::backup::origin::{Origin, RestorePlan, digest_of_moment};
 use crate::backup::plan::{RecoveryPlan, check_first_use, choose_fulls, plan};
 use crate::backup::readiness::OtherBackups;
 use crate::backup::restore::next_revision;
@@ -18,6 +18,7 @@ pub(super) use crate::backup::ship::choice::Connection;
 use crate::backup::ship::choice::{Choice, Previous, Uploader};
 use crate::backup::ship::newcomer::{Admission, Newcomer};
 use crate::backup::timeline::Timeline;
+use crate::base::member::restored_data::{RestoredData, RestoredFrom};
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::util::moment::{Moment, Target, TimelineId};
 
@@ -65,15 +66,17 @@ pub(super) struct Plan {
     pub(super) parts: Vec<String>,
     /// Whether an Etcd's manifest may name this moment.
     pub(super) is_first_use: bool,
-    source: DataSource,
+    from: RestoredFrom,
+    known: Option<RestorePlan>,
 }
 
 /// What a restore leaves in a data directory.
-pub(super) struct RestoredFrom(Origin);
+pub(super) struct OriginFile(Origin);
 
 impl Plan {
-    pub(super) fn into_origin(self, cluster: ClusterId, index: u64) -> RestoredFrom {
-        RestoredFrom(Origin { cluster, source: self.source, index: RaftIndex(index) })
+    pub(super) fn into_origin(self, cluster: ClusterId, index: u64) -> OriginFile {
+        let data = RestoredData { cluster, from: self.from, revision: 0, restored_at: at(0) };
+        OriginFile(Origin { data, index: RaftIndex(index), plan: self.known })
     }
 }
 
@@ -109,12 +112,16 @@ impl Listing {
                     snapshot: snapshot.clone(),
                     parts: chain.iter().map(|part| part.name(directory)).collect(),
                     is_first_use: check_first_use(&self.0, timeline, moment).is_ok(),
-                    source: DataSource::Timeline {
-                        directory,
+                    from: RestoredFrom::Backup {
+                        cluster: timeline.id.cluster,
+                        timeline: timeline.id.number,
+                        until: at(0),
+                    },
+                    known: Some(RestorePlan {
                         snapshot,
                         extent: timeline.extent(),
                         moment: digest_of_moment(moment),
-                    },
+                    }),
                 }
             }
             RecoveryPlan::Druid(chain) => Plan {
@@ -122,7 +129,8 @@ impl Listing {
                 snapshot: chain.full.name,
                 parts: Vec::new(),
                 is_first_use: true,
-                source: DataSource::Druid,
+                from: RestoredFrom::Druid { until: at(0) },
+                known: None,
             },
         })
     }

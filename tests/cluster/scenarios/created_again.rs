@@ -136,6 +136,60 @@ fn an_empty_cluster_over_the_backups_of_a_restored_one_is_never_green() {
     main.until("BackupReady", "True", "every second from ");
 }
 
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn imported_authentication_and_a_new_ca_are_told() {
+    let shop = Installed::with_controller().namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    wanted["security"] = json!({"tls": {}});
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+
+    // The agents' certificate names root, so only applications are locked out.
+    main.etcdctl(0, &["put", "color", "blue"]).ok();
+    main.etcdctl(0, &["user", "add", "root:first"]).ok();
+    main.etcdctl(0, &["auth", "enable"]).ok();
+    main.until("AuthenticationReady", "False", "the spec has no authentication");
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("saved.db");
+    let backup = |arguments: &[&str]| {
+        let arguments = [&["backup"], arguments, &["--namespace", &shop.name]].concat();
+        let output = without_proxy(main.program(&arguments)).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap())
+    };
+    backup(&["save", "main", file.to_str().unwrap()]);
+    let [printed, warnings] = backup(&["import", file.to_str().unwrap(), "main"]);
+    assert!(warnings.contains("needs spec.security.authentication"), "{warnings}");
+
+    main.delete();
+    main.until_gone();
+    shop.kubectl(&["delete", "pvc", &main.claim(0)]).ok();
+    let secrets = ["ca", "peer-tls", "server-tls", "agent-tls", "binding"];
+    for secret in secrets {
+        shop.kubectl(&["delete", "secret", &format!("main-{secret}"), "--ignore-not-found"]).ok();
+    }
+    let (_, moment) = printed.split_once("etcd-warden.dev/restore: ").unwrap();
+    apply_manifest(&shop, &wanted, Some(moment.trim()));
+
+    let advice = eventually(ROLLOUTS, "authentication is advised", || {
+        let status = main.object()["status"].clone();
+        assert_ne!(status["ready"], true, "{status}");
+        Some(status["recommendations"][0].clone())
+            .filter(|first| first["type"] == "AuthenticationNotInSpec")
+    });
+    let words = shlex::split(advice["command"].as_str().unwrap()).unwrap();
+    shop.kubectl(&words.iter().skip(1).map(String::as_str).collect::<Vec<_>>()).ok();
+    main.until_within(ROLLOUTS, "AuthenticationReady", "True", "");
+    main.until_ready();
+
+    assert!(main.shown().contains("give clients the new CA"), "{}", main.shown());
+    assert_eq!(main.get(0, "color"), "blue");
+    Writer::for_etcd(&main, 1).until_more_than(5);
+}
+
 /// Loses the Etcd with its volume, and applies a manifest with this value of the annotation.
 fn apply_after_disaster(main: &Etcd<'_>, spec: &Value, restore: Option<&str>) {
     main.delete();
@@ -180,6 +234,21 @@ fn repaint(main: &Etcd<'_>, expected: &str, next: &str) {
     Output::run(&mut without_proxy(now), "").ok();
 }
 
+/// Checks that `status` shows this origin of the data, and that one event has told it.
+fn assert_origin(main: &Etcd<'_>, origin: &str) {
+    let shown = main.shown();
+    let line = shown.lines().find(|line| line.starts_with("data     since "));
+    assert!(line.is_some_and(|line| line.contains(origin)), "{origin}: {shown}");
+
+    let uid = main.object()["metadata"]["uid"].as_str().unwrap().to_owned();
+    let selector = format!("--field-selector=reason=DataOrigin,involvedObject.uid={uid}");
+    let events = main.shop.kubectl(&["get", "events", &selector, "--output=json"]).ok();
+    let events: Value = serde_json::from_str(&events).unwrap();
+    let [event] = &events["items"].as_array().unwrap()[..] else { panic!("{events}") };
+    assert!(event["message"].as_str().unwrap().contains(origin), "{event}");
+    assert!(event["series"].is_null(), "{event}");
+}
+
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn one_manifest_survives_three_disasters() {
@@ -188,11 +257,29 @@ fn one_manifest_survives_three_disasters() {
     wanted["replicas"] = 1.into();
     let main = Etcd::create(&shop, "main", &wanted);
     repaint(&main, "", "blue");
+    assert_origin(&main, r#"started empty, since the prefix "shop/main" had no backup"#);
 
     for [expected, next] in ["blue", "red", "green", "grey"].array_windows() {
+        let lost = main.members(0).0;
+        let revision = main.endpoint_status(0)["header"]["revision"].clone();
         apply_after_disaster(&main, &wanted, Some("latest-or-empty"));
+        eventually(ROLLOUTS, "the first backup is taken", || {
+            let (status, message) = main.condition("BackupReady");
+            assert_ne!(status, "False", "{message}");
+            status == "True"
+        });
         repaint(&main, expected, next);
+
+        let backup = format!("cluster {lost:x}, timeline 1: revision {revision}, as of ");
+        assert_origin(&main, &format!("restored from the backup of {backup}"));
     }
+
+    let origin = main.object()["status"]["dataOrigin"].clone();
+    let loss = r#"--patch=[{"op": "remove", "path": "/status"}]"#;
+    shop.kubectl(&["patch", "etcd", "main", "--subresource=status", "--type=json", loss]).ok();
+    main.until_ready();
+    assert_eq!(main.object()["status"]["dataOrigin"], origin);
+    assert_origin(&main, "restored from the backup of cluster ");
 
     // A named moment works only once.
     let named = format!("latest of {:x}", main.members(0).0);
