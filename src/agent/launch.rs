@@ -26,7 +26,7 @@ use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::etcd::Release;
-use crate::etcd::settings::{entries, with_defaults};
+use crate::etcd::settings::{adds_hash_check, entries, with_defaults};
 
 /// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before
 /// etcd knows the cluster.
@@ -48,6 +48,9 @@ impl Agent {
 
         record.starts += 1;
         record.release = Some(binary.release.to_string());
+        self.recall_vote(&record);
+        self.has_skipped_hash_check =
+            self.may_share_cluster(facts) && adds_hash_check(&self.settings, binary.release);
         let file = self.context.volume.root().join("etcd.conf.yaml");
         match self.render_settings(facts, begin, binary.release) {
             Ok(content) => std::fs::write(&file, content)?,
@@ -83,6 +86,7 @@ impl Agent {
             started: Instant::now(),
             promotion: PromotionCheck::default(),
             comparer: Comparer::default(),
+            vote_comparer: Comparer::default(),
             promoted: None,
             v2: Watched::default(),
             applied: AppliedIndex::default(),

@@ -11,6 +11,7 @@ use crate::agent::copy::WriteCount;
 use crate::agent::decide::facts::{Facts, Unseen};
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::running::Withdrawal;
+use crate::agent::decide::vote::Vote;
 use crate::agent::decide::{Blocked, Step};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::observe::{Observer, Seen};
@@ -87,6 +88,9 @@ pub(crate) struct Agent {
     /// reaches one member only.
     pub(super) settings: Settings,
     pub(super) withdrawal: Option<Withdrawal>,
+    pub(super) vote: Vote,
+    /// Whether etcd was started without the corruption check only because the cluster was shared.
+    pub(super) has_skipped_hash_check: bool,
     pub(super) write_count: WriteCount,
 }
 
@@ -170,6 +174,8 @@ impl Agent {
             wanted_peer_scheme: Scheme::Http,
             settings: Settings::new(),
             withdrawal: None,
+            vote: Vote::default(),
+            has_skipped_hash_check: false,
             write_count: WriteCount::default(),
         }
     }

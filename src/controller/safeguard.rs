@@ -57,6 +57,10 @@ pub(crate) enum Safeguard {
     SkipUnresponsive,
     /// Health and evictions depend on the links between members.
     CountLinks,
+    /// The member that the agents have outvoted is named, and advised to be replaced.
+    NameOutvoted,
+    /// Members restart with the corruption check once their cluster is no longer shared.
+    EnableHashCheck,
     /// The budget counts the voters that the cluster lists, and not those of the join.
     CountListedVoters,
     /// A version of etcd must fit all voters of the cluster, whoever runs them.

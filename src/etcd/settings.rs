@@ -373,10 +373,15 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
 /// starting next to a damaged one.
 pub(crate) fn with_defaults(settings: &Settings, release: Release, is_shared: bool) -> Settings {
     let mut all = settings.clone();
-    if release.has(EtcdFix::ReliableCompactionHash) && !is_shared {
-        all.entry(HASH_CHECK.to_owned()).or_insert(Value::Bool(true));
+    if adds_hash_check(settings, release) && !is_shared {
+        all.insert(HASH_CHECK.to_owned(), Value::Bool(true));
     }
     all
+}
+
+/// Whether a member gets the check of compactions' hashes by default, unless its cluster is shared.
+pub(crate) fn adds_hash_check(settings: &Settings, release: Release) -> bool {
+    release.has(EtcdFix::ReliableCompactionHash) && !settings.contains_key(HASH_CHECK)
 }
 
 /// Returns the entries of the configuration file for a minor of etcd. The error names a setting

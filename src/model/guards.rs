@@ -27,6 +27,7 @@ use super::searches::{
 };
 use super::surroundings::{Past, Surrounded, hibernate_former_source, hibernate_without_reports};
 use super::world::{Scenario, Wish};
+use super::wrong_data::{check_after_move, replace_outvoted};
 use crate::controller::Kind;
 use crate::controller::kind::Resource;
 use crate::controller::safeguard::Safeguard;
@@ -205,6 +206,14 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     Change::Drain,
                     "can't reach each other",
                 );
+            }
+            Safeguard::NameOutvoted => {
+                let found = replace_outvoted(Nothing, guard.into());
+                assert!(found.contains("wrong data isn't named"), "{found}");
+            }
+            Safeguard::EnableHashCheck => {
+                let found = check_after_move(guard.into());
+                assert!(found.contains("the corruption check stays off"), "{found}");
             }
             Safeguard::CountListedVoters => {
                 let found = drain_next_to_the_last_source(guard.into());

@@ -438,6 +438,8 @@ impl Kubernetes {
         stamp.volume.source_left = report.stamp.volume.source_left;
         stamp.cluster.cluster_version.clone_from(&report.stamp.cluster.cluster_version);
         stamp.cluster.misnames_source = report.stamp.cluster.misnames_source;
+        stamp.keys.outvoted.clone_from(&report.stamp.keys.outvoted);
+        stamp.keys.lacks_hash_check = report.stamp.keys.lacks_hash_check;
         // Only the age of a report that isn't renewed matters.
         stamp.written = self.mute_since.map(|since| since.to_string());
         stamp.volume.disk_fails = self.read_only.as_ref() == Some(&pod.claim);

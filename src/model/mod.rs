@@ -13,6 +13,7 @@
 //! | `surroundings` | runs in which other people and tools change the objects around an Etcd |
 //! | `advice`, `ways_out` | each way out is accepted, and ends its wait |
 //! | `mistaken_moves` | runs with an upgrade or an old manifest at the wrong moment of a move |
+//! | `wrong_data` | runs in which members have different keys |
 //! | `changes`, `obstacles`, `incidents`, `person` | what happens to a cluster, and what a user does |
 //! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
 //! | `truth`, `harm` | what each statement in a status claims, and what no edit may cost |
@@ -70,3 +71,4 @@ mod versions;
 mod ways_out;
 mod world;
 mod writes;
+mod wrong_data;

@@ -11,6 +11,8 @@ use super::etcd::Log;
 use super::obstacles::Obstacle;
 use super::succession::Successor;
 use super::world::{BEGIN, World};
+use super::wrong_data::WrongData;
+use crate::base::member::comparison::Verdict;
 use crate::base::member::{Alarm, BackupReport, ClusterId, MemberId, TaskResult};
 use crate::controller::Kind;
 
@@ -27,6 +29,7 @@ type Place = (usize, u32);
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of the model")]
 pub(super) struct Upkeep {
     pub(super) alarms: BTreeSet<Alarm>,
+    pub(super) wrong_data: WrongData,
     /// When a policy has stopped rejecting a write.
     pub(super) rejection_ended: Option<jiff::Timestamp>,
     /// Whether the source's members have keys that no other member gets.
@@ -202,6 +205,10 @@ impl World {
     pub(super) fn voters_agree(&self, cluster: ClusterId, without: Option<MemberId>) -> bool {
         let mut corrupt = self.upkeep.alarms.iter().filter(|alarm| alarm.kind == CORRUPT);
         let members = self.members(cluster);
+        let compared = members.iter().map(|member| member.id).filter(|id| Some(*id) != without);
+        if self.upkeep.wrong_data.compare(compared).verdict == Verdict::Different {
+            return false;
+        }
         corrupt.all(|alarm| {
             Some(alarm.member) == without || members.iter().all(|member| member.id != alarm.member)
         })

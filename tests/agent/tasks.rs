@@ -243,6 +243,21 @@ async fn corruption_is_cleared_only_once_the_voters_agree() {
         client.ready().await.unwrap();
         client.unary(Request::new(alarm), method, codec).await.unwrap();
 
+        let is_outvoted = |report: &Report| json!(report)["stamp"]["outvoted"] == json!([bad]);
+        shop.until(2, "is outvoted", is_outvoted).await;
+        let deadline = Instant::now() + SOON;
+        loop {
+            let log = fs::read_to_string(shop.log(2)).unwrap();
+            let since_close = log.split_once("restarts etcd without clients");
+            if since_close.is_some_and(|(_, log)| log.contains("ready to serve client requests")) {
+                break;
+            }
+            assert!(Instant::now() < deadline, "{minor}: the client port stays open");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        assert!(shop.probe(2, "/readyz").await.unwrap().contains("other data"), "{minor}");
+        assert!(shop.probe(1, "/readyz").await.unwrap().starts_with("HTTP/1.1 200"), "{minor}");
+
         let (wrong, early) = tokio::join!(
             carried_out(&shop, 0, json!({"compare": {"without": good}})),
             carried_out(&shop, 1, "clearCorruption")

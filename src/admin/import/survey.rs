@@ -244,7 +244,7 @@ impl Survey {
         Live {
             cluster: self.cluster,
             members: self.members.iter().map(|member| self.member_facts(member)).collect(),
-            alarms: self.alarms.iter().map(describe_alarm).collect(),
+            alarms: self.alarms.iter().map(|alarm| describe_alarm(alarm, &self.members)).collect(),
         }
     }
 
@@ -303,10 +303,13 @@ impl Survey {
     }
 }
 
-fn describe_alarm(alarm: &Alarm) -> String {
-    let remedy =
-        if alarm.kind == "NOSPACE" { "compact and defragment" } else { "replace that member" };
-    format!("{} at member {} ({remedy})", alarm.kind, alarm.member)
+fn describe_alarm(alarm: &Alarm, members: &[Member]) -> String {
+    let remedy = if alarm.kind == "NOSPACE" {
+        "compact and defragment"
+    } else {
+        "replace the member that differs"
+    };
+    format!("{} ({remedy})", alarm.describe(members))
 }
 
 async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), Fault> {

@@ -18,6 +18,7 @@ pub(crate) mod restored;
 mod rollback;
 pub(crate) mod running;
 pub(crate) mod source;
+pub(crate) mod vote;
 
 use std::time::Duration;
 

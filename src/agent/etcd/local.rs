@@ -27,6 +27,8 @@ pub(crate) struct Local {
     is_switching: AtomicBool,
     /// Whether clients are to use other members.
     is_withdrawn: AtomicBool,
+    /// Whether a majority of the voters has other keys.
+    is_outvoted: AtomicBool,
     /// The minimum timeout of the health check's requests.
     patience: Duration,
     checks_writes: bool,
@@ -55,6 +57,8 @@ pub(crate) enum NotReady {
     SwitchingScheme,
     #[error("it sends its clients to the other members, to defragment or to leave")]
     Withdrawn,
+    #[error("it has other data than most voters")]
+    Outvoted,
     #[error("the write check fails: {0}")]
     WriteCheck(Fault),
 }
@@ -69,6 +73,7 @@ impl Local {
             running: Mutex::new(None),
             is_switching: AtomicBool::new(false),
             is_withdrawn: AtomicBool::new(false),
+            is_outvoted: AtomicBool::new(false),
             patience: Duration::ZERO,
             checks_writes: false,
         }
@@ -98,6 +103,10 @@ impl Local {
 
     pub(crate) fn set_withdrawn(&self, is_withdrawn: bool) {
         self.is_withdrawn.store(is_withdrawn, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_outvoted(&self, is_outvoted: bool) {
+        self.is_outvoted.store(is_outvoted, Ordering::Relaxed);
     }
 
     /// Returns the address at which the agent calls etcd.
@@ -157,6 +166,9 @@ impl Local {
     /// Checks that the member serves clients, and commits a write if the health check includes
     /// writes.
     pub(crate) async fn check_ready(&self) -> Result<(), NotReady> {
+        if self.is_outvoted.load(Ordering::Relaxed) {
+            return Err(NotReady::Outvoted);
+        }
         if self.is_withdrawn.load(Ordering::Relaxed) {
             return Err(NotReady::Withdrawn);
         }

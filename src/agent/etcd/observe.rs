@@ -241,9 +241,12 @@ impl Observer {
     }
 
     /// Stops contacting the source if the list of this pod's own etcd shows that it has left. The
-    /// controller concludes the same from the report of this list.
-    pub(crate) fn note_own_list(&mut self, config: &Config, list: &List) {
-        self.asks_source &= has_other_members(config, &self.describe(list, &BTreeMap::new(), &[]));
+    /// controller concludes the same from the report of this list. Returns whether the list has
+    /// members of others.
+    pub(crate) fn note_own_list(&mut self, config: &Config, list: &List) -> bool {
+        let is_shared = has_other_members(config, &self.describe(list, &BTreeMap::new(), &[]));
+        self.asks_source &= is_shared;
+        is_shared
     }
 
     /// Returns a member's quota in bytes, if the member answers at a client URL.
@@ -507,7 +510,7 @@ impl Observer {
         Live {
             cluster: list.cluster,
             members: list.members.iter().map(|member| self.member(member, probes)).collect(),
-            alarms: alarms.iter().map(describe_alarm).collect(),
+            alarms: alarms.iter().map(|alarm| alarm.describe(&list.members)).collect(),
         }
     }
 
@@ -541,10 +544,6 @@ pub(crate) fn why_unhealthy(status: &StatusResponse) -> Option<String> {
     let leaderless =
         status.leader == 0 || status.errors.iter().any(|error| error.contains("no leader"));
     leaderless.then(|| "it knows no leader".to_owned())
-}
-
-fn describe_alarm(alarm: &Alarm) -> String {
-    format!("{} at member {}", alarm.kind, alarm.member)
 }
 
 /// Explains why no endpoint returned a member list. The first fault is that of this Etcd's own

@@ -285,6 +285,7 @@ impl Agent {
                 is_learner: true,
                 has_leader: false,
                 has_task: false,
+                is_outvoted: false,
                 requests: Some(&PodRequests { removal, ..PodRequests::default() }),
                 withdrawal: None,
                 now: Instant::now(),

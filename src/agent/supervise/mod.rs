@@ -7,6 +7,7 @@ mod learner;
 mod requests;
 mod steps;
 mod usage;
+mod vote;
 mod voter;
 
 use std::io;
@@ -54,6 +55,8 @@ pub(super) struct EtcdRun {
     pub(super) child: Child,
     pub(super) promotion: PromotionCheck,
     pub(super) comparer: Comparer,
+    /// Compares the voters after the alarm `CORRUPT`, next to any requested comparison.
+    pub(super) vote_comparer: Comparer,
     pub(super) record: Record,
     pub(super) authorities: Authorities,
     pub(super) started: Instant,

@@ -49,6 +49,7 @@ impl Agent {
                 is_learner: status.is_learner,
                 has_leader: status.leader != 0,
                 has_task: run.task.is_some(),
+                is_outvoted: self.vote.is_lost(),
                 requests: requests.as_ref(),
                 withdrawal: self.withdrawal,
                 now: Instant::now(),

@@ -56,6 +56,8 @@ impl Agent {
             || departure.is_some()
             || run.alerted_at.is_some_and(|at| at.elapsed() < ALERT_TIME)
             || self.withdrawal.is_some()
+            || self.vote.is_lost()
+            || run.vote_comparer.is_running()
             || run.task.is_some()
             || self.volume_task.is_running();
 
@@ -141,6 +143,7 @@ impl Agent {
         }
 
         if let Ok(alarms) = endpoint.alarms().await {
+            self.hold_vote(&mut run.vote_comparer, own, &list, &alarms).await;
             self.report_alarms(&facts.config, &list, alarms).await;
         }
 
@@ -192,7 +195,8 @@ impl Agent {
 
         let blocked = match list {
             Ok(list) => {
-                self.observer.note_own_list(config, &list);
+                let is_shared = self.observer.note_own_list(config, &list);
+                reporter.stamp().keys.lacks_hash_check = self.has_skipped_hash_check && !is_shared;
                 let (members, unreached) = tokio::join!(
                     self.observer.check_members(config, &self.context.local, &list),
                     find_unreached(&self.context.mounted, &list, reporter.report().id),

@@ -8,6 +8,7 @@ use crate::base::member::stamp::Stamp;
 use crate::base::member::starts::SeenStarts;
 use crate::base::member::succession::LastEntry;
 use crate::base::member::usage::Usage;
+use crate::base::pb::etcdserverpb::Member;
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// A member's report. If `security`, `usage` or `stamp` can't be parsed, only that part gets its
@@ -121,6 +122,19 @@ pub struct Alarm {
     pub kind: String,
     /// The member that raised the alarm.
     pub member: MemberId,
+}
+
+impl Alarm {
+    /// Names the alarm and its member. etcd raises an alarm for the id 0 if it can't tell the
+    /// member.
+    pub(crate) fn describe(&self, members: &[Member]) -> String {
+        let Self { kind, member } = self;
+        match members.iter().find(|listed| listed.id == member.0) {
+            Some(listed) => format!("{kind} at {}", listed.name),
+            None if member.0 == 0 => kind.clone(),
+            None => format!("{kind} at member {member}"),
+        }
+    }
 }
 
 /// The removal of another member, at the controller's request.

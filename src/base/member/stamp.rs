@@ -74,6 +74,14 @@ pub(crate) struct KeyFindings {
     /// How many percent of the keys a running comparison has read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) comparing: Option<u64>,
+    /// The voters whose keys differ from those of a majority, as found after the alarm `CORRUPT`.
+    /// If this member is one of them, it serves no clients.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) outvoted: Vec<MemberId>,
+    /// Whether etcd runs without the corruption check only because it started in a shared cluster,
+    /// which now has only this Etcd's members.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_hash_check: bool,
 }
 
 /// What the agent has found out about the cluster and its other members.

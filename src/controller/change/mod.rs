@@ -12,6 +12,7 @@ mod departure;
 mod first_data;
 mod first_volumes;
 pub(super) mod growth;
+mod hash_check;
 mod hibernation;
 mod image;
 mod minor;

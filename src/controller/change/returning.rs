@@ -296,7 +296,8 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
     let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || observed.is_broken(pod);
     let is_stuck = needs_person && !has_quorum(observed);
     let leaves = observed.is_to_leave(pod) && !is_stuck;
-    if pod.proves_quorum() || !was_away || leaves || !Safeguard::AwaitReturn.is_on() {
+    let has_started = pod.proves_quorum() || pod.is_outvoted();
+    if has_started || !was_away || leaves || !Safeguard::AwaitReturn.is_on() {
         return None;
     }
 

@@ -8,6 +8,7 @@
 
 use jiff::Timestamp;
 
+use super::hash_check::awaits_hash_check;
 use super::restart::{NEW_TEMPLATE, check_replaceable, next_pod, propose};
 use super::upgrade::awaits_turn;
 use crate::base::member::Role;
@@ -103,6 +104,9 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
     if pod.has_stale_watches() {
         return Some("a user has lost access, and only a restart ends its watches");
     }
+    if awaits_hash_check(observed, pod) {
+        return Some("the cluster is no longer shared, and a restart enables the corruption check");
+    }
 
     let changed = pod.report().is_some_and(|report| report.ca_changed);
     changed.then_some("its CA has changed, which etcd reads only when it starts")
@@ -113,7 +117,8 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
 fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
     let [leader] = outdated else { return None };
     let is_current_leader = leader.role() == Some(Role::Leader) && leader.revision == revision;
-    if !is_current_leader || !leader.is_ready || leader.has_stale_watches() {
+    let has_other_reason = leader.has_stale_watches() || awaits_hash_check(observed, leader);
+    if !is_current_leader || !leader.is_ready || has_other_reason {
         return None;
     }
 

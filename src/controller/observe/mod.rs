@@ -24,6 +24,7 @@ pub(super) mod namesake;
 pub(crate) mod node;
 mod object;
 mod observed;
+mod outvoted;
 mod pod;
 pub(crate) mod quota;
 mod read_pod;

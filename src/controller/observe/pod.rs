@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 
 use super::node::Placement;
+use super::outvoted::HAS_OTHER_DATA;
 use crate::base::member::stamp::Stamp;
 use crate::base::member::{
     BackupReport, BootstrapPermit, MemberId, Report, Role, SecurityReport, TaskResult, Usage,
@@ -413,6 +414,9 @@ impl Pod {
             },
             ReportState::Invalid(why) | ReportState::Expired { why, .. } => {
                 format!(" reports what doesn't count: {why}")
+            }
+            ReportState::Current(report) if report.waiting.is_none() && self.is_outvoted() => {
+                format!(" {HAS_OTHER_DATA}, and is out of the Service")
             }
             ReportState::Current(report) => {
                 // The manual is ordered by wait reasons, so the message names the reason.

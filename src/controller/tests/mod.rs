@@ -18,6 +18,7 @@ mod needed_objects;
 mod operations;
 mod ops_task;
 mod other_copies;
+mod outvoted;
 mod recommendations;
 mod released;
 mod repairs;

@@ -12,6 +12,7 @@ use crate::controller::render::claim_name;
 const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the memory or CPU request in \
                               spec.etcd.resources, or check spec.schedulingConstraints. If its \
                               node is lost, see docs/lost-nodes.md";
+const DIFFERENT_DATA: Cause = Cause::Manual("member-down.md#members-have-different-data");
 
 impl Stall {
     /// Quotes what a pod waits for, with the ways out.
@@ -32,6 +33,7 @@ impl Stall {
         let mut pods = observed.pods.iter().filter(|pod| !observed.membership(pod).is_departed());
         pods.find_map(|pod| find_own_fault(observed, pod, cause))
             .or_else(|| Self::find_alarm(observed, cause))
+            .or_else(|| Self::find_outvoted(observed, cause))
             .or_else(|| Self::find_down_voters(observed, cause))
             .or_else(|| Self::find_absent_part(observed, cause))
     }
@@ -66,8 +68,8 @@ impl Stall {
         Some(Self::new(cause, start).or(remove).or(WayOut::recover_alone(observed)))
     }
 
-    /// Returns the way out for an alarm of etcd.
-    pub(crate) fn find_alarm(observed: &Derived, cause: &str) -> Option<Self> {
+    /// Returns the way out for members with wrong data, which may outlast the alarm.
+    fn find_outvoted(observed: &Derived, cause: &str) -> Option<Self> {
         // A member that is being scaled in can't be replaced.
         if let Some((pod, proof)) = OtherCopy::find_outvoted(observed)
             && pod.ordinal < observed.target.members
@@ -75,11 +77,20 @@ impl Stall {
             let member = observed.etcd.member(pod.ordinal);
             let cause = format!("{cause}. {member} has other data than the other members");
             let replace = WayOut::run(&observed.etcd, Command::ReplaceMember(member, proof));
-            return Some(Self::new(cause, replace));
+            return Some(Self::new(cause, replace.saying("Replace it")));
         }
 
+        let cause = format!("{cause}. {}", observed.describe_outvoted()?);
+        Some(Self::new(cause, WayOut::repair(DIFFERENT_DATA)))
+    }
+
+    /// Returns the way out for an alarm of etcd.
+    pub(crate) fn find_alarm(observed: &Derived, cause: &str) -> Option<Self> {
         let way_out = if observed.has_alarm(CORRUPT) {
-            WayOut::repair(Cause::Manual("member-down.md#members-have-different-data"))
+            if let Some(stall) = Self::find_outvoted(observed, cause) {
+                return Some(stall);
+            }
+            WayOut::repair(DIFFERENT_DATA)
         } else if !observed.has_alarm(NOSPACE) {
             return None;
         } else if observed.target.others.all > 0 {

@@ -36,11 +36,16 @@ impl OtherCopy {
         is_served.then_some(Self(()))
     }
 
-    /// Returns the member whose keys etcd has found to differ from those of a majority, with the
-    /// proof that this majority serves.
+    /// Returns the one member whose keys differ from those of a majority, with the proof that this
+    /// majority serves. etcd's alarm counts only until the agents have found such a member.
     pub(crate) fn find_outvoted(observed: &Derived) -> Option<(&Pod, Self)> {
-        let alarms = observed.reports().flat_map(|report| &report.alarms);
-        let mut blamed = alarms.filter(|alarm| alarm.kind == CORRUPT).map(|alarm| alarm.member);
+        let mut blamed: Vec<MemberId> = observed.outvoted().iter().map(|it| it.id).collect();
+        if blamed.is_empty() {
+            let alarms = observed.reports().flat_map(|report| &report.alarms);
+            blamed.extend(alarms.filter(|alarm| alarm.kind == CORRUPT).map(|alarm| alarm.member));
+        }
+
+        let mut blamed = blamed.into_iter();
         let id = blamed.next()?;
         let voters = observed.pods.iter().filter(|pod| pod.is_voter()).count();
         if blamed.any(|other| other != id) || voters < 3 || observed.target.others.all > 0 {

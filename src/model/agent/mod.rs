@@ -2,6 +2,7 @@
 //! may fail, in a process that may be killed before each of them.
 
 mod running;
+mod vote;
 
 use std::time::{Duration, Instant};
 
@@ -12,6 +13,7 @@ use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::restored::{Restored, StoredVoters, shows_vote};
 use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::source::mistake_in_source;
+use crate::agent::decide::vote::Vote;
 use crate::agent::decide::{
     Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
 };
@@ -51,6 +53,7 @@ pub(super) struct Agent {
     report: Option<Report>,
     unanswered_since: Option<Duration>,
     withdrawal: Option<Withdrawal>,
+    vote: Vote,
     began: Instant,
     /// The last request for a task that only needs the volume.
     volume_task: Option<TaskRequest>,
@@ -95,6 +98,7 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
         report: None,
         unanswered_since: None,
         withdrawal: None,
+        vote: Vote::default(),
         began: Instant::now(),
         volume_task: None,
     };
@@ -782,6 +786,8 @@ impl Agent {
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd lacks memory"));
         }
 
+        self.recall_vote(&record);
+        self.choose_hash_check(facts);
         record.starts += 1;
         self.volume(|volume| volume.claim = Some(self.volume.clone()));
         self.write(&record);

@@ -125,6 +125,7 @@ impl Agent {
                 is_learner,
                 has_leader,
                 has_task: false,
+                is_outvoted: self.vote.is_lost(),
                 requests: requests.as_ref(),
                 withdrawal: self.withdrawal,
                 now: self.now(),
@@ -204,7 +205,7 @@ impl Agent {
     pub(super) fn set_withdrawal(&mut self, withdrawal: Option<Withdrawal>) {
         self.withdrawal = withdrawal;
         if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
-            pod.withdrawn = withdrawal.map(|_| pod.container);
+            pod.withdrawn = (withdrawal.is_some() || self.vote.is_lost()).then_some(pod.container);
         }
     }
 
@@ -416,6 +417,8 @@ impl Agent {
         let blocked = match self.list_members(log) {
             Ok(live) if live.cluster == log.cluster => {
                 self.endpoints.asks_source &= has_other_members(config, &live);
+                self.hold_vote(log, &live);
+                self.report_hash_check(config, &live);
                 self.report.as_mut().unwrap().members =
                     live.members.iter().map(Listed::from).collect();
                 self.world.borrow_mut().note_unhealthy(

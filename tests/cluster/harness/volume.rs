@@ -30,6 +30,15 @@ impl<'a> Volume<'a> {
         self.bed.exec(&["bash", "-euc", script, "bash", &self.path, argument]).ok()
     }
 
+    /// Changes the value `count=1000` to `count=9000` in the database.
+    #[track_caller]
+    pub fn falsify_count(&self) {
+        self.run(
+            r#"LC_ALL=C sed -i "$2" "$1/new.etcd/member/snap/db""#,
+            "s/count=1000/count=9000/g",
+        );
+    }
+
     /// Creates a PVC on a file system of its own, with so many mebibytes.
     #[track_caller]
     pub fn with_size(shop: &Namespace<'a>, claim: &str, size: u32) -> Self {

@@ -102,3 +102,4 @@ mod walls_at_random;
 mod ways_to_write;
 mod webhook_down;
 mod workloads;
+mod wrong_data;

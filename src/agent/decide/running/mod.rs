@@ -22,6 +22,7 @@ use crate::base::member::{ClusterId, Config, EvictionRequest, MemberId};
 pub(crate) type MemberList<'a> = Result<CheckedLists<&'a Live>, &'a Unseen>;
 
 /// What an agent knows while its etcd runs.
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct RunningFacts<'a> {
     pub(crate) config: &'a Config,
     pub(crate) own: MemberId,
@@ -29,6 +30,8 @@ pub(crate) struct RunningFacts<'a> {
     pub(crate) has_leader: bool,
     /// Whether a task, such as a defragmentation, is in progress.
     pub(crate) has_task: bool,
+    /// Whether a majority of the voters has other keys. The readiness probe fails then.
+    pub(crate) is_outvoted: bool,
     /// `None` if the API server hasn't answered.
     pub(crate) requests: Option<&'a PodRequests>,
     pub(crate) withdrawal: Option<Withdrawal>,
@@ -97,7 +100,8 @@ pub(crate) type RunningRow = fn(&RunningFacts<'_>) -> Option<RunningStep>;
 ///
 /// | row | what the agent sees | what the agent does |
 /// |---|---|---|
-/// | `reopen` | a closed client port that no request needs any more | restarts etcd for clients, unless that would cost the quorum |
+/// | `close_outvoted` | an outvoted member whose client port is open | restarts etcd without clients, unless that would cost the quorum |
+/// | `reopen` | a closed client port that neither a request nor a vote needs any more | restarts etcd for clients, unless that would cost the quorum |
 /// | `begin_withdrawal` | a request that would disturb the clients, and other voters that can serve them | fails the readiness probe |
 /// | `continue_withdrawal` | a withdrawal in progress | drains, and then restarts etcd without clients. Keeps the clients if the request or the other voters are gone |
 /// | `leave_on_request` | a removal request for this member, which the others can spare | removes the member |
@@ -106,6 +110,7 @@ pub(crate) type RunningRow = fn(&RunningFacts<'_>) -> Option<RunningStep>;
 /// | `evict_on_request` | a request to remove the member with this id, name and URL | removes that member, if the others keep a quorum |
 /// | `await_departure` | a removal request for this member, which has to wait | reports why |
 pub(crate) const RUNNING_ROWS: &[(&str, RunningRow)] = &[
+    ("close_outvoted", withdrawal::close_outvoted),
     ("reopen", withdrawal::reopen),
     ("begin_withdrawal", withdrawal::begin),
     ("continue_withdrawal", withdrawal::proceed),

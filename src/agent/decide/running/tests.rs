@@ -16,6 +16,7 @@ struct Case {
     withdrawal: Option<Withdrawal>,
     join: Option<JoinFacts>,
     has_leader: bool,
+    is_outvoted: bool,
     now: Instant,
 }
 
@@ -34,6 +35,7 @@ fn cluster(replicas: u32, voters: u64, down: usize) -> Case {
         withdrawal: None,
         join: None,
         has_leader: true,
+        is_outvoted: false,
         now: Instant::now(),
     }
 }
@@ -65,6 +67,7 @@ impl Case {
             is_learner: self.join.is_some(),
             has_leader: self.has_leader,
             has_task: false,
+            is_outvoted: self.is_outvoted,
             requests: Some(&self.requests),
             withdrawal: self.withdrawal,
             now: self.now,
@@ -186,4 +189,16 @@ fn stalled_learner_gives_up_unless_it_may_be_a_voter() {
     for case in [pending, promoted, Case { is_listed: false, ..stalled() }] {
         assert_eq!(case.step(), RunningStep::AwaitPromotion(behind.clone()));
     }
+}
+
+#[test]
+fn outvoted_member_closes_unless_that_costs_the_quorum() {
+    let outvoted = |down| Case { is_outvoted: true, ..cluster(3, 3, down) };
+    assert_eq!(outvoted(0).step(), RunningStep::Close);
+    assert_eq!(outvoted(1).step(), RunningStep::Serve);
+
+    let mut closed = Case { withdrawal: Some(Withdrawal::Closed), ..outvoted(0) };
+    assert_eq!(closed.step(), RunningStep::Serve);
+    closed.requests.removal = Some(OWN);
+    assert_eq!(closed.step(), RunningStep::Leave(CLUSTER));
 }

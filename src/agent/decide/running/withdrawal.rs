@@ -1,5 +1,5 @@
 //! Sends a member's clients to the other members before the member leaves the cluster or
-//! defragments.
+//! defragments, and once it is found to have wrong data.
 //!
 //! Leaving the Service only redirects new connections, and etcd asks clients to reconnect only at
 //! shutdown. So a member that has to keep voting restarts, and then accepts clients on loopback
@@ -43,9 +43,23 @@ fn requests_of_idle_voter<'a>(facts: &RunningFacts<'a>) -> Option<&'a PodRequest
     if facts.has_task || facts.is_learner { None } else { facts.requests }
 }
 
+/// Needs no API server, and doesn't drain: a rejected connection is better than a wrong answer.
+pub(super) fn close_outvoted(facts: &RunningFacts<'_>) -> Option<RunningStep> {
+    if !facts.is_outvoted || facts.has_task || facts.withdrawal == Some(Withdrawal::Closed) {
+        return None;
+    }
+
+    facts.with_members(|members| {
+        let live = members.ok()?;
+        let has_quorum = count_healthy_others(&live, facts) >= quorum(live.voters().count());
+        has_quorum.then_some(RunningStep::Close)
+    })
+}
+
 pub(super) fn reopen(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     let requests = requests_of_idle_voter(facts)?;
-    let is_needed = requests.removes(facts.own) || requests.defragmentation.is_some();
+    let is_needed =
+        facts.is_outvoted || requests.removes(facts.own) || requests.defragmentation.is_some();
     if facts.withdrawal != Some(Withdrawal::Closed) || is_needed {
         return None;
     }
@@ -104,8 +118,11 @@ fn can_withdraw(live: &Live, facts: &RunningFacts<'_>) -> bool {
 /// back.
 fn must_stay_closed(live: &Live, facts: &RunningFacts<'_>) -> bool {
     let voters = live.voters().count();
-    let others =
-        live.voters().filter(|voter| voter.id != facts.own && voter.healthy_for.is_some()).count();
+    let others = count_healthy_others(live, facts);
     let is_voter_missing = others + 1 < voters.max(facts.config.replicas as usize);
     others < quorum(voters) && is_voter_missing
+}
+
+fn count_healthy_others(live: &Live, facts: &RunningFacts<'_>) -> usize {
+    live.voters().filter(|voter| voter.id != facts.own && voter.healthy_for.is_some()).count()
 }

@@ -29,6 +29,7 @@ const MESSAGE_CHARS_MAX: usize = 600;
 const PROOF_LIFETIME: Duration = Duration::from_hours(24);
 
 /// The members to compare, and how to reach the members.
+#[derive(Clone)]
 pub(crate) struct ComparedMembers {
     pub(crate) members: Vec<MemberId>,
     /// The members that are known to be equal.
@@ -145,8 +146,16 @@ impl Comparer {
             subject.proved = last.comparison.groups.concat();
         }
 
+        self.spawn(|percent| subject.compare(percent));
+    }
+
+    /// Begins work that returns a comparison. It gets the counter for its progress.
+    pub(crate) fn spawn<F>(&mut self, work: impl FnOnce(Arc<AtomicU64>) -> F)
+    where
+        F: Future<Output = Comparison> + Send + 'static,
+    {
         let percent = Arc::new(AtomicU64::new(0));
-        let task = AbortOnDropHandle::new(tokio::spawn(subject.compare(Arc::clone(&percent))));
+        let task = AbortOnDropHandle::new(tokio::spawn(work(Arc::clone(&percent))));
         self.running = Some(RunningComparison { task, began: Instant::now(), percent });
     }
 }

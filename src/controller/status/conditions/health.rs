@@ -118,6 +118,19 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
              etcdctl alarm disarm"
         );
         finding(Reason::MembersDiffer, message)
+    } else if !corrupt.is_empty()
+        && let Some(outvoted) = observed.describe_outvoted()
+    {
+        let advice = match observed.outvoted().as_slice() {
+            [member] if is_own(observed, member) => format!(
+                "Replace it, which also clears the alarm: etcd-warden replace-member {name} {} -n \
+                 {namespace}",
+                member.name
+            ),
+            _ => "See etcd-warden explain docs/member-down.md#members-have-different-data".into(),
+        };
+        let message = format!("etcd rejects writes with the alarm {CORRUPT}: {outvoted}. {advice}");
+        finding(Reason::MembersDiffer, message)
     } else if !corrupt.is_empty() {
         let message = format!(
             "etcd rejects writes, since members hold different data: {raised}. Compare them \
@@ -166,6 +179,16 @@ fn find_other(observed: &Observed, id: MemberId) -> Option<&Listed> {
 }
 
 fn describe_alarm(observed: &Observed, Alarm { kind, member }: &Alarm) -> String {
+    // etcd raises an alarm for the id 0 if it can't tell the member.
+    if *member == MemberId(0) {
+        return kind.clone();
+    }
+    if let Some(pod) = observed.pods.iter().find(|pod| pod.member_id() == Some(*member))
+        && !has_departed(observed, *member)
+    {
+        return format!("{kind} by {}", observed.etcd.member(pod.ordinal));
+    }
+
     let quota = observed.pods.iter().find_map(|pod| pod.stamp().cluster.quotas.get(member));
     let detail = match (find_other(observed, *member), quota) {
         (Some(other), Some(quota)) => {
