@@ -21,6 +21,7 @@
 
 mod apply;
 pub(crate) mod change;
+mod conflicts;
 pub(crate) mod decide;
 mod diff;
 mod etcd;

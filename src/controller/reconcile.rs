@@ -9,6 +9,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 
+use super::conflicts::Conflicts;
 use super::decide::{Reconciled, Untried};
 use super::diff::Adjustments;
 use super::etcd::Etcd;
@@ -18,6 +19,7 @@ use super::observe::quota::Trial;
 use super::observe::setback::Setback;
 use super::plan::{Risk, Write};
 use super::problem::{Problem, ProblemCode};
+use super::safeguard::Safeguard;
 use super::status::EtcdEvent;
 use crate::etcd::OwnedStatus;
 
@@ -54,8 +56,9 @@ pub(crate) trait Environment {
 
 /// Why a write has failed.
 pub(crate) enum WriteError {
-    /// The object has changed since it was read. The next reconciliation sees how.
-    Conflict,
+    /// The object has changed since it was read. The next reconciliation sees how. That
+    /// counts as a failure only if it lasts.
+    Conflict(String),
     Failed(String),
     /// The API server will never accept the write.
     Unsupported(String),
@@ -67,6 +70,7 @@ pub(crate) enum WriteError {
 pub(crate) struct Memory {
     failures: Vec<Problem>,
     setback: Option<Setback>,
+    conflicts: Conflicts,
     secrets_fault: Option<String>,
     verification_fault: Option<String>,
     adjustments: Adjustments,
@@ -117,8 +121,11 @@ pub(crate) async fn reconcile<E: Environment>(
     }
 
     memory.waits.clone_from(&outcome.waits);
-    let before = memory.clone();
+    let mut before = memory.clone();
     carry_out(environment, &outcome, memory, now).await?;
+    memory.conflicts.forget_untried(now);
+    // Another conflict is no news for the status.
+    before.conflicts.clone_from(&memory.conflicts);
 
     // A watch brings what was written to Secrets late, or not at all.
     let has_new_secrets =
@@ -163,11 +170,12 @@ async fn carry_out<E: Environment>(
     environment.publish(etcd, &events_after(None)).await;
 
     let mut is_recorded = true;
-    if let Some(record) = &outcome.record
-        && let Err(error) = environment.write(etcd, record).await
-    {
-        is_recorded = false;
-        memory.note(record, error, now);
+    if let Some(record) = &outcome.record {
+        let answer = environment.write(etcd, record).await;
+        if let Err(error) = answer.and_then(|answer| memory.accept(record, answer.as_ref())) {
+            is_recorded = false;
+            memory.note(record, error, now);
+        }
     }
 
     let mut skips_secrets = false;
@@ -243,6 +251,7 @@ impl Memory {
         write: &Write,
         answer: Option<&Value>,
     ) -> Result<Option<String>, WriteError> {
+        self.conflicts.end(write);
         self.setback.take_if(|setback| write.needs_grant() && setback.is_about(write.code()));
         let Some(answer) = answer else { return Ok(None) };
         match write {
@@ -259,7 +268,13 @@ impl Memory {
 
     fn note(&mut self, write: &Write, error: WriteError, now: Timestamp) {
         match error {
-            WriteError::Conflict => {}
+            WriteError::Conflict(why) => {
+                if let Some(lasting) = self.conflicts.note(write, &why, now)
+                    && Safeguard::CountConflicts.is_on()
+                {
+                    self.note(write, WriteError::Failed(lasting), now);
+                }
+            }
             WriteError::Unsupported(why) if write.code() == Some(ProblemCode::ResizePod) => {
                 self.failures.push(Problem::new(ProblemCode::ResizeUnsupported, why));
             }

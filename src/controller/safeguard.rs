@@ -23,6 +23,10 @@ pub(crate) enum Safeguard {
     AwaitReturn,
     /// `True` and `Ready` need evidence from a member that works now.
     PresentEvidence,
+    /// A write that meets a conflict at every attempt counts as failed.
+    CountConflicts,
+    /// A request that keeps failing isn't shown as made, and a deletion's deadline runs meanwhile.
+    AdmitFailure,
     /// No downgrade begins without a snapshot.
     DowngradeSnapshot,
     /// A second member gets other TLS settings only after peer handshakes with the first member.

@@ -267,7 +267,9 @@ impl Environment for Controller {
     async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError> {
         pause().await;
         self.world.borrow_mut().admit(write)?;
-        self.world.borrow_mut().take(self.site, etcd, write).ok_or(WriteError::Conflict)?;
+        self.world.borrow_mut().hinder_write(self.site, write)?;
+        let conflict = || WriteError::Conflict("the object has been modified".to_owned());
+        self.world.borrow_mut().take(self.site, etcd, write).ok_or_else(conflict)?;
         if matches!(write, Write::DeleteClaim { .. } | Write::OrphanPods { .. }) {
             pause().await;
             self.world.borrow_mut().admit(write)?;

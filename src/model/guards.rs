@@ -15,6 +15,7 @@ use strum::IntoEnumIterator;
 use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, REPLACE, RESTORE};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
+use super::failing_writes::{PodWrites, delete_namespace};
 use super::former_source::drain_next_to_the_last_source;
 use super::incidents::{Act, Incident};
 use super::mistaken_moves::{take_back_join, upgrade_during_move};
@@ -159,6 +160,14 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     [Lasting(Obstacle::NoTaskDefinition), RECOVER],
                     "says condition BackupReady True",
                 );
+            }
+            Safeguard::CountConflicts => {
+                let found = delete_namespace(1, PodWrites::Outdated, guard.into());
+                assert!(found.contains("the namespace stays"), "{found}");
+            }
+            Safeguard::AdmitFailure => {
+                let found = delete_namespace(1, PodWrites::Rejected, guard.into());
+                assert!(found.contains("the namespace stays"), "{found}");
             }
             Safeguard::DowngradeSnapshot => {
                 find(

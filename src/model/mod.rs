@@ -13,6 +13,7 @@
 //! | `surroundings` | runs in which other people and tools change the objects around an Etcd |
 //! | `advice`, `ways_out` | each way out is accepted, and ends its wait |
 //! | `mistaken_moves` | runs with an upgrade or an old manifest at the wrong moment of a move |
+//! | `failing_writes` | runs in which the controller's writes to pods keep failing |
 //! | `wrong_data` | runs in which members have different keys |
 //! | `changes`, `obstacles`, `incidents`, `person` | what happens to a cluster, and what a user does |
 //! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
@@ -42,6 +43,7 @@ mod druid;
 mod edits;
 mod endpoints;
 mod etcd;
+mod failing_writes;
 mod fitting;
 mod former_source;
 mod guards;

@@ -255,6 +255,7 @@ impl Truth<'_> {
                 !self.health("Ready") || !world.obstacles.is_empty() || self.has_sources() || self.are_votes_needed()
                     || site.mute_since.is_some() || site.objects.iter().any(|object| object.is_terminating)
                     || site.lacks_trusted_ca(world.time()) || site.has_cost_policy
+                    || world.upkeep.pod_writes.is_some()
                     // Only the attempt after a pause shows that a write is accepted again.
                     || world.upkeep.rejection_ended.is_some_and(|at| world.time() < at + PAUSE)
                     // A random value may name a Secret that doesn't exist, or request too much.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::etcd::Log;
+use super::failing_writes::PodWrites;
 use super::obstacles::Obstacle;
 use super::succession::Successor;
 use super::world::{BEGIN, World};
@@ -30,6 +31,8 @@ type Place = (usize, u32);
 pub(super) struct Upkeep {
     pub(super) alarms: BTreeSet<Alarm>,
     pub(super) wrong_data: WrongData,
+    /// Why writes to pods keep failing, if they do.
+    pub(super) pod_writes: Option<PodWrites>,
     /// When a policy has stopped rejecting a write.
     pub(super) rejection_ended: Option<jiff::Timestamp>,
     /// Whether the source's members have keys that no other member gets.

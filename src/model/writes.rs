@@ -181,7 +181,11 @@ impl World {
         let site = &self.sites[at];
         let (&ordinal, pod) =
             site.pods.iter().find(|(ordinal, _)| site.pod(**ordinal) == seen.name)?;
-        if pod.version.to_string() != seen.resource_version && !self.lacks("preconditions") {
+        let has_changed = match seen.resource_version.as_str() {
+            "" => pod.uid != seen.uid,
+            version => pod.version.to_string() != version,
+        };
+        if has_changed && !self.lacks("preconditions") {
             return None;
         }
 

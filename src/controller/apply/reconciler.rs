@@ -313,7 +313,7 @@ impl Environment for EtcdReconciler<'_> {
         let is_apply = matches!(write, Write::Apply { .. } | Write::ApplyJob(..));
         answer.map_err(|error| {
             if error.is_conflict() && !is_apply {
-                WriteError::Conflict
+                WriteError::Conflict(error.to_string())
             } else if error.is_final() || error.is_infeasible() {
                 WriteError::Unsupported(error.to_string())
             } else {

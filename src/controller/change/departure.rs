@@ -29,7 +29,7 @@ pub(super) fn propose_removal(
     gives_up: bool,
 ) -> (Proposal, String) {
     let cost = if has_vote(pod) && !gives_up { Cost::Voter } else { Cost::Nothing };
-    let message = format!("{} ({}) is asked to leave the cluster", pod.name, request.member);
+    let message = format!("{} ({}) is being asked to leave the cluster", pod.name, request.member);
     let proposal =
         Proposal::new(Write::RequestRemoval(pod.into(), request), cost, Priority::Departure);
     let preface = "a voter leaves only while all others are healthy: ".to_owned();
@@ -220,7 +220,8 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> P
             Priority::Departure,
         )
     };
-    let message = format!("{} is asked to remove {} ({})", pod.name, request.name, request.member);
+    let message =
+        format!("{} is being asked to remove {} ({})", pod.name, request.name, request.member);
     draft.propose(Mechanism::Departure, proposal, message)
 }
 

@@ -30,12 +30,16 @@ impl Setback {
         }
     }
 
-    fn is_recent(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_recent(&self, now: Timestamp) -> bool {
         now.duration_since(self.since) < FORGOTTEN_AFTER
     }
 
     pub(crate) fn is_about(&self, code: Option<ProblemCode>) -> bool {
         Some(self.problem.code) == code
+    }
+
+    pub(crate) fn error(&self) -> &str {
+        &self.problem.message
     }
 
     pub(crate) fn is_pausing(&self, now: Timestamp) -> bool {

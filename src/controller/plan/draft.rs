@@ -93,13 +93,22 @@ impl Draft {
             if let Some(why) = lasting_failure {
                 note_stall(&mut plan, &proposer, Stall::from_rejection(why));
             }
+            let failure = proposal.write.explain_failure(observed);
             if answer.is_ok() {
                 plan.writes.push(proposal.write);
             }
 
             match proposer {
-                Proposer::Mechanism(mechanism) => note_answer(&mut plan, mechanism, answer),
-                Proposer::Operation(entered) => note_stage(&mut plan, *entered, answer),
+                Proposer::Mechanism(mechanism) => {
+                    let attempt = failure.map_or(Ok(()), |why| Err(Progress::Waits(why)));
+                    note_answer(&mut plan, mechanism, answer.and(attempt));
+                }
+                Proposer::Operation(mut entered) => {
+                    if let Some(why) = failure {
+                        entered.say(&format!("waits: {why}"));
+                    }
+                    note_stage(&mut plan, *entered, answer);
+                }
             }
         }
 

@@ -2,6 +2,7 @@
 //! cluster.
 
 mod draft;
+mod failure;
 mod gate;
 mod progress;
 mod proposal;

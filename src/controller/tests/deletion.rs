@@ -652,3 +652,28 @@ fn clusters_outlive_crd_until_deletion_is_confirmed() {
         assert_ne!(world.decide().writes, []);
     }
 }
+
+#[test]
+fn deletion_that_fails_is_not_shown_as_under_way() {
+    let mut world = at_rest(&three());
+    world.etcd.is_terminating = true;
+    world.failures = vec![Problem::new(ProblemCode::Delete(Kind::StatefulSet), "denied")];
+    world.assert_message_has("Stalled", "its objects can't be deleted: denied");
+
+    world.objects.clear();
+    world.pods.clear();
+    world.failures = vec![Problem::new(ProblemCode::Finalizer, "denied")];
+    world.assert_message_has("Stalled", "its finalizer can't be removed: denied");
+}
+
+#[test]
+fn pods_that_cannot_be_created_are_given_up() {
+    let mut world = joined();
+    allow_quorum_loss(&mut world);
+    world.pods.clear();
+    world.objects.retain(|object| object.kind != Kind::StatefulSet);
+    assert_eq!(world.condition("Left").reason, "LeaveInProgress");
+
+    world.failures = vec![Problem::new(ProblemCode::Sync(Kind::StatefulSet), "denied")];
+    assert_eq!(world.condition("Left").reason, "GivingUp");
+}

@@ -56,7 +56,7 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
     let who: Vec<String> = staying_members(observed).collect();
     let message = format!(
         "{} can't leave the cluster now, and stay in its list as dead members if that lasts for \
-         {GIVE_UP_SECONDS} s: see the condition AllMembersReady",
+         {GIVE_UP_SECONDS} s: see the condition AllMembersReady, and status.lastErrors",
         who.join(", ")
     );
 

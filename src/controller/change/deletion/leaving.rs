@@ -72,12 +72,8 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
         let write = Write::RequestEviction((*remover).into(), request);
         let mut proposal = Proposal::new(write, Cost::Voter, Priority::Departure);
         proposal.excused = broken.map(|pod| observed.etcd.member(pod.ordinal)).collect();
-        if plan.pass(observed, proposal).is_ok() {
-            return Some(DeletionPlan::RequestRemoval(format!(
-                "{} is asked to remove {name}",
-                remover.name
-            )));
-        }
+        let message = format!("{} is being asked to remove {name}", remover.name);
+        return send_request(observed, plan, proposal, message).ok();
     }
 
     None
@@ -150,11 +146,30 @@ fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> De
     // If the other members may be given up, a member leaves as soon as its agent finds that the
     // remaining voters keep the quorum.
     let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
-    if let Err(wait) = plan.pass(observed, proposal) {
+    send_request(observed, plan, proposal, message).unwrap_or_else(|wait| {
         let unready = staying.iter().copied().find(|pod| !pod.is_ready);
-        return wait_with_advice(observed, wait, unready);
+        wait_with_advice(observed, wait, unready)
+    })
+}
+
+/// Passes the request for a removal through the gate. A request that has failed is a wait, and is
+/// repeated for any version of the pod: every member of a deleted Etcd is to leave, whatever its
+/// agent has reported since, and the agent itself checks the quorum.
+fn send_request(
+    observed: &Observed,
+    plan: &mut Plan,
+    mut proposal: Proposal,
+    message: String,
+) -> Result<DeletionPlan, Progress> {
+    let Some(failure) = proposal.write.explain_failure(observed) else {
+        return plan.pass(observed, proposal).map(|()| DeletionPlan::RequestRemoval(message));
+    };
+
+    if let Write::RequestRemoval(pod, _) | Write::RequestEviction(pod, _) = &mut proposal.write {
+        pod.resource_version.clear();
     }
-    DeletionPlan::RequestRemoval(message)
+    plan.pass(observed, proposal)?;
+    Ok(DeletionPlan::Waits(Stall::from_rejection(failure).into()))
 }
 
 fn wait_with_advice(observed: &Observed, wait: Progress, pod: Option<&Pod>) -> DeletionPlan {

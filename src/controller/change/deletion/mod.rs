@@ -82,11 +82,15 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         }
         DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, working(&what), Vec::new()),
         DeletionPlan::DeleteObjects(writes) => {
-            let message = "no member has to leave a cluster any more";
-            (DeletionStage::ObjectsGo, working(message), writes)
+            let progress = explain_failure(observed, "its objects can't be deleted: ", &writes)
+                .unwrap_or_else(|| working("no member has to leave a cluster any more"));
+            (DeletionStage::ObjectsGo, progress, writes)
         }
         DeletionPlan::RemoveFinalizer => {
-            (DeletionStage::NothingIsLeft, working("nothing is left"), vec![Write::RemoveFinalizer])
+            let writes = vec![Write::RemoveFinalizer];
+            let progress = explain_failure(observed, "its finalizer can't be removed: ", &writes)
+                .unwrap_or_else(|| working("nothing is left"));
+            (DeletionStage::NothingIsLeft, progress, writes)
         }
     };
 
@@ -106,6 +110,12 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         return Stall::from_lost_nodes(observed, &lost).into();
     }
     progress
+}
+
+/// Returns a stall if the last attempt of one of these writes has failed.
+fn explain_failure(observed: &Observed, preface: &str, writes: &[Write]) -> Option<Progress> {
+    let error = writes.iter().find_map(|write| observed.failure(write.code()?))?;
+    Some(Stall::from_rejection(error).after(preface).into())
 }
 
 /// Adds why a corrected spec doesn't reach the pods.
@@ -188,7 +198,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
             let give_up = give_up_if(observed, "this lasts, and the cluster is no longer needed");
             DeletionPlan::Waits(into_stall(observed, wait).or(give_up).into())
         }
-        Some(DeletionPlan::StopJoins(writes))
+        Some(DeletionPlan::StopJoins(writes) | DeletionPlan::RepairPods(writes))
             if may_be_given_up(observed) && !observed.failures.is_empty() =>
         {
             give_up_after_a_while(observed, writes)
