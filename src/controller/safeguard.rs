@@ -23,6 +23,10 @@ pub(crate) enum Safeguard {
     AwaitReturn,
     /// `True` and `Ready` need evidence from a member that works now.
     PresentEvidence,
+    /// A write that meets a conflict at every attempt counts as failed.
+    CountConflicts,
+    /// A request that keeps failing isn't shown as made, and a deletion's deadline runs meanwhile.
+    AdmitFailure,
     /// No downgrade begins without a snapshot.
     DowngradeSnapshot,
     /// A second member gets other TLS settings only after peer handshakes with the first member.
@@ -57,6 +61,10 @@ pub(crate) enum Safeguard {
     SkipUnresponsive,
     /// Health and evictions depend on the links between members.
     CountLinks,
+    /// The member that the agents have outvoted is named, and advised to be replaced.
+    NameOutvoted,
+    /// Members restart with the corruption check once their cluster is no longer shared.
+    EnableHashCheck,
     /// The budget counts the voters that the cluster lists, and not those of the join.
     CountListedVoters,
     /// A version of etcd must fit all voters of the cluster, whoever runs them.

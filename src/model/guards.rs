@@ -15,6 +15,7 @@ use strum::IntoEnumIterator;
 use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, REPLACE, RESTORE};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
+use super::failing_writes::{PodWrites, delete_namespace};
 use super::former_source::drain_next_to_the_last_source;
 use super::incidents::{Act, Incident};
 use super::mistaken_moves::{take_back_join, upgrade_during_move};
@@ -27,6 +28,7 @@ use super::searches::{
 };
 use super::surroundings::{Past, Surrounded, hibernate_former_source, hibernate_without_reports};
 use super::world::{Scenario, Wish};
+use super::wrong_data::{check_after_move, replace_outvoted};
 use crate::controller::Kind;
 use crate::controller::kind::Resource;
 use crate::controller::safeguard::Safeguard;
@@ -159,6 +161,14 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     "says condition BackupReady True",
                 );
             }
+            Safeguard::CountConflicts => {
+                let found = delete_namespace(1, PodWrites::Outdated, guard.into());
+                assert!(found.contains("the namespace stays"), "{found}");
+            }
+            Safeguard::AdmitFailure => {
+                let found = delete_namespace(1, PodWrites::Rejected, guard.into());
+                assert!(found.contains("the namespace stays"), "{found}");
+            }
             Safeguard::DowngradeSnapshot => {
                 find(
                     single,
@@ -205,6 +215,14 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     Change::Drain,
                     "can't reach each other",
                 );
+            }
+            Safeguard::NameOutvoted => {
+                let found = replace_outvoted(Nothing, guard.into());
+                assert!(found.contains("wrong data isn't named"), "{found}");
+            }
+            Safeguard::EnableHashCheck => {
+                let found = check_after_move(guard.into());
+                assert!(found.contains("the corruption check stays off"), "{found}");
             }
             Safeguard::CountListedVoters => {
                 let found = drain_next_to_the_last_source(guard.into());
