@@ -6,10 +6,10 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep};
 
+use super::note::{Note, OWN};
 use super::object::{Full, Object};
 use super::store::{Store, StoreError};
 use super::timeline::Timeline;
-use crate::backup::note::{Note, OWN};
 use crate::base::util::time::next_second;
 
 /// Time between two listings of the store.

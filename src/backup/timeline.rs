@@ -53,11 +53,11 @@ impl Timeline {
             }
         }
 
-        let noted = notes.iter().find_map(|note| match note {
+        let later = notes.iter().find_map(|note| match note {
             Note::TimelineOf(cluster) => TimelineId::for_directory(*cluster, directory),
             _ => None,
         });
-        let id = noted.unwrap_or(TimelineId { cluster: directory, number: 1 });
+        let id = later.unwrap_or(TimelineId { cluster: directory, number: 1 });
 
         // A clock can go back. But only a timeline with members is proved to be one history.
         if notes.iter().any(|note| matches!(note, Note::Member(_))) {

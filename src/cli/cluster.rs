@@ -216,7 +216,8 @@ pub(super) struct AllowanceArgs {
     )]
     namespaces: Vec<String>,
     /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no
-    /// other namespace uses), namespace (containers with its name), or none
+    /// other namespace uses), namespace (only a `container` named after the namespace), or
+    /// none
     #[arg(
         long,
         env = "ETCD_WARDEN_LOCAL_STORES",

@@ -18,8 +18,7 @@ use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
 use crate::base::text::{escaped, in_shell};
-use crate::base::util::moment::Moment;
-use crate::base::util::moment::Target;
+use crate::base::util::moment::{Moment, Target};
 use crate::cli::Failure;
 
 /// The file that `-` stands for.

@@ -29,8 +29,7 @@ use crate::backup::timeline::Timeline;
 use crate::backup::tools::Tools;
 use crate::backup::verified::Verified;
 use crate::base::text::counted;
-use crate::base::util::moment::Moment;
-use crate::base::util::moment::Target;
+use crate::base::util::moment::{Moment, Target};
 use crate::cli::Failure;
 
 /// The flags of `backup verify`.

@@ -9,8 +9,8 @@ use super::succession::{STOPS, request, with_member};
 use crate::admin::remote::Named;
 use crate::backup::plan::choose_fulls;
 use crate::backup::prepared::{Prepared, Source};
-use crate::base::util::moment::Moment;
-use crate::base::util::moment::Target as Wanted;
+use crate::backup::timeline::Timeline;
+use crate::base::util::moment::{Moment, Target as Wanted};
 use crate::cli::backup::{MomentArgs, describe_plan};
 use crate::cli::{Failure, usage};
 use crate::controller::Etcd;
@@ -53,7 +53,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     let restore = args.request(&pinned.unwrap_or_else(|| moment.to_string()));
     check_rivals(&named, &restore).await?;
 
-    let until = timeline.and_then(|timeline| timeline.newest());
+    let until = timeline.and_then(Timeline::newest);
     let newest = until.map_or_default(|until| format!(" (the newest backup is of {until:.0})"));
     let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails \
                   and changes nothing.\n";

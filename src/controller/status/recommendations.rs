@@ -475,7 +475,7 @@ fn compaction_off(facts: AdviceInputs<'_>) -> Option<Advice> {
     let compaction = json!({"autoCompactionMode": "periodic", "autoCompactionRetention": "24h"});
     Some(Advice {
         action: "turn compaction on, unless a client compacts, or needs every revision".to_owned(),
-        evidence: "it is off since the move, so the database grows with each write".to_owned(),
+        evidence: "it is off since the migration, so the database grows with each write".to_owned(),
         command: facts.patch(&json!({"sharedConfig": compaction})),
     })
 }

@@ -88,7 +88,7 @@ fn no_origin_is_named_without_evidence() {
     of_another_cluster.record("a");
     report_origin(&mut of_another_cluster, backup());
 
-    for world in [restored, at_rest(&three()), of_another_cluster] {
+    for world in [&restored, &at_rest(&three()), &of_another_cluster] {
         assert_eq!(world.decide().status.data_origin, None);
     }
 }

@@ -114,12 +114,12 @@ fn store_that_can_not_be_listed_is_named_with_the_cause() {
     forbidden.refused_store = Some("the administrator has forbidden".to_owned());
     forbidden.make();
 
-    for (mut world, cause) in [
-        (listed(&[], &StoreListing::Failed("no such bucket".to_owned())), "no such bucket"),
-        (new_etcd("Swift", &[]), "its provider Swift"),
-        (forbidden, "the administrator has forbidden"),
+    for (world, cause) in [
+        (&mut listed(&[], &StoreListing::Failed("no such bucket".to_owned())), "no such bucket"),
+        (&mut new_etcd("Swift", &[]), "its provider Swift"),
+        (&mut forbidden, "the administrator has forbidden"),
     ] {
-        assert_eq!(start(&mut world), None, "{cause}");
+        assert_eq!(start(world), None, "{cause}");
         world.assert_message_has("Stalled", cause);
     }
 }

@@ -155,8 +155,8 @@ impl WayOut {
     pub(crate) fn spare_source(observed: &Derived) -> Self {
         if observed.has_members {
             return Self::repair(Cause::Manual("migrate.md#cancel-a-migration")).saying(
-                "It may be the source's, so keep it until the source has left. If the move waits \
-                 for it, cancel the move, and create the Etcd under another name",
+                "It may be the source's, so keep it until the source has left. If the migration \
+                 waits for it, cancel the migration, and create the Etcd under another name",
             );
         }
         Self::edit(&observed.etcd, Edit::Rename)

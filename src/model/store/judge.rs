@@ -57,7 +57,9 @@ impl Judge {
     pub(super) fn record_replacement(&mut self, new: Who, former: Who, standing: Standing) {
         let mut in_place = self.successions.remove(&former).unwrap_or_default().in_place;
         if standing == Standing::Dispensable {
-            in_place.iter_mut().for_each(|(_, earlier)| *earlier = standing);
+            for (_, earlier) in &mut in_place {
+                *earlier = standing;
+            }
         }
         in_place.push((former, standing));
         self.successions.entry(new).or_default().in_place = in_place;

@@ -130,7 +130,7 @@ impl Process {
                 break;
             }
 
-            after_wal.get_or_insert(End {
+            after_wal.get_or_insert_with(|| End {
                 index: *last,
                 until: bucket.read(name).named_time,
                 ..end

@@ -145,12 +145,11 @@ impl<'k> Cluster<'k> {
         };
 
         for (key, object) in objects(states.from).chain(objects(states.live)) {
-            match &object.uid {
-                Some(uid) => _ = cluster.by_uid.insert(scoped(object, uid), key),
-                None => {
-                    let namesakes = cluster.opaque.entry(scoped(object, &object.name));
-                    namesakes.or_default().push((key, object));
-                }
+            if let Some(uid) = &object.uid {
+                cluster.by_uid.insert(scoped(object, uid), key);
+            } else {
+                let same_name = cluster.opaque.entry(scoped(object, &object.name));
+                same_name.or_default().push((key, object));
             }
             if let Details::Binding { resources } = &object.details {
                 let bound = resources.iter().map(|resource| (scoped(object, resource), key));
