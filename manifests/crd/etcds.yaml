@@ -2339,6 +2339,42 @@ spec:
                 description: Number of members with the present settings.
                 format: int32
                 type: integer
+              dataOrigin:
+                description: >-
+                  Which data the cluster has begun with. Absent if that is unknown, as for a
+                  cluster that was already in the volumes.
+                properties:
+                  clusterID:
+                    description: Id of the cluster that has begun with this data.
+                    type: string
+                  fromClusterID:
+                    description: Id of the cluster that the data comes from. Backups of etcd-druid name none.
+                    type: string
+                  message:
+                    description: The origin as a sentence, for people.
+                    type: string
+                  revision:
+                    description: The revision that the data had in that cluster.
+                    format: int64
+                    type: integer
+                  since:
+                    description: When the cluster was started, joined or restored.
+                    format: date-time
+                    type: string
+                  time:
+                    description: "The time of the backup's state. After a recovery or a revert: when that cluster was replaced, and its last write may be older."
+                    format: date-time
+                    type: string
+                  timeline:
+                    description: The timeline of the backup.
+                    format: int64
+                    type: integer
+                  type:
+                    description: >-
+                      Empty, Joined, Restored (from a backup), Recovered (from a member's volume) or
+                      Reverted.
+                    type: string
+                type: object
               etcd:
                 description: The StatefulSet with the members.
                 properties:
@@ -2378,7 +2414,7 @@ spec:
                   type: object
                 type: array
               health:
-                description: "How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it has no quorum, or rejects writes), Provisioning, Halted (hibernated) or Unknown."
+                description: "How the cluster is: Ready, Critical (it has a quorum, but lacks a member, or has authentication that the spec lacks), NotReady (it has no quorum, or rejects writes), Provisioning, Halted (hibernated) or Unknown."
                 type: string
               join:
                 description: Progress of the join, such as 2/3 joined.
