@@ -16,6 +16,7 @@
 //! | `change` | the mechanisms that change a cluster |
 //! | `status` | conditions, phase and events |
 //! | `decide` | inputs in; status, writes and events out |
+//! | `conflicts` | when a write that keeps conflicting counts as failed |
 //! | `reconcile` | when inputs are read again, pods are tried, and writes are sent |
 //! | `apply` | watches, and requests to the API server |
 

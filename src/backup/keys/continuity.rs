@@ -3,8 +3,7 @@
 
 use super::live::Running;
 use super::state::{Keys, KeysError, State, Version};
-use super::trail::Trail;
-use super::undo::Moments;
+use super::trail::{Moments, Trail};
 use crate::base::member::ClusterId;
 use crate::base::text::printable;
 use crate::etcd_client::Kind;

@@ -11,6 +11,14 @@ use crate::backup::data_dir::database::{Change, Pair};
 use crate::backup::data_dir::salvage::Loss;
 use crate::backup::data_dir::snapshot::Changes;
 
+/// The keys before and after a mistake, and what became of them in between.
+pub(crate) struct Moments {
+    pub(crate) from: State,
+    /// `None` stands for the running cluster.
+    pub(crate) to: Option<State>,
+    pub(crate) trail: Trail,
+}
+
 /// What became of the keys of a moment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Trail {

@@ -7,15 +7,7 @@ use super::filter::Filter;
 use super::live::{Progress, Running, WATCHED_REVISIONS_MAX};
 use super::plan::{Options, RestoredValues, States, TooLate, UndoPlan, choose_values, plan};
 use super::state::{Keys, KeysError, Reader, State};
-use super::trail::Trail;
-
-/// The keys before and after a mistake, and what became of them in between.
-pub(crate) struct Moments {
-    pub(crate) from: State,
-    /// `None` stands for the running cluster.
-    pub(crate) to: Option<State>,
-    pub(crate) trail: Trail,
-}
+use super::trail::{Moments, Trail};
 
 /// An undo in a running cluster.
 pub(crate) struct Undo<'a> {

@@ -4,12 +4,9 @@ use std::collections::BTreeSet;
 
 use super::derived::Derived;
 use super::membership::listed;
-use super::pod::Pod;
+use super::pod::{HAS_OTHER_DATA, Pod};
 use crate::base::member::{Listed, MemberId};
 use crate::controller::safeguard::Safeguard;
-
-/// What an outvoted member's name is followed by.
-pub(super) const HAS_OTHER_DATA: &str = "has other data than most voters";
 
 impl Pod {
     /// Whether the agent keeps clients away from its member, because it has wrong data.

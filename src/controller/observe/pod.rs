@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 
 use super::node::Placement;
-use super::outvoted::HAS_OTHER_DATA;
 use crate::base::member::stamp::Stamp;
 use crate::base::member::{
     BackupReport, BootstrapPermit, MemberId, Report, Role, SecurityReport, TaskResult, Usage,
@@ -17,6 +16,9 @@ use crate::base::member::{
 use crate::controller::observe::claim::Claim;
 use crate::controller::safeguard::Safeguard;
 use crate::controller::typed::Whole;
+
+/// What an outvoted member's name is followed by.
+pub(super) const HAS_OTHER_DATA: &str = "has other data than most voters";
 
 /// Label with the revision of a StatefulSet that a pod is of.
 pub(crate) const REVISION: &str = "controller-revision-hash";

@@ -4,7 +4,7 @@
 //! restore. So the status keeps an origin for as long as its cluster is the Etcd's. Without
 //! evidence, it names none.
 
-use super::{EtcdEvent, time};
+use super::time;
 use crate::base::member::ClusterId;
 use crate::base::member::restored_data::{RestoredData, RestoredFrom};
 use crate::base::text::escaped;
@@ -26,16 +26,6 @@ pub(super) fn find(observed: &Observed, status: &OwnedStatus) -> Option<DataOrig
         .or_else(|| find_restored(observed, status, cluster))
         .or_else(|| find_joined(status, cluster))
         .or_else(|| find_empty(observed, cluster))
-}
-
-/// Returns the event about an origin that is new in the status.
-pub(super) fn announce(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEvent> {
-    if after.data_origin == before.data_origin {
-        return None;
-    }
-
-    let DataOrigin { cluster_id, message, .. } = after.data_origin.as_ref()?;
-    Some(EtcdEvent::new("DataOrigin", "Record", format!("cluster {cluster_id}: {message}")))
 }
 
 /// Returns the recorded cluster, or else the one in which the voters are.

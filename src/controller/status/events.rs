@@ -73,7 +73,7 @@ pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> V
     }
 
     all.extend(bootstrap_started(before, after));
-    all.extend(super::data_origin::announce(before, after));
+    all.extend(origin_changed(before, after));
     for error in after.last_errors.iter().filter(|error| !before.last_errors.contains(error)) {
         all.push(EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
     }
@@ -85,6 +85,20 @@ pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> V
     all.extend(growth_requested(observed, plan));
     all.extend(quorum_given_up(observed, plan));
     all.into_iter().map(EtcdEvent::cut).collect()
+}
+
+/// Returns the event about an origin that is new in the status.
+fn origin_changed(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEvent> {
+    if after.data_origin == before.data_origin {
+        return None;
+    }
+
+    let origin = after.data_origin.as_ref()?;
+    Some(EtcdEvent::new(
+        "DataOrigin",
+        "Record",
+        format!("cluster {}: {}", origin.cluster_id, origin.message),
+    ))
 }
 
 fn bootstrap_started(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEvent> {

@@ -12,7 +12,7 @@ use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::keys::continuity;
 use crate::backup::keys::filter::{ChangedKey, Filter};
 use crate::backup::keys::state::{Reader, Values};
-use crate::backup::keys::undo::Moments;
+use crate::backup::keys::trail::Moments;
 use crate::base::text::printable;
 use crate::base::util::moment::{Moment, Target};
 use crate::cli::backup::damage::{SalvageArgs, WalArgs, conclude, describe_suspect, verify};
