@@ -1,4 +1,4 @@
-//! What a data directory proves about its data, besides its WAL: which directory it is, and which
+//! What a data directory proves about its data, apart from its WAL: which directory it is, and which
 //! restore has made it.
 
 use std::fs::{self, File};

@@ -116,8 +116,8 @@ impl Retention {
     }
 
     /// Returns the names of all objects in a store that the backup of the timeline `current`
-    /// deletes. Of other timelines, only replaced ones expire, and only while nobody has to choose
-    /// between heads.
+    /// deletes. Of other timelines, only replaced ones expire, and only while the store has
+    /// a single head.
     pub(crate) fn expired_names(
         &self,
         catalog: &Catalog,

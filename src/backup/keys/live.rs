@@ -17,7 +17,7 @@ use crate::etcd_client::{Endpoint, Fault, Kind};
 /// each thousand that it sends, and blocks writes meanwhile.
 pub(super) const WATCHED_REVISIONS_MAX: i64 = 10_000;
 
-/// Is told how much of a stage is done, and the total.
+/// Receives how much of a stage is done, and the total.
 pub(crate) type Progress<'a> = &'a dyn Fn(Stage, u64, u64);
 
 /// What progress counts.

@@ -11,7 +11,7 @@ use super::world::World;
 use crate::long::by_depth;
 use crate::model::searches::{search, seeds};
 
-/// What the runs must reach, besides each kind of step, of first data and of site.
+/// What the runs must reach, in addition to each kind of step, of first data and of site.
 const OUTCOMES: [&str; 11] = [
     "restored",
     "refused",
