@@ -2,7 +2,8 @@
 //! inferred from a clock or from an equal id.
 //!
 //! A note replaces a timeline only as far as the timeline went then. A timeline that nothing
-//! replaces, or that has grown since, is a *head*. A restore uses the only head, and otherwise asks.
+//! replaces, or that has grown since, is a *head*. A restore uses the only head, and otherwise
+//! asks.
 
 use jiff::{SignedDuration, Timestamp};
 

@@ -1,5 +1,5 @@
-//! What a data directory proves about its data, apart from its WAL: which directory it is, and which
-//! restore has made it.
+//! What a data directory proves about its data, apart from its WAL: which directory it is, and
+//! which restore has made it.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

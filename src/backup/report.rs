@@ -33,7 +33,8 @@ pub(crate) struct OwnPod {
     pub uid: String,
 }
 
-/// Reports every change that matters, for ever. A failed report is only logged: a backup continues without its report.
+/// Reports every change that matters, for ever. A failed report is only logged: a backup continues
+/// without its report.
 pub(crate) async fn report_changes(pod: OwnPod, mut states: watch::Receiver<State>) {
     // A fault that is there from the start comes from the previous process.
     let mut lasts_at = states.borrow().fault.as_ref().map(|_| Instant::now());

@@ -29,7 +29,8 @@ pub(crate) struct Newcomer {
 }
 
 impl Newcomer {
-    /// Decides by the heads of a new listing. A running backup is silent for less than `silence_max`.
+    /// Decides by the heads of a new listing. A running backup is silent for less than
+    /// `silence_max`.
     pub(crate) fn admit(
         &mut self,
         heads: &[&Timeline],

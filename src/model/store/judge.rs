@@ -128,8 +128,8 @@ impl Judge {
         owed.map(|backup| (backup.who, backup.directory, &backup.data))
     }
 
-    /// Judges data that was restored although no person has chosen it. `is_described` is false for a
-    /// snapshot of a deleted directory.
+    /// Judges data that was restored although no person has chosen it. `is_described` is false for
+    /// a snapshot of a deleted directory.
     pub(super) fn check_data(&self, data: &Data, is_described: bool) -> Result<(), String> {
         if let Some((who, ..)) = self.owed().find(|(.., owed)| *owed != data) {
             return Err(format!("wrong data: a restore returns other data than {who}'s"));

@@ -297,7 +297,8 @@ impl World {
 
         let highest = self.record.steps.iter().map(|step| step.state.revision).max().unwrap();
         self.cluster.recover_in_place(Path::new(&data));
-        // Only a backup process that has seen the swap knows that the writes until then are given up.
+        // Only a backup process that has seen the swap knows that the writes until then are given
+        // up.
         self.has_forked = true;
         self.backups.truncate(1);
         self.record.branch(since);
