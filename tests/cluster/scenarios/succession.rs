@@ -135,7 +135,7 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     let notice = format!("restore with --cluster {cluster}");
     main.until_within(3 * SOON, "BackupReady", "False", &notice);
     main.until_within(3 * SOON, "AllMembersUpdated", "True", "");
-    assert!(run(&["restore", "main", "--yes"]).rejected().contains("which may have begun empty"));
+    assert!(run(&["restore", "main", "--yes"]).rejected().contains("competing timelines"));
     run(&["restore", "main", "--yes", "--cluster", &cluster]).ok();
     assert_eq!(main.get(1, "color"), "green");
     main.until("BackupReady", "True", "every second from ");
