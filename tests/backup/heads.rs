@@ -106,6 +106,7 @@ fn empty_start_with_the_same_id_replaces_nothing() {
     until("the empty cluster is backed up", || count_timelines(&cluster, &text) == 2);
     assert_asks(&cluster, &text, &[(&owner, 1), (&owner, 2)]);
     until("the backup warns", || backup.log().contains("backup keep"));
+    assert!(!backup.log().contains("has a recent upload"), "it has waited for itself");
     backup.stop();
 
     let said = succeed(&cluster, &["keep", &text, "--cluster", &owner, "--timeline=1"]);

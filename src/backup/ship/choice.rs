@@ -110,7 +110,11 @@ impl Uploader {
         }
 
         let mut heads = catalog.heads(None);
+        // Only this process can extend a timeline whose single member it has backed up.
+        let previous = self.previous.map(|previous| previous.timeline);
+        heads.retain(|head| Some(head.id) != previous || head.members().count() > 1);
         heads.retain(|head| !head.is_imported());
+
         // A successor inherits its parent's place, whichever other heads there are.
         let parent = self.find_parent(catalog, Timestamp::UNIX_EPOCH);
         match heads.iter().find(|head| parent.is_some_and(|it| it.replacement.applies_to(head))) {

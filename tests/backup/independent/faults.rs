@@ -355,10 +355,9 @@ impl World {
         }
 
         copy.recover_in_place(&data);
-        copy.until_writable();
-        self.copies.push(crate::heads::id(&copy));
         self.has_forked = true;
         Client::new(copy.client(0)).insist("/v3/kv/put", &json!({"key": STANDARD.encode("copy")}));
+        self.copies.push(crate::heads::id(&copy));
         self.copy = Some((self.back_up(&copy, 0, &mut Dice(0)), copy));
         self.tally.count("copy: runs with the same prefix");
         self.write_for(30);

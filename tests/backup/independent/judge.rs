@@ -317,7 +317,9 @@ impl World {
         let is_never_uploaded = match *wanted {
             Wanted::Index(place, _) | Wanted::Revision(place) => {
                 let first = steps.iter().find(|step| step.branch == steps[place].branch).unwrap();
-                first.branch > 0 && offered.iter().all(|(_, until)| *until < first.acknowledged)
+                // A snapshot's time is rounded up to the next second.
+                let began = first.acknowledged + SECOND;
+                first.branch > 0 && offered.iter().all(|(_, until)| *until < began)
             }
             Wanted::Latest | Wanted::Time(_) => false,
         };
