@@ -192,8 +192,9 @@ fn timelines_of_0_8_0_are_recovered_and_continued() {
         let run =
             |cluster: &Cluster, arguments: &[&str]| succeed(cluster, &[arguments, &flags].concat());
 
-        let list = [&["list", &store, "--output=json"], &flags[..]].concat();
-        let listed: Value = serde_json::from_slice(&program::run(&cluster, &list).stdout).unwrap();
+        let arguments = [&["list", &store, "--output=json"], &flags[..]].concat();
+        let listed: Value =
+            serde_json::from_slice(&program::run(&cluster, &arguments).stdout).unwrap();
         let heads: Vec<_> =
             listed["timelines"].as_array().unwrap().iter().map(|it| &it["head"]).collect();
         assert_eq!(heads, [false, false, true, true], "{listed}");

@@ -196,10 +196,11 @@ fn undo_as_root_finds_what_a_damaged_file_has_lost() {
     put(&mut client, b"/lost", b"outdated");
     put(&mut client, b"/gone", b"on purpose");
     delete(&mut client, b"/gone", b"");
-    let fill = |client: &mut Client| (0..40).for_each(|it| _ = put(client, &[b'f', it], &[1; 300]));
-    fill(&mut client);
+    let write_padding =
+        |client: &mut Client| (0..40).for_each(|it| _ = put(client, &[b'f', it], &[1; 300]));
+    write_padding(&mut client);
     put(&mut client, b"/lost", b"in the damaged leaf");
-    fill(&mut client);
+    write_padding(&mut client);
 
     let path = save(&cluster, "s.db");
     let mut file = fs::read(&path).unwrap();
