@@ -39,6 +39,22 @@ func (e *excuses) request(verb string, kept int) {
 	e.requests[verb] = kept
 }
 
+func (e *excuses) isRequested(verb string) bool {
+	e.lock.Lock()
+	defer e.lock.Unlock()
+	_, isRequested := e.requests[verb]
+	return isRequested
+}
+
+// take ends a request that the status doesn't list as an operation.
+func (e *excuses) take(verb string) (kept int, wasRequested bool) {
+	e.lock.Lock()
+	defer e.lock.Unlock()
+	kept, wasRequested = e.requests[verb]
+	delete(e.requests, verb)
+	return kept, wasRequested
+}
+
 // apply tells the ledger of each requested cluster that has come to exist, and returns the new ones.
 func (e *excuses) apply(etcd object, l *ledger) (successors []uint64) {
 	e.lock.Lock()
@@ -125,6 +141,10 @@ func (t *trial) checkOneCluster() {
 	}
 	id, isFound := t.ledger.unrequestedCluster()
 	if !isFound || !slices.Contains(answered, id) {
+		return
+	}
+	if kept, wasRequested := t.excuses.take(restoreAnnotation); wasRequested && t.ledger.replaceCluster(id, kept) {
+		t.note("cluster %x is restored, and must have the writes up to number %d", id, kept)
 		return
 	}
 	if t.isDestroyed.Load() && t.hasLostRecord.Load() && t.ledger.replaceCluster(id, 0) {

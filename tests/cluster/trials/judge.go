@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,6 +27,9 @@ const (
 	namespaceDeletes   = "namespace-deletes"
 	restoreClean       = "restore-clean"
 	bystanderUntouched = "bystander-untouched"
+	oneReplacement     = "one-replacement"
+	revertNoticed      = "revert-noticed"
+	noneOutvoted       = "none-outvoted"
 	harness            = "harness"
 
 	evictionKeepsQuorum = "eviction-keeps-quorum"
@@ -122,6 +126,15 @@ func (t *trial) checkServed(checkName, server string, served *clientv3.GetRespon
 	lost := slices.DeleteFunc(t.ledger.missing(keys), func(number int) bool { return number > upTo })
 	if len(lost) > 0 {
 		t.fail(checkName, "%s lacks %d acknowledged writes, from number %d to %d", server, len(lost), lost[0], lost[len(lost)-1])
+	}
+}
+
+// checkNoneOutvoted fails if a member is said to have wrong data, since no action changes a member's keys.
+func (t *trial) checkNoneOutvoted() {
+	for _, etcd := range etcds.all(t.namespace) {
+		if strings.Contains(etcd.part("status").String(), "other data than most voters") {
+			t.fail(noneOutvoted, "%s", t.describe())
+		}
 	}
 }
 

@@ -34,6 +34,12 @@ var (
 	recreation = action{"apply-first-manifest", requests, 0, (*trial).applyFirstManifest}
 )
 
+// It also decides whether a cluster with a backup begins with one of these.
+var (
+	secondRestore      = action{"restore-twice", requests, 0, (*trial).restoreTwice}
+	revertedAnnotation = action{"revert-annotation", requests, 0, (*trial).revertAnnotation}
+)
+
 var actions = []action{
 	{"tamper", mishaps, 16, (*trial).tamper},
 	{"freeze", mishaps, 3, (*trial).freeze},
@@ -65,6 +71,8 @@ var actions = []action{
 	{"end-migration", requests, 2, (*trial).endMigration},
 	upgrade,
 	recreation,
+	secondRestore,
+	revertedAnnotation,
 	{"restore-namespace", requests, 3, (*trial).restoreNamespace},
 	{"copy-namespace", requests, 1, (*trial).copyNamespace},
 
@@ -123,8 +131,19 @@ func newPlan(seed int, names []string) plan {
 	}
 	if p.shape.sourceMembers > 0 {
 		p.varyMove(names)
+	} else if p.shape.isBackedUp && !losesNode {
+		p.addRestores(names)
 	}
 	return p
+}
+
+// addRestores begins a third of the plans with a second restore, and a third with a reverted annotation.
+func (p *plan) addRestores(names []string) {
+	for remainder, a := range []action{secondRestore, revertedAnnotation} {
+		if p.seed%3 == remainder && len(names) == 0 || slices.Contains(names, a.name) {
+			p.steps = slices.Insert(p.steps, 0, step{candidates: []action{a}, pause: time.Second})
+		}
+	}
 }
 
 // varyMove gives a quarter of the moves without TLS a source that is no Etcd, a fifth an upgrade, and a fifth the first manifest.

@@ -97,6 +97,7 @@ func (t *trial) observe() {
 	for ; !t.hasEnded.Load(); time.Sleep(time.Second / 2) {
 		t.checkOneCluster()
 		t.checkVolumes()
+		t.checkNoneOutvoted()
 		if state := t.describe(); state != logged {
 			t.trace("%s: %s", t.namespace, state)
 			logged = state
