@@ -234,6 +234,14 @@ impl Pair {
             {
                 false
             }
+            // The recovery follows the loss of most volumes, which a rescue has to report.
+            Some(kind)
+                if kind == "rescueVolumes"
+                    && has(&[RECOVER])
+                    && task["status"].to_string().contains("[DataLost]") =>
+            {
+                false
+            }
             _ => must_succeed && self.changes != [DISCARD; 2],
         };
         let requested = sites()
