@@ -29,6 +29,7 @@ mod traces;
 mod volume;
 mod wait;
 mod warden;
+mod webhook;
 mod writer;
 
 pub(crate) use crate::support::long::is_long;
@@ -52,4 +53,5 @@ pub use traces::Traces;
 pub use volume::Volume;
 pub use wait::eventually;
 pub use warden::{Warden, fixture, mislabelled};
+pub use webhook::Webhook;
 pub use writer::Writer;

@@ -80,10 +80,16 @@ impl<'a> Namespace<'a> {
 
     /// Kills a container of a pod, as a crash would. The kubelet starts it again.
     pub fn kill(&self, pod: &str, container: &str) -> Output {
+        self.signal(pod, container, "SIGKILL")
+    }
+
+    /// Sends a signal from outside a container: a process inside can't stop the container's first
+    /// process.
+    pub fn signal(&self, pod: &str, container: &str, signal: &str) -> Output {
         let path = format!("{{.status.containerStatuses[?(@.name==\"{container}\")].containerID}}");
         let id = self.kubectl(&["get", "pod", pod, &format!("--output=jsonpath={path}")]).stdout;
         let id = id.trim_start_matches("containerd://");
-        self.bed.containerd(&["task", "kill", "--signal", "SIGKILL", id])
+        self.bed.containerd(&["task", "kill", "--signal", signal, id])
     }
 
     fn print(&self) {

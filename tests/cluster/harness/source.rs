@@ -308,23 +308,13 @@ impl<'a> Source<'a> {
     /// Freezes a member, like a machine that hangs.
     #[track_caller]
     pub fn freeze(&self, ordinal: u32) {
-        self.signal(ordinal, "SIGSTOP");
+        self.shop.signal(&self.member(ordinal), "etcd", "SIGSTOP").ok();
     }
 
     /// Resumes a frozen member.
     #[track_caller]
     pub fn thaw(&self, ordinal: u32) {
-        self.signal(ordinal, "SIGCONT");
-    }
-
-    /// Sends a signal from outside the container: a process inside can't stop the container's first
-    /// process.
-    #[track_caller]
-    fn signal(&self, ordinal: u32, signal: &str) {
-        let path = "--output=jsonpath={.status.containerStatuses[0].containerID}";
-        let id = self.shop.kubectl(&["get", "pod", &self.member(ordinal), path]).ok();
-        let id = id.trim_start_matches("containerd://");
-        self.shop.bed.containerd(&["task", "kill", "--signal", signal, id]).ok();
+        self.shop.signal(&self.member(ordinal), "etcd", "SIGCONT").ok();
     }
 
     /// Deletes the cluster for good.

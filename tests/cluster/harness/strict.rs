@@ -1,25 +1,20 @@
 //! A strict namespace: a `LimitRange`, a `ResourceQuota` without room for one more member's pod,
 //! and a mutating webhook. With `ETCD_WARDEN_STRICT=1`, each scenario on an installation has one.
 
-use std::net::TcpListener;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
-use axum::routing::post;
-use axum_server::tls_rustls::RustlsConfig;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
-use tokio::runtime::Runtime;
 
-use super::{IMAGE_3_6, Namespace, eventually};
-use crate::support::pem::Authority;
+use super::{IMAGE_3_6, Namespace, Webhook, eventually};
 
 /// A resource of which only the injected sidecar requests one.
 const SLOT: &str = "example.com/slot";
 
 /// Dropping it ends the webhook, and the upkeep of the quota.
 pub struct Strict {
-    _webhook: Runtime,
+    _webhook: Webhook,
     _quota: Sender<()>,
 }
 
@@ -96,66 +91,21 @@ impl Strict {
     }
 }
 
-fn serve(shop: &Namespace<'_>) -> Runtime {
-    let (runtime, authority) = (Runtime::new().unwrap(), Authority::new("strict"));
-    let (pair, listener) =
-        (authority.sign_host(&shop.bed.host()), TcpListener::bind((shop.bed.host(), 0)).unwrap());
-    listener.set_nonblocking(true).unwrap();
-
-    let webhook = json!({
-        "name": "strict.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
-        "clientConfig": {
-            "url": format!("https://{}/", listener.local_addr().unwrap()),
-            "caBundle": BASE64_STANDARD.encode(&authority.pem)
+fn serve(shop: &Namespace<'_>) -> Webhook {
+    let rules = json!([
+        {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]},
+        {
+            "apiGroups": ["apps"],
+            "apiVersions": ["v1"],
+            "operations": ["CREATE", "UPDATE"],
+            "resources": ["statefulsets"]
         },
-        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": shop.name}},
-        "objectSelector": {"matchLabels": {"app.kubernetes.io/component": "etcd-statefulset"}},
-        "rules": [
-            {
-                "apiGroups": [""],
-                "apiVersions": ["v1"],
-                "operations": ["CREATE"],
-                "resources": ["pods"]
-            },
-            {
-                "apiGroups": ["apps"],
-                "apiVersions": ["v1"],
-                "operations": ["CREATE", "UPDATE"],
-                "resources": ["statefulsets"]
-            },
-        ],
-    });
-
-    runtime.spawn(async move {
-        let tls = RustlsConfig::from_pem(pair.chain.into(), pair.key.into()).await.unwrap();
-        let routes = axum::Router::new().route(
-            "/",
-            post(async |review: String| ([("content-type", "application/json")], answer(&review))),
-        );
-        axum_server::from_tcp_rustls(listener, tls)
-            .unwrap()
-            .serve(routes.into_make_service())
-            .await
-            .unwrap();
-    });
-
-    let (kind, metadata) =
-        ("MutatingWebhookConfiguration", json!({"name": format!("strict-{}", shop.name)}));
-    shop.bed.apply(
-        &json!({
-            "apiVersion": "admissionregistration.k8s.io/v1",
-            "kind": kind,
-            "metadata": metadata,
-            "webhooks": [webhook]
-        })
-        .to_string(),
-    );
-    runtime
+    ]);
+    Webhook::mutating(shop, &rules, mutate)
 }
 
 /// Gives a pod a sidecar, and a StatefulSet other images and a higher request.
-fn answer(review: &str) -> String {
-    let request = serde_json::from_str::<Value>(review).unwrap()["request"].take();
+fn mutate(request: &Value) -> Value {
     let mut spec = request["object"]["spec"].clone();
     if request["kind"]["kind"] == "Pod" {
         let sidecar = json!({
@@ -182,8 +132,5 @@ fn answer(review: &str) -> String {
 
     let patch = BASE64_STANDARD
         .encode(json!([{"op": "replace", "path": "/spec", "value": spec}]).to_string());
-    let response =
-        json!({"uid": request["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch});
-    json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response})
-        .to_string()
+    json!({"allowed": true, "patchType": "JSONPatch", "patch": patch})
 }

@@ -6,11 +6,13 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::backups::{backed_up, without_proxy};
+use super::surroundings::{count_written, until_hindered};
 use crate::harness::{
     ALLOW_INSECURE, Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, secure, spec,
 };
 
 const ROLLOUTS: Duration = Duration::from_mins(6);
+const SOON: Duration = Duration::from_secs(90);
 
 fn create_again(main: &Etcd<'_>, spec: &Value) {
     main.delete();
@@ -376,4 +378,51 @@ fn manifest_after_a_disaster_serves_no_wrong_data() {
     apply_after_disaster(&main, &wanted, None);
     take_way_out(&main, "no empty cluster starts", 1);
     repaint(&main, "", "white");
+}
+
+/// Looks for a condition about a change that the manifest lacks. The error has all conditions.
+fn find_reverted_advice(main: &Etcd<'_>) -> Result<(), String> {
+    let conditions = main.object()["status"]["conditions"].take();
+    let mut messages = conditions.as_array().unwrap().iter().map(|it| it["message"].to_string());
+    let is_found = messages.any(|text| text.contains("was removed") && text.contains("manifest"));
+    if is_found { Ok(()) } else { Err(conditions.to_string()) }
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn annotation_that_is_removed_during_a_restore_is_named() {
+    let shop = Installed::with_controller().namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+    main.script(0, "for key in 1 2 3 4 5; do etcdctl put written/$key yes || exit; done").ok();
+    repaint(&main, "", "blue");
+    apply_after_disaster(&main, &wanted, None);
+    until_hindered(&main, "etcd-warden.dev/restore=latest");
+    assert!(find_reverted_advice(&main).is_err(), "nothing was removed yet");
+
+    // The restore can't end while the store is frozen.
+    shop.signal("s3", "s3", "SIGSTOP").ok();
+    let annotations = || main.pod(0)["metadata"]["annotations"].take();
+    shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/restore=latest"]).ok();
+    eventually(SOON, "the member restores", || {
+        let found = annotations().to_string();
+        if found.contains("recovers latest from ") { Ok(()) } else { Err(found) }
+    });
+    shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/restore-"]).ok();
+    eventually(SOON, "the member's permit is revoked", || {
+        annotations()["etcd-warden.dev/bootstrap-permit"].is_null()
+    });
+    shop.signal("s3", "s3", "SIGCONT").ok();
+
+    eventually(SOON, "a condition says that the annotation was removed", || {
+        assert_ne!(main.condition("Ready").0, "True", "a cluster has started");
+        find_reverted_advice(&main)
+    });
+
+    apply_manifest(&shop, &wanted, Some("latest"));
+    main.until_ready();
+    assert_eq!((main.get(0, "color").as_str(), count_written(&main)), ("blue", 5));
+    assert!(find_reverted_advice(&main).is_err(), "the message stays: {}", main.shown());
 }

@@ -113,3 +113,36 @@ fn voter_that_the_source_has_added_leaves_by_the_advised_command() {
     main.until("SourcesLeft", "True", "");
     main.until("Stalled", "False", "");
 }
+
+/// Asks etcd's metrics whether each of three members runs with the corruption check. A member that
+/// doesn't answer gives `None`.
+fn read_hash_checks(shop: &Namespace<'_>) -> [Option<bool>; 3] {
+    [0, 1, 2].map(|ordinal| {
+        let pod = format!("/api/v1/namespaces/{}/pods/main-{ordinal}", shop.name);
+        let metrics = shop.kubectl(&["get", "--raw", &format!("{pod}:2381/proxy/metrics")]);
+        let gauge = r#"etcd_server_feature_enabled{name="CompactHashCheck""#;
+        let line = metrics.stdout.lines().find(|line| line.starts_with(gauge))?;
+        Some(line.ends_with(" 1"))
+    })
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn corruption_check_is_on_once_a_migration_has_ended() {
+    let shop = Installed::with_controller().namespace();
+    let source = Source::serving(&shop, "old", 1, IMAGE_3_6);
+    source.etcdctl(0, &["put", "kept", "yes"]);
+    let main = join(&shop, &source, 3);
+    assert_eq!(read_hash_checks(&shop), [Some(false); 3], "its alarm would stop the source");
+
+    drop_source(&main);
+    main.until("SourcesLeft", "True", "");
+    source.end();
+
+    eventually(Duration::from_mins(2), "all members run with the check", || {
+        let checks = read_hash_checks(&shop);
+        if checks == [Some(true); 3] { Ok(()) } else { Err(format!("{checks:?}")) }
+    });
+    main.until_ready();
+    assert_eq!(main.get(0, "kept"), "yes");
+}

@@ -6,11 +6,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, Source, Writer, eventually, joining,
-    secure, spec,
+    Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, Source, Webhook, Writer, eventually,
+    joining, secure, spec,
 };
 
 const SOON: Duration = Duration::from_mins(2);
+/// How often a busy agent changes its pod.
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 fn delete(shop: &Namespace<'_>) {
     shop.bed.kubectl(&["delete", "namespace", &shop.name, "--wait=false"]).ok();
@@ -205,5 +207,74 @@ fn namespace_goes_although_the_joiner_misses_its_removal() {
 
     assert!(Shell::new(&shop, IMAGE_3_6).run(&freeze).ok().contains("frozen"));
 
+    until_gone(&shop);
+}
+
+/// Answers a removal request as the API server does if the pod has changed since the controller
+/// read it. A dry run gets the same answer, which shows that the webhook is called.
+fn answer_with_conflict(request: &Value) -> Value {
+    let removal = &request["object"]["metadata"]["annotations"]["etcd-warden.dev/removal-request"];
+    if removal.is_null() && request["dryRun"] != true {
+        return json!({"allowed": true});
+    }
+
+    let message = "the object has been modified";
+    json!({"allowed": false, "status": {"code": 409, "reason": "Conflict", "message": message}})
+}
+
+/// A webhook stands in for a controller that is slower than the agent's reports.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn namespace_goes_although_each_removal_request_conflicts() {
+    let shop = Installed::with_controller().namespace();
+    // Kubernetes deletes pods by name, until a deletion is rejected. So this source goes first.
+    let source = Source::serving(&shop, "etcd", 1, IMAGE_3_6);
+    let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source.bootstrap()));
+    main.until_joined();
+    eventually(SOON, "the source's voter is known", || {
+        main.object()["status"]["otherVoters"] == json!(["etcd-0"])
+    });
+
+    let rules = json!([
+        {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["pods"]}
+    ]);
+    let _webhook = Webhook::validating(&shop, &rules, answer_with_conflict);
+    let api = shop.bed.api();
+    let touch_pod = |query: &str| {
+        let path = format!("/api/v1/namespaces/{}/pods/main-0{query}", shop.name);
+        let annotations = json!({"example.com/touched": jiff::Timestamp::now().to_string()});
+        api.merge(&path, &json!({"metadata": {"annotations": annotations}}))
+    };
+    eventually(SOON, "the webhook is called", || {
+        let answer = touch_pod("?dryRun=All");
+        if answer.code == 409 { Ok(()) } else { Err(answer.body.to_string()) }
+    });
+    let mark = shop.bed.mark();
+
+    delete(&shop);
+
+    eventually(SOON, "the controller's request meets a conflict", || {
+        let writes = shop.bed.writes_since(mark);
+        let mut own = writes.iter().filter(|write| write.namespace() == shop.name);
+        let has_failed = own.any(|write| {
+            write.user().ends_with(":etcd-warden-controller")
+                && write.resource() == "pods"
+                && write.code() == 409
+        });
+        if has_failed { Ok(()) } else { Err(main.condition("Left").1) }
+    });
+
+    // Conflicts count as a failure after 30 s, and the controller then waits a minute.
+    let mut statuses = String::new();
+    eventually(SOON, "the controller gives the member up", || {
+        std::thread::sleep(REPORT_INTERVAL);
+        touch_pod("");
+        let (has_left, message) = main.condition("Left");
+        let object = main.object();
+        statuses.push_str(&object["status"].to_string());
+        if object.is_null() || has_left == "True" { Ok(()) } else { Err(message) }
+    });
+    assert!(!statuses.contains("is asked to leave"), "the status claims a request");
+    assert!(statuses.contains("has changed before each attempt"), "no status names the failure");
     until_gone(&shop);
 }
