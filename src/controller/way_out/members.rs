@@ -75,7 +75,7 @@ impl Stall {
             && pod.ordinal < observed.target.members
         {
             let member = observed.etcd.member(pod.ordinal);
-            let cause = format!("{cause}. {member} has other data than the other members");
+            let cause = format!("{cause}. {member} has other data than most voters");
             let replace = WayOut::run(&observed.etcd, Command::ReplaceMember(member, proof));
             return Some(Self::new(cause, replace.saying("Replace it")));
         }
