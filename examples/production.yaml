@@ -7,6 +7,8 @@ metadata:
   namespace: shop
   annotations:
     etcd-warden.dev/deletion-protection: "true"
+    # After a disaster, this manifest restores the newest backup. Without one, it starts empty.
+    etcd-warden.dev/restore: latest-or-empty
 spec:
   replicas: 3
   security:

@@ -42,7 +42,10 @@ pub(crate) async fn list_while_without_data(
 async fn list(store: Result<Store, StoreError>) -> StoreListing {
     match async { Catalog::read(&store?).await }.await {
         Ok(catalog) => summarize(&catalog),
-        Err(error) => StoreListing::Failed(escaped(&shortened(&error.to_string(), FAULT_MAX))),
+        Err(error) => {
+            tracing::warn!(%error, "the store can't be listed");
+            StoreListing::Failed(escaped(&shortened(&error.to_string(), FAULT_MAX)))
+        }
     }
 }
 

@@ -351,6 +351,7 @@ impl World {
             | Cause::Quota(_)
             | Cause::Secret
             | Cause::BackupStore
+            | Cause::Restore
             | Cause::DifferentKeys
             | Cause::Release
             | Cause::Manual(_) => false,

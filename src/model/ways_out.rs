@@ -223,6 +223,21 @@ fn manifest_next_to_backups_starts_by_each_way_out() {
 }
 
 #[test]
+fn reverted_restore_is_noticed_and_can_be_repeated() {
+    let prepare = || {
+        let mut run = apply_next_to_backups("aws", &[(RESTORE, "latest")]);
+        assert!(until(&mut run, |world| world.sites[0].etcd.status.bootstrap_attempt.is_some()));
+        run.world.borrow_mut().sites[0].change(|etcd| etcd.annotations.clear());
+
+        await_stall(&mut run);
+        let stall = run.world.borrow().sites[0].stall().unwrap().to_string();
+        assert!(stall.contains("was removed during the restore"), "{stall}");
+        run
+    };
+    assert_eq!(take_each(prepare, World::is_complete).len(), 2);
+}
+
+#[test]
 fn manifest_for_both_days_needs_no_person() {
     for has_backups in [false, true] {
         let mut run = apply_next_to_backups("aws", &[(RESTORE, "latest-or-empty")]);

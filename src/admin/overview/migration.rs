@@ -8,6 +8,7 @@ use super::members::{Member, Of};
 use crate::base::text::escaped;
 use crate::controller::Etcd;
 use crate::controller::status::unnamed::UNNAMED_VOTER;
+use crate::controller::way_out::with_manifest;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE};
 use crate::etcd::{BOOTSTRAPPED, ConditionType, OwnedCondition, Reason, SOURCES_LEFT};
 
@@ -18,6 +19,7 @@ const SHOWN_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// A migration that is under way, or over.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent findings")]
 pub(crate) struct Migration {
     step: Step,
     /// The names of the source's members that are still listed.
@@ -31,6 +33,9 @@ pub(crate) struct Migration {
     lacks_comparison: bool,
     /// The open watches at each source member whose metrics can be read.
     watches: Vec<(String, u64)>,
+    has_backup: bool,
+    /// Whether the source's members were pods, and none of these exists any more.
+    pub(crate) is_source_gone: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +87,14 @@ impl Migration {
             lacks_comparison: are_running
                 && agreement.is_some_and(|condition| condition.reason == Reason::NotCompared),
             watches: sources.iter().filter_map(|it| Some((clean(&it.name), it.watches?))).collect(),
+            has_backup: etcd.status.holds(ConditionType::BackupReady),
+            is_source_gone: false,
         })
+    }
+
+    /// Whether the migration is over, and its last steps are still shown.
+    pub(crate) fn has_just_ended(&self, now: Timestamp) -> bool {
+        matches!(self.step, Step::Over(_)) && !self.is_long_over(Some(now))
     }
 
     pub(super) fn is_long_over(&self, now: Option<Timestamp>) -> bool {
@@ -130,7 +142,7 @@ impl Migration {
             ),
             Step::MoveClients => (
                 format!("step 3 of 4: {clients}"),
-                "let the source's members leave, after which you can't cancel".to_owned(),
+                with_manifest("let the source's members leave, after which you can't cancel"),
                 format!("kubectl patch {etcd} --type=merge -p '{DROP_SOURCE}'"),
             ),
             Step::Leave if let Some(removal) = &self.removal_by_hand => (
@@ -148,7 +160,7 @@ impl Migration {
                 "point the clients back at those members, and wait".to_owned(),
                 wait("delete"),
             ),
-            Step::Over(since) => return describe_end(since, &self.recorded.join(", ")),
+            Step::Over(since) => return self.describe_end(since),
         };
 
         let until = if self.step == Step::Cancel { "" } else { " until they have left" };
@@ -176,15 +188,22 @@ impl Migration {
         }
         lines
     }
-}
 
-fn describe_end(since: Timestamp, former: &str) -> Vec<Line> {
-    vec![
-        line(Mark::Good, format!("  over since {since:.0}: the source's members have left")),
-        line(Mark::Plain, format!("  if you haven't yet, stop the old members for good: {former}")),
-        line(Mark::Plain, "  in Kubernetes, delete their Etcd, or their StatefulSet and Services"),
-        line(Mark::Plain, "  keep their data until you have a backup of this Etcd"),
-    ]
+    /// Lists the last steps that aren't known to be done.
+    fn describe_end(&self, since: Timestamp) -> Vec<Line> {
+        let over = format!("  over since {since:.0}: the source's members have left");
+        let mut lines = vec![line(Mark::Good, over)];
+        if !self.is_source_gone {
+            let former = self.recorded.join(", ");
+            let stop = format!("  if you haven't yet, stop the old members for good: {former}");
+            let delete = "  in Kubernetes, delete their Etcd, or their StatefulSet and Services";
+            lines.extend([line(Mark::Plain, stop), line(Mark::Plain, delete)]);
+        }
+        if !self.has_backup {
+            lines.push(line(Mark::Plain, "  keep their data until you have a backup of this Etcd"));
+        }
+        lines
+    }
 }
 
 fn instruction(text: &str, command: &str) -> [Line; 2] {
@@ -200,15 +219,15 @@ fn ways_without_comparison(etcd: &str, step: Step) -> Vec<Line> {
         format!("  a source member that isn't compared doesn't leave. Choose one way{when}:"),
     )];
     lines.extend(instruction(
-        "let the pods reach its client port, and compare again",
+        &with_manifest("let the pods reach its client port, and compare again"),
         &annotate(COMPARE, "keys"),
     ));
     lines.extend(instruction(
-        "or accept that each member pauses for a hash, in which leases can expire",
+        &with_manifest("or accept that each member pauses for a hash, in which leases can expire"),
         &annotate(COMPARE, ALLOW_PAUSE),
     ));
     lines.extend(instruction(
-        "or check its keys yourself, and add its name to this annotation",
+        &with_manifest("or check its keys yourself, and add its name to this annotation"),
         &annotate(ALLOW_SOURCE_REMOVAL, "NAME"),
     ));
     lines

@@ -288,7 +288,7 @@ fn each_step_of_a_move_names_the_next_command() {
     assert_shows(&etcd, "step 2", "--for=condition=BootstrappedWithExistingCluster");
 
     complete_join(&mut etcd);
-    assert_shows(&etcd, "step 3", "kubectl patch etcd/c2 -n shop");
+    assert_shows(&etcd, "step 3", "manifest too):\n    kubectl patch etcd/c2 -n shop");
 
     etcd.spec.etcd.bootstrap_with_existing_cluster = None;
     assert_shows(&etcd, "step 4", "--for=condition=SourcesLeft");
@@ -306,6 +306,15 @@ fn each_step_of_a_move_names_the_next_command() {
     let former = &etcd.status.bootstrap_with_existing_cluster.as_ref().unwrap().members[0].name;
     assert!(after(1).contains(&format!("stop the old members for good: {former}")), "{}", after(1));
     assert!(!after(30 * 24).contains("migration"));
+    assert!(after(1).contains("until you have a backup"));
+
+    set_condition(&mut etcd, "BackupReady", "True", "BackupSucceeded");
+    let mut summary = Summary::new(etcd.clone(), &pods, Some(&[]));
+    assert!(!shown(&summary, Ages::Without).contains("until you have a backup"));
+    assert!(shown(&summary, Ages::Without).contains("stop the old members"));
+    summary.migration.as_mut().unwrap().is_source_gone = true;
+    let text = shown(&summary, Ages::Without);
+    assert!(text.contains("over since") && !text.contains("old members"), "{text}");
 
     etcd.status.other_voters = vec!["next-0".to_owned()];
     assert!(!status_of(&etcd, &pods).contains("stop the old members"));

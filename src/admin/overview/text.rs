@@ -46,9 +46,10 @@ impl Summary {
         };
         let has_reason =
             |reason: Reason| self.conditions.iter().any(|condition| condition.reason == reason);
+        let lacks_data = has_reason(Reason::DataLost) || has_reason(Reason::ForeignData);
         match self.phase.as_deref().unwrap_or_default().parse() {
             Ok(Phase::Running) if is_false(ConditionType::Ready) => ", but down",
-            _ if has_reason(Reason::QuorumLost) && has_reason(Reason::DataLost) => ", but down",
+            _ if has_reason(Reason::QuorumLost) && lacks_data => ", but down",
             _ if has_reason(Reason::ClaimDeleted) => ", but a PVC is deleted",
             _ if is_false(ConditionType::MembersAgree) => ", but members have different data",
             _ if has_reason(Reason::MembersPartitioned) => ", but members can't reach each other",

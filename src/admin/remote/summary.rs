@@ -3,6 +3,7 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use k8s_openapi::api::events::v1::Event;
+use kube::Api;
 use kube::api::ListParams;
 use serde_json::json;
 
@@ -10,9 +11,10 @@ use super::{ControllerLease, Named, RemoteError};
 use crate::admin::overview::Summary;
 use crate::base::kubernetes::Target;
 use crate::controller::observe::Pod;
+use crate::controller::observe::source_set::{SourcePod, find_pod};
 use crate::controller::typed::Whole;
 use crate::controller::{Etcd, render};
-use crate::etcd::KIND;
+use crate::etcd::{KIND, OwnedSourceMember};
 
 impl Named {
     /// Reads all that `status` shows.
@@ -32,13 +34,39 @@ impl Named {
         };
 
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
+        let join = etcd.status.bootstrap_with_existing_cluster.clone();
         let mut summary = Summary::new(etcd, &pods, events.as_deref());
+        if let Some(join) = join
+            && let Some(migration) = &mut summary.migration
+            && migration.has_just_ended(jiff::Timestamp::now())
+        {
+            migration.is_source_gone = self.are_pods_gone(&join.members).await;
+        }
+
         if let Some(lease) = ControllerLease::find(&self.cluster.client).await
             && (summary.phase.is_some() || !lease.managed.contains(&self.namespace))
         {
             summary.errors.splice(..0, lease.absence(&self.namespace));
         }
         Ok(Some(summary))
+    }
+
+    /// Whether each of these members has the URL of a pod that doesn't exist. A pod that this user
+    /// may not read may still exist.
+    async fn are_pods_gone(&self, members: &[OwnedSourceMember]) -> bool {
+        for member in members {
+            let Some(SourcePod { namespace, set, ordinal }) = find_pod(member) else {
+                return false;
+            };
+
+            let name = format!("{set}-{ordinal}");
+            let pods = Api::<KubernetesPod>::namespaced(self.cluster.client.clone(), &namespace);
+            let target = Target::in_namespace("get", "pods", &namespace, &name);
+            if !matches!(target.call(pods.get_opt(&name)).await, Ok(None)) {
+                return false;
+            }
+        }
+        true
     }
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.

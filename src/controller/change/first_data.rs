@@ -29,7 +29,7 @@ pub(super) fn choose(observed: &Derived) -> Result<Option<RestoreRequest>, Progr
     let Some(request) = request else {
         return match find_backups(observed)? {
             None => Ok(None),
-            Some(found) => Err(explain_empty_start(etcd, store, &found).into()),
+            Some(found) => Err(note_revert(observed, explain_empty_start(etcd, store, &found))),
         };
     };
 
@@ -37,7 +37,7 @@ pub(super) fn choose(observed: &Derived) -> Result<Option<RestoreRequest>, Progr
     if !etcd.annotations.get(RESTORE_PREFIX).is_none_or(is_own_prefix) {
         return match find_backups(observed)? {
             None => Ok(Some(request)),
-            Some(found) => Err(explain_copy(etcd, store, &found).into()),
+            Some(found) => Err(note_revert(observed, explain_copy(etcd, store, &found))),
         };
     }
 
@@ -54,10 +54,37 @@ pub(super) fn choose(observed: &Derived) -> Result<Option<RestoreRequest>, Progr
         return Ok((!may_be_empty).then_some(request));
     };
     let replaced = time.and_then(|time| explain_replaced_time(etcd, time, found.backups));
-    match explain_other_node(observed, &found).or(replaced) {
-        Some(stall) => Err(stall.into()),
+    if let Some(stall) = explain_other_node(observed, &found) {
+        return Err(stall.into());
+    }
+    match replaced {
+        Some(stall) => Err(note_revert(observed, stall)),
         None => Ok(Some(request)),
     }
+}
+
+/// Says what has changed, if an attempt was recorded: the Etcd was allowed to start then, and
+/// GitOps may have reverted the edit that allowed it. The attempt's volumes show its kind, since
+/// one member restores a backup, and all members begin an empty cluster.
+fn note_revert(observed: &Derived, stall: Stall) -> Progress {
+    let etcd = &observed.etcd;
+    if etcd.status.bootstrap_attempt.is_none() {
+        return stall.into();
+    }
+
+    let change = if etcd.status.bootstrap_volumes.len() > 1 {
+        "the store or its prefix has changed during the start: put your choice".to_owned()
+    } else if etcd.annotations.contains_key(RESTORE) {
+        "the annotations or the store have changed during the start: put your choice".to_owned()
+    } else if observed.target.pods > 1 {
+        format!("the annotation {RESTORE} was removed during the restore: put it")
+    } else {
+        format!(
+            "the annotation {RESTORE} was removed, or the store has changed, during the start: put \
+             your choice"
+        )
+    };
+    stall.after(&format!("{change} in your manifest. Now ")).into()
 }
 
 /// Returns `None` if the Etcd has no store. Fails for a store that the members have no access to.
@@ -138,8 +165,8 @@ fn describe_found(store: &OwnedStore, found: &Found<'_>) -> String {
 
 fn explain_empty_start(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> Stall {
     let cause = format!("no empty cluster starts, since {}", describe_found(store, found));
-    let start_empty = move_backups(etcd, store)
-        .saying("To start empty instead, back up to another prefix, also in your manifest");
+    let start_empty =
+        move_backups(etcd, store).saying("To start empty instead, back up to another prefix");
     Stall::new(cause, restore_latest(etcd)).or(start_empty)
 }
 
@@ -148,10 +175,8 @@ fn explain_copy(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> Stall {
         "the backup in {RESTORE_PREFIX} may be outdated, since {}",
         describe_found(store, found)
     );
-    let copy = move_backups(etcd, store).saying(
-        "To restore the annotation's backup instead, back up to another prefix, also in your \
-         manifest",
-    );
+    let copy = move_backups(etcd, store)
+        .saying("To restore the annotation's backup instead, back up to another prefix");
     Stall::new(cause, restore_latest(etcd)).or(copy)
 }
 

@@ -108,8 +108,7 @@ pub(crate) struct SizeAdvice {
 impl SizeAdvice {
     /// Returns the way out, with the evidence in its instruction.
     pub(crate) fn way_out(self) -> WayOut {
-        let instruction = format!("Since {}, {}", self.evidence, self.scale.instruction());
-        self.scale.saying(instruction)
+        self.scale.after(&format!("Since {}, ", self.evidence))
     }
 }
 

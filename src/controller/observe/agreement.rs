@@ -234,6 +234,16 @@ impl Derived {
             .collect()
     }
 
+    /// Names the held source members that a person's annotation has named before.
+    pub(crate) fn formerly_named_sources(&self) -> Vec<&str> {
+        let was_named = |source: &&Listed| {
+            let named = Cleared { id: Some(source.id), why: Clearance::Named };
+            self.target.clearances.members.get(&source.name) == Some(&named)
+        };
+        let held = self.retired_voters_with(None);
+        held.filter(was_named).map(|source| source.name.as_str()).collect()
+    }
+
     /// Names the source members that leave or have left without a comparison, and without a
     /// person's consent.
     pub(crate) fn uncompared_sources(&self) -> impl Iterator<Item = &str> {

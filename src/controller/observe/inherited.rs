@@ -9,6 +9,12 @@ use super::pod::Pod;
 use crate::base::member::{ClusterId, Volume, WaitReason};
 
 impl Derived {
+    /// Whether a volume has data, although this Etcd has no cluster yet. Its agent reports
+    /// `DataLost` while it waits for the other volumes of that cluster.
+    pub(crate) fn has_earlier_data(&self, pod: &Pod) -> bool {
+        pod.has_data() && self.cluster_record().is_none()
+    }
+
     /// Returns that cluster, once every volume is known to have its data, or to be empty or out of
     /// reach. After a cancelled operation, the cluster is recorded already.
     pub(crate) fn inherited_cluster(&self) -> Option<ClusterId> {

@@ -89,6 +89,27 @@ impl Changeover {
     }
 }
 
+/// What a port gains or loses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Switch {
+    TlsOn,
+    TlsOff,
+    PlainOn,
+    PlainOff,
+}
+
+impl Switch {
+    fn describe(self, ports: &str) -> String {
+        let (scheme, direction) = match self {
+            Self::TlsOn => ("TLS", "on"),
+            Self::TlsOff => ("TLS", "off"),
+            Self::PlainOn => ("plain http", "on"),
+            Self::PlainOff => ("plain http", "off"),
+        };
+        format!("{scheme} for {ports} is being switched {direction}")
+    }
+}
+
 impl Security {
     /// Whether a port has yet to take a step, or to complete a step.
     pub(crate) fn is_switching(&self, port: Port) -> bool {
@@ -99,6 +120,52 @@ impl Security {
         let changes_ca = port == Port::Clients && self.changes_client_ca();
         let differs = next.level != wanted.level || next.certificates != wanted.certificates;
         is_in_step || changes_ca || (differs && !is_kept)
+    }
+
+    /// Says what is being switched on or off, and in which round of restarts. Returns `None` if no
+    /// port is switching.
+    pub(crate) fn describe_switch(&self) -> Option<String> {
+        let ports: Vec<Port> = Port::ALL.into_iter().filter(|it| self.is_switching(*it)).collect();
+        let switches: Vec<(Switch, &str)> =
+            ports.iter().filter_map(|port| Some((self.switch(*port)?, port.name()))).collect();
+        let change = match switches[..] {
+            [] if ports.is_empty() => return None,
+            [] => {
+                let names: Vec<&str> = ports.iter().map(|port| port.name()).collect();
+                return Some(format!("the certificates for {} change", names.join(" and ")));
+            }
+            [(one, first), (other, second)] if one == other => {
+                one.describe(&format!("{first} and {second}"))
+            }
+            _ => {
+                let each = switches.iter().map(|(switch, port)| switch.describe(port));
+                each.collect::<Vec<_>>().join(", and ")
+            }
+        };
+
+        // The client port alone may take only one step, to or from the level with both schemes.
+        let is_last = |port: &Port| self.next.side(*port).level == self.wanted.side(*port).level;
+        let round = if !ports.iter().all(is_last) {
+            "restart round 1 of 2"
+        } else if ports.contains(&Port::Peers) {
+            "restart round 2 of 2"
+        } else {
+            "the last restart round"
+        };
+        Some(format!("{change}, in {round}"))
+    }
+
+    /// Returns `None` if a port keeps its level.
+    fn switch(&self, port: Port) -> Option<Switch> {
+        let Side { level, before, .. } = *self.next.side(port);
+        let wanted = self.wanted.side(port).level;
+        Some(match wanted {
+            _ if level == wanted && before == wanted => return None,
+            TlsLevel::Plain => Switch::TlsOff,
+            TlsLevel::Both if level.max(before) == TlsLevel::Tls => Switch::PlainOn,
+            TlsLevel::Tls if port == Port::Clients && level == TlsLevel::Tls => Switch::PlainOff,
+            TlsLevel::Both | TlsLevel::Tls => Switch::TlsOn,
+        })
     }
 
     /// Whether a member may still trust the client CA of a former source.

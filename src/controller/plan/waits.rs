@@ -212,7 +212,9 @@ fn explain_unready(observed: &Derived, cause: &str) -> Stall {
     let failing = find_failing_condition(observed);
     if failing.is_some_and(|failing| failing.reason == Reason::NotInSpec) {
         let steps = WayOut::repair(Cause::Manual("users.md#authentication"));
-        return Stall::new(cause, steps.saying("Set spec.security.authentication"));
+        let set = WayOut::edit(&observed.etcd, Edit::Correct("spec.security.authentication"))
+            .saying("Set spec.security.authentication");
+        return Stall::new(cause, set).or(steps);
     }
 
     let is_about_secrets = failing.is_some_and(|failing| {

@@ -6,7 +6,9 @@ use strum::IntoEnumIterator as _;
 use super::takeover::condition_status;
 use crate::base::member::WaitReason;
 use crate::controller::change::takeover::TakeoverState;
-use crate::etcd::conditions::explanation::{CERTIFICATE_PAGE, DISK_PAGE, Explanation, MEMBER_PAGE};
+use crate::etcd::conditions::explanation::{
+    CERTIFICATE_PAGE, DISK_PAGE, Explanation, FOREIGN_PAGE, MEMBER_PAGE,
+};
 use crate::etcd::{ConditionType, Reason};
 
 pub(crate) fn explanations() -> impl Iterator<Item = Explanation> {
@@ -81,12 +83,13 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "Another member has this member's name or URL. Create the Etcd with another name; in \
              the same Kubernetes cluster, `spec.memberNamePrefix` is enough. If the other member \
              is dead or has a wrong URL, run `etcdctl member remove` or `member update`."),
-        WaitReason::ForeignData => (DISK_PAGE,
+        WaitReason::ForeignData => (FOREIGN_PAGE,
             "The volume has the data of another cluster or member, and the message names both. \
              That may be the only copy. `Stalled` names a step that keeps it."),
         WaitReason::DataLost => (DISK_PAGE,
             "The volume is empty although it had data, or its data is damaged. While the other \
-             members have a quorum, a member with an empty volume joins again by itself."),
+             members have a quorum, a member with an empty volume joins again by itself. If the \
+             message names an earlier Etcd, the data may be intact: keep it."),
         WaitReason::RolledBack => ("member-down.md#volumes-were-rolled-back",
             "The volume was restored, and other members may have newer data, so its member must \
              not vote yet. Once the other members have a quorum, it returns by itself."),

@@ -38,6 +38,7 @@ use crate::controller::change::size::{SizeAdvice, advise_size};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::render::{Target, backup_store, wanted_root_password};
+use crate::controller::way_out::with_manifest;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{OwnSecret, default_resources};
 use crate::etcd::space::{capacity_for, quantity};
@@ -61,7 +62,14 @@ struct Advice {
     action: String,
     /// What shows the need.
     evidence: String,
-    command: String,
+    step: AdviceStep,
+}
+
+/// How a person follows an advice.
+enum AdviceStep {
+    /// Merges this into the Etcd's spec.
+    Patch(Value),
+    Run(String),
 }
 
 /// A type of recommendation, and the function that checks for that type.
@@ -113,37 +121,40 @@ fn run_checks(facts: AdviceInputs<'_>) -> Vec<Recommendation> {
 
     let mut all = Vec::new();
     for (kind, check) in CHECKS {
-        let Some(advice) = check(facts) else { continue };
+        let Some(Advice { action, evidence, step }) = check(facts) else { continue };
+        let (action, command) = match step {
+            AdviceStep::Patch(spec) => (with_manifest(&action), command_to_patch(etcd, &spec)),
+            AdviceStep::Run(command) => (action, command),
+        };
         all.push(Recommendation {
             kind: kind.to_owned(),
-            action: escaped(&advice.action),
-            evidence: escaped(&advice.evidence),
-            command: escaped(&advice.command),
+            action: escaped(&action),
+            evidence: escaped(&evidence),
+            command: escaped(&command),
         });
     }
 
     all
 }
 
+fn command_to_patch(etcd: &Etcd, spec: &Value) -> String {
+    let patch = json!({"spec": spec}).to_string().replace('\'', r"'\''");
+    format!("kubectl patch etcd {} -n {} --type=merge -p '{patch}'", etcd.name, etcd.namespace)
+}
+
 impl AdviceInputs<'_> {
     /// Advises an operation only if the controller would accept the operation.
     fn advise(self, remedy: Remedy<'_>, action: String, evidence: String) -> Advice {
         match remedy.way_out(self.observed) {
-            Ok(way_out) => Advice { action, evidence, command: way_out.command(self.etcd) },
+            Ok(way_out) => {
+                Advice { action, evidence, step: AdviceStep::Run(way_out.command(self.etcd)) }
+            }
             Err(fault) => Advice {
                 action: format!("no operation can help yet: {}", fault.message),
                 evidence,
-                command: "etcd-warden explain docs/recover.md".to_owned(),
+                step: AdviceStep::Run("etcd-warden explain docs/recover.md".to_owned()),
             },
         }
-    }
-
-    fn patch(self, spec: &Value) -> String {
-        let patch = json!({"spec": spec}).to_string().replace('\'', r"'\''");
-        format!(
-            "kubectl patch etcd {} -n {} --type=merge -p '{patch}'",
-            self.etcd.name, self.etcd.namespace
-        )
     }
 
     /// Whether a restore, a recovery or a revert is under way. Advice that can wait would only
@@ -181,11 +192,7 @@ fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
             return Some(format!("the data of {} can't be read", pod.name));
         }
 
-        // An intact volume of a former Etcd has the same wait reason while it waits for the other
-        // members.
-        let is_intact = matches!(pod.report()?.volume, Volume::Data { .. })
-            && facts.inputs.cluster_record().is_none();
-        if !is_intact {
+        if !facts.observed.has_earlier_data(pod) {
             return Some(format!("{} has lost its data", pod.name));
         }
     }
@@ -200,9 +207,13 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     if !facts.status.holds(ConditionType::Ready)
         && let Some(SizeAdvice { evidence, scale }) = advise_size(facts.observed)
     {
-        let action = scale.instruction().to_owned();
+        let action = scale.instruction();
         let command = scale.command(facts.etcd);
-        return Some(Advice { action, evidence: evidence.to_owned(), command });
+        return Some(Advice {
+            action,
+            evidence: evidence.to_owned(),
+            step: AdviceStep::Run(command),
+        });
     }
 
     let lost: Vec<String> = facts
@@ -244,7 +255,7 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     Some(Advice {
         action: action(step),
         evidence,
-        command: format!("etcd-warden explain docs/{page}"),
+        step: AdviceStep::Run(format!("etcd-warden explain docs/{page}")),
     })
 }
 
@@ -263,7 +274,10 @@ fn node_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
                  spec.etcd.resources"
             ),
             evidence,
-            command: format!("kubectl describe pod {} -n {}", pod.name, facts.etcd.namespace),
+            step: AdviceStep::Run(format!(
+                "kubectl describe pod {} -n {}",
+                pod.name, facts.etcd.namespace
+            )),
         });
     }
 
@@ -276,9 +290,9 @@ fn authentication_not_in_spec(facts: AdviceInputs<'_>) -> Option<Advice> {
         return None;
     }
     Some(Advice {
-        action: "set spec.security.authentication, also in your manifest".to_owned(),
+        action: "set spec.security.authentication".to_owned(),
         evidence: "etcd demands a user, and the spec has none for applications".to_owned(),
-        command: facts.patch(&json!({"security": {"authentication": {}}})),
+        step: AdviceStep::Patch(json!({"security": {"authentication": {}}})),
     })
 }
 
@@ -291,7 +305,10 @@ fn new_ca(facts: AdviceInputs<'_>) -> Option<Advice> {
             "the CA is newer than the restored backup of {backed_up:.0}, so TLS fails for clients \
              with copies from that time"
         ),
-        command: format!("kubectl get secret {binding} -n {} -o yaml", facts.etcd.namespace),
+        step: AdviceStep::Run(format!(
+            "kubectl get secret {binding} -n {} -o yaml",
+            facts.etcd.namespace
+        )),
     })
 }
 
@@ -325,7 +342,7 @@ fn update_etcd(facts: AdviceInputs<'_>, oldest: Release, fixed: Release, fault: 
     Advice {
         action: format!("update etcd to {fixed} or newer"),
         evidence: format!("{oldest} {fault}"),
-        command: facts.patch(&json!({"etcd": {"image": image}})),
+        step: AdviceStep::Patch(json!({"etcd": {"image": image}})),
     }
 }
 
@@ -372,7 +389,11 @@ fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
         }
         None => format!("etcd-warden status {} -n {}", facts.etcd.name, facts.etcd.namespace),
     };
-    Some(Advice { action: "renew the certificates".to_owned(), evidence, command })
+    Some(Advice {
+        action: "renew the certificates".to_owned(),
+        evidence,
+        step: AdviceStep::Run(command),
+    })
 }
 
 fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
@@ -398,7 +419,7 @@ fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
             "the database of {pod} uses {used} % of its quota, and when it is full, etcd rejects \
              writes"
         ),
-        command: facts.patch(&change),
+        step: AdviceStep::Patch(change),
     })
 }
 
@@ -430,14 +451,16 @@ fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
             "{} run on {node}, so a failure of that node would cost the quorum",
             pods.join(", ")
         ),
-        command: facts.patch(&json!({"schedulingConstraints": {"topologySpreadConstraints": all}})),
+        step: AdviceStep::Patch(
+            json!({"schedulingConstraints": {"topologySpreadConstraints": all}}),
+        ),
     })
 }
 
 fn unnamed_voter(facts: AdviceInputs<'_>) -> Option<Advice> {
     let UnnamedVoters { evidence, removal, .. } = UnnamedVoters::find(facts.observed)?;
     let action = format!("to complete the migration, {}", UnnamedVoters::ACTION);
-    Some(Advice { action, evidence, command: removal.command(facts.etcd) })
+    Some(Advice { action, evidence, step: AdviceStep::Run(removal.command(facts.etcd)) })
 }
 
 fn source_in_manifest(facts: AdviceInputs<'_>) -> Option<Advice> {
@@ -445,10 +468,9 @@ fn source_in_manifest(facts: AdviceInputs<'_>) -> Option<Advice> {
         return None;
     }
     Some(Advice {
-        action: "remove spec.etcd.bootstrapWithExistingCluster from the manifest, also in Git"
-            .to_owned(),
+        action: "remove spec.etcd.bootstrapWithExistingCluster".to_owned(),
         evidence: "the source has left this cluster, and the spec still names it".to_owned(),
-        command: facts.patch(&json!({"etcd": {"bootstrapWithExistingCluster": null}})),
+        step: AdviceStep::Patch(json!({"etcd": {"bootstrapWithExistingCluster": null}})),
     })
 }
 
@@ -461,7 +483,7 @@ fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {
     Some(Advice {
         action: "have an odd number of voters".to_owned(),
         evidence: format!("{voters} tolerate no more failures than {} do", voters - 1),
-        command: facts.patch(&json!({"replicas": voters + 1})),
+        step: AdviceStep::Patch(json!({"replicas": voters + 1})),
     })
 }
 
@@ -476,7 +498,7 @@ fn compaction_off(facts: AdviceInputs<'_>) -> Option<Advice> {
     Some(Advice {
         action: "turn compaction on, unless a client compacts, or needs every revision".to_owned(),
         evidence: "it is off since the migration, so the database grows with each write".to_owned(),
-        command: facts.patch(&json!({"sharedConfig": compaction})),
+        step: AdviceStep::Patch(json!({"sharedConfig": compaction})),
     })
 }
 
@@ -495,7 +517,7 @@ fn no_backup(facts: AdviceInputs<'_>) -> Option<Advice> {
     Some(Advice {
         action: "name a store in spec.backup.store".to_owned(),
         evidence: "there are no backups".to_owned(),
-        command: facts.patch(&json!({"backup": {"store": store}})),
+        step: AdviceStep::Patch(json!({"backup": {"store": store}})),
     })
 }
 
@@ -509,7 +531,7 @@ fn backup_not_verified(facts: AdviceInputs<'_>) -> Option<Advice> {
     Some(Advice {
         action: "verify the backups".to_owned(),
         evidence: "none was verified in the last eight days".to_owned(),
-        command: facts.patch(&json!({"backup": {"verificationSchedule": "0 4 * * *"}})),
+        step: AdviceStep::Patch(json!({"backup": {"verificationSchedule": "0 4 * * *"}})),
     })
 }
 
@@ -543,8 +565,8 @@ fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
     } else {
         return None;
     };
-    let command = facts.patch(&json!({"security": change}));
-    Some(Advice { action: action.to_owned(), evidence: evidence.to_owned(), command })
+    let step = AdviceStep::Patch(json!({"security": change}));
+    Some(Advice { action: action.to_owned(), evidence: evidence.to_owned(), step })
 }
 
 fn old_password(facts: AdviceInputs<'_>) -> Option<Advice> {
@@ -567,7 +589,7 @@ fn old_password(facts: AdviceInputs<'_>) -> Option<Advice> {
     Some(Advice {
         action: "change the password of root".to_owned(),
         evidence: format!("it is from {changed}"),
-        command,
+        step: AdviceStep::Run(command),
     })
 }
 
@@ -580,7 +602,7 @@ fn slow_disk(facts: AdviceInputs<'_>) -> Option<Advice> {
             "1 % of the writes to the WAL of {pod} take over {} ms, and etcd needs less than 10",
             time / 2
         ),
-        command: facts.patch(&json!({"storageClass": "CLASS", "replaceVolumes": true})),
+        step: AdviceStep::Patch(json!({"storageClass": "CLASS", "replaceVolumes": true})),
     })
 }
 
@@ -631,6 +653,6 @@ fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
 
     let about = quantity(used.div_ceil(STEP_BYTES / 4) * (STEP_BYTES / 4));
     let evidence = format!("{pod} uses about {about} of {}", quantity(present));
-    let command = facts.patch(&json!({"etcd": {"resources": change}}));
-    Some(Advice { action: action.to_owned(), evidence, command })
+    let step = AdviceStep::Patch(json!({"etcd": {"resources": change}}));
+    Some(Advice { action: action.to_owned(), evidence, step })
 }

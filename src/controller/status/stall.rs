@@ -109,7 +109,7 @@ pub(super) fn recommend_way_out(
     let fit = |text: &str| escaped(&shortened(text, MESSAGE_MAX));
     Some(Recommendation {
         kind: kind.to_owned(),
-        action: fit(step.instruction()),
+        action: fit(&step.instruction()),
         evidence: fit(stall.cause()),
         command: fit(&step.command(&observed.etcd)),
     })

@@ -630,3 +630,16 @@ fn member_that_only_the_message_of_0_6_0_names_stays_uncompared() {
     assert_eq!(world.next_to_go().unwrap(), "src-1");
     assert_eq!(world.condition("MembersAgree").reason, "LeftUncompared");
 }
+
+#[test]
+fn consent_that_is_removed_before_the_member_is_missed() {
+    let mut world = compared(&[], Verdict::NoHash, &[]);
+    world.settle();
+    assert!(!world.condition("Stalled").message.contains("was removed"));
+
+    world.allow("src-1");
+    assert_eq!(world.next_to_go().unwrap(), "src-1");
+    world.make();
+    world.etcd.annotations.clear();
+    world.assert_message_has("Stalled", "was removed, or no longer names src-1: put it in your");
+}

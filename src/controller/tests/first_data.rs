@@ -93,11 +93,93 @@ fn restore_is_advised_before_an_empty_start() {
     assert_eq!(
         world.condition("Stalled").message,
         "no empty cluster starts, since the prefix \"shop/main\" has backups until \
-         2026-11-29T19:00:00Z. To restore the newest backup: kubectl annotate etcd main \
-         -n shop --overwrite etcd-warden.dev/restore=latest. To start empty instead, back up to \
-         another prefix, also in your manifest: kubectl patch etcd main -n shop --type=merge -p \
+         2026-11-29T19:00:00Z. To restore the newest backup (change your manifest too): kubectl \
+         annotate etcd main -n shop --overwrite etcd-warden.dev/restore=latest. To start empty \
+         instead, back up to another prefix (change your manifest too): kubectl patch etcd main -n \
+         shop --type=merge -p \
          '{\"spec\":{\"backup\":{\"store\":{\"prefix\":\"shop/main-5d1c\"}}}}'"
     );
+}
+
+/// Grants the permits, lets an edit be reverted, and returns the message of the stall.
+fn stall_after_revert(mut world: World, revert: Change) -> String {
+    let Write::GrantBootstrap(_, permit) = world.settle().remove(0) else { panic!("no permit") };
+    world.pods[0].permit = Some(HeldPermit::Valid(permit));
+
+    revert(&mut world);
+    world.revoke();
+    assert_eq!(world.settle(), []);
+    world.condition("Stalled").message
+}
+
+#[test]
+fn annotation_that_is_removed_during_the_restore_is_missed() {
+    for (replicas, words) in [(3, "was removed during the restore"), (1, "was removed, or the")] {
+        let mut world = listed(&[(RESTORE, "latest")], &backups());
+        world.etcd.spec.replicas = replicas;
+        world.pods.truncate(replicas as usize);
+        world.first_mut(Kind::StatefulSet)["spec"]["replicas"] = replicas.into();
+        world.make();
+
+        let message = stall_after_revert(world, |world| {
+            report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
+            world.etcd.annotations.clear();
+        });
+        assert!(message.contains(&format!("{RESTORE} {words}")), "{message}");
+        assert!(message.contains("in your manifest"), "{message}");
+    }
+}
+
+#[test]
+fn other_reverted_choices_are_named_as_far_as_known() {
+    let message = stall_after_revert(listed(&[], &StoreListing::Empty), |world| {
+        world.pods.iter_mut().for_each(|pod| report_listing(pod, backups()));
+    });
+    assert!(message.contains("store or its prefix has changed"), "{message}");
+    assert!(!message.contains("was removed"), "{message}");
+
+    let reverts: [Change; 2] = [
+        |world| _ = world.etcd.annotations.insert(RESTORE_PREFIX.to_owned(), "old".to_owned()),
+        |world| _ = world.etcd.annotations.insert(RESTORE.to_owned(), REPLACED_TIME.to_owned()),
+    ];
+    for revert in reverts {
+        let message = stall_after_revert(listed(&[(RESTORE, "latest")], &backups()), revert);
+        assert!(message.contains("annotations or the store have changed"), "{message}");
+    }
+}
+
+#[test]
+fn failed_listing_leads_to_the_backup_container() {
+    let mut world = listed(&[], &StoreListing::Failed("403".to_owned()));
+    world.settle();
+    let way_out = world.etcd.status.recommendations.last().unwrap();
+    assert!(way_out.command.contains("-c backup-restore "), "{way_out:?}");
+}
+
+#[test]
+fn source_that_does_not_answer_may_have_ended() {
+    const ADVICE: &str = "If the migration has ended";
+
+    let stall = |listing: Option<StoreListing>| {
+        let mut spec = joining();
+        if listing.is_some() {
+            spec["backup"] = json!({"store": {"provider": "aws", "container": "b", "prefix": "p"}});
+        }
+        let mut world = World::new(&spec);
+        for pod in &mut world.pods {
+            lose_role(pod, WaitReason::Unreachable);
+            pod.backup = Some(BackupReport { listing: listing.clone(), ..BackupReport::default() });
+        }
+        world.settle();
+        world.condition("Stalled").message
+    };
+
+    assert!(!stall(None).contains(ADVICE), "{}", stall(None));
+    for (listing, deletes) in [(StoreListing::Empty, false), (backups(), true)] {
+        let message = stall(Some(listing));
+        assert!(message.contains("reach each other") && message.contains(ADVICE), "{message}");
+        assert_eq!(message.contains("kubectl delete etcd main"), deletes, "{message}");
+    }
 }
 
 #[test]

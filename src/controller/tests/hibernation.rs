@@ -39,9 +39,9 @@ fn hibernation_says_why_it_waits_until_it_is_allowed() {
     let mut world = shared_with(3);
     assert!(!hibernates(&mut world));
     let why = "the members keep running: the other 3 of 6 voters would be no quorum. Set \
-               spec.replicas to 3: kubectl scale etcd main -n shop --replicas=3. Or let the \
-               cluster stop: kubectl annotate etcd main -n shop \
-               etcd-warden.dev/allow-quorum-loss=true";
+               spec.replicas to 3 (change your manifest too): kubectl scale etcd main -n shop \
+               --replicas=3. Or let the cluster stop (change your manifest too): kubectl annotate \
+               etcd main -n shop etcd-warden.dev/allow-quorum-loss=true";
     let expected = ConditionState {
         status: "False".to_owned(),
         reason: "VotesNeeded".to_owned(),

@@ -107,7 +107,7 @@ fn backups_are_advised_before_tls_and_authentication() {
     assert!(list_actions(json!({"tls": {}}))[1].starts_with("set spec.security.authentication"));
     assert_eq!(
         list_actions(json!({"tls": {}, "authentication": {}})),
-        ["name a store in spec.backup.store"]
+        ["name a store in spec.backup.store (change your manifest too)"]
     );
 }
 

@@ -484,6 +484,7 @@ fn advised_scale_in_drops_the_empty_pods() {
     let status = settled_status(&mut world);
     assert!(status.contains("--replicas=1"), "{status}");
     assert!(!status.contains("has lost its data"), "{status}");
+    assert_eq!(world.condition("DataVolumesReady").reason, "ForeignData");
     world.etcd.spec.replicas = 1;
     assert_eq!(settled_pods(&mut world), Some(1));
 }

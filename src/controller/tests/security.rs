@@ -462,3 +462,63 @@ fn gateway_needs_a_server_certificate_for_clients_too() {
         world.assert_message_has("TLSReady", expected);
     }
 }
+
+#[test]
+fn tls_switch_names_its_direction_and_its_round() {
+    use crate::controller::observe::security::Security;
+    use crate::controller::render::protection::TlsLevel::{Both, Plain, Tls};
+
+    // The former, the next and the wanted level of peers, and of clients.
+    for (peers, clients, expected) in [
+        (
+            [Plain, Both, Tls],
+            [Plain, Both, Both],
+            "TLS for peers and clients is being switched on, in restart round 1 of 2",
+        ),
+        (
+            [Both, Tls, Tls],
+            [Both; 3],
+            "TLS for peers is being switched on, in restart round 2 of 2",
+        ),
+        (
+            [Tls; 3],
+            [Both, Tls, Tls],
+            "plain http for clients is being switched off, in the last restart round",
+        ),
+        (
+            [Tls; 3],
+            [Tls, Both, Both],
+            "plain http for clients is being switched on, in the last restart round",
+        ),
+        (
+            [Tls, Both, Plain],
+            [Both, Plain, Plain],
+            "TLS for peers and clients is being switched off, in restart round 1 of 2",
+        ),
+        (
+            [Both, Tls, Tls],
+            [Both, Tls, Tls],
+            "TLS for peers is being switched on, and plain http for clients is being switched off, \
+             in restart round 2 of 2",
+        ),
+    ] {
+        let mut security = Security::default();
+        let Security { next, wanted, .. } = &mut security;
+        [next.peers.before, next.peers.level, wanted.peers.level] = peers;
+        [next.clients.before, next.clients.level, wanted.clients.level] = clients;
+        assert_eq!(security.describe_switch().as_deref(), Some(expected));
+    }
+    assert_eq!(Security::default().describe_switch(), None);
+}
+
+#[test]
+fn tls_ready_shows_the_switch_and_the_plain_clients() {
+    let both = json!({"tls": {}, "plainClients": true});
+    let mut world = super::at_rest(&super::three());
+    world.secrets = Some(Vec::new());
+    world.etcd.spec.security = serde_json::from_value(both.clone()).unwrap();
+    write_secrets(&mut world);
+    world.assert_message_has("TLSReady", "switched on, in restart round 1 of 2");
+
+    running(&both).assert_message_has("TLSReady", "clients can connect with or without TLS");
+}

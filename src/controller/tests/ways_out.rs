@@ -106,6 +106,39 @@ fn volume_is_deleted_only_if_others_serve_its_data() {
 }
 
 #[test]
+fn intact_data_of_another_cluster_is_no_lost_disk() {
+    for (cluster, why, reason) in
+        [(77, WaitReason::ForeignData, "ForeignData"), (9, WaitReason::DataLost, "DataLost")]
+    {
+        let mut world = at_rest(&three());
+        wait_with_data(&mut world, cluster, why);
+        step(&mut world, 0);
+        assert_eq!(world.condition("DataVolumesReady").reason, reason);
+
+        let lines = Summary::new(world.etcd.clone(), &world.pods, None).lines(Ages::Without);
+        let names_lost_disk = lines.iter().any(|line| line.text.contains("a-disk-is-lost"));
+        assert_eq!(names_lost_disk, why == WaitReason::DataLost, "{reason}");
+    }
+}
+
+#[test]
+fn only_lasting_edits_name_the_manifest() {
+    use crate::controller::way_out::{Edit, WayOut};
+
+    let mut etcd = etcd(&three());
+    let names_manifest = |etcd: &Etcd, edit| {
+        let way_out = WayOut::edit(etcd, edit).saying("Do it").after("So: ");
+        way_out.to_string().matches("manifest").count()
+    };
+    assert_eq!(names_manifest(&etcd, Edit::Scale(5)), 1);
+    assert_eq!(names_manifest(&etcd, Edit::RecreateWithoutSource), 1);
+    assert_eq!(names_manifest(&etcd, Edit::Recreate), 0);
+
+    etcd.is_terminating = true;
+    assert_eq!(names_manifest(&etcd, Edit::AllowQuorumLoss), 0);
+}
+
+#[test]
 fn source_whose_members_have_all_left_is_to_be_deleted() {
     let mut world = at_rest(&three());
     step(&mut world, 0);
@@ -293,7 +326,10 @@ fn status_takes_the_next_step_from_no_message() {
     };
     assert_eq!(
         next_step(&world),
-        ["  Correct spec.etcd.image", "    kubectl edit etcd main -n shop"]
+        [
+            "  Correct spec.etcd.image (change your manifest too)",
+            "    kubectl edit etcd main -n shop"
+        ]
     );
 
     // The controller of 0.7.0 replaces all recommendations, and writes no way out.

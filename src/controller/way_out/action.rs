@@ -42,6 +42,25 @@ pub(crate) enum Edit {
     JoinAgain(KeptVolumes),
 }
 
+impl Edit {
+    /// Whether the Etcd differs from its manifest afterwards, so that GitOps would undo the edit.
+    pub(super) const fn departs_from_manifest(&self) -> bool {
+        match self {
+            Self::Scale(_)
+            | Self::AllowQuorumLoss
+            | Self::AllowSourceRemoval(_)
+            | Self::Restore(_)
+            | Self::MoveBackups(_)
+            | Self::Correct(_)
+            | Self::Delete
+            | Self::RecreateWithoutSource
+            | Self::ImportAgain
+            | Self::Rename => true,
+            Self::Recreate | Self::StartEmpty(_) | Self::JoinAgain(_) => false,
+        }
+    }
+}
+
 /// A command of etcd-warden.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
@@ -139,7 +158,10 @@ pub(crate) enum Cause {
     RejectedRequest,
     /// A Secret or a ConfigMap is missing, or has the wrong content.
     Secret,
+    /// The backup container can't use the store.
     BackupStore,
+    /// An agent can't restore a backup.
+    Restore,
     /// Members have different keys, and a person has to choose the right copy.
     DifferentKeys,
     /// A later release has written what this release can't read.

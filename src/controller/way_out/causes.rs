@@ -14,7 +14,7 @@ use crate::controller::observe::{Derived, Observed};
 use crate::controller::problem::{Problem, ProblemCode};
 
 /// The policies in `data-deletion.yaml` look for the words `rename it`.
-const RENAME: &str = "Delete this Etcd, and rename it in its manifest";
+const RENAME: &str = "Delete this Etcd, and rename it";
 
 impl Stall {
     /// Gives a request that fails its way out.

@@ -7,19 +7,22 @@ use crate::base::member::{Listed, Report, Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_quorum, is_own, new_members, unhealthy_others};
 use crate::controller::observe::node::{Blame, Placement};
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Pod, ReportState};
-use crate::controller::render::claim_name;
+use crate::controller::render::{backup_store, claim_name};
+use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
 
-const CHECK_REQUESTS: &str = "Its volume may be intact: first lower the memory or CPU request in \
-                              spec.etcd.resources, or check spec.schedulingConstraints. If its \
-                              node is lost, see docs/lost-nodes.md";
+const CHECK_REQUESTS: &str = "If its node is lost, see docs/lost-nodes.md. But its volume may be \
+                              intact: first lower the memory or CPU request in \
+                              spec.etcd.resources, or check spec.schedulingConstraints";
 const DIFFERENT_DATA: Cause = Cause::Manual("member-down.md#members-have-different-data");
 
 impl Stall {
     /// Quotes what a pod waits for, with the ways out.
     pub(crate) fn from_member(observed: &Derived, pod: &Pod) -> Self {
         let cause = pod.explain_unready();
-        let stall = find_own_fault(observed, pod, &cause);
-        stall.unwrap_or_else(|| Self::from_cluster(observed, &cause)).quoting(&pod.name)
+        let stall = find_own_fault(observed, pod, &cause).unwrap_or_else(|| {
+            Self::from_cluster(observed, &cause).or(for_ended_migration(observed, pod))
+        });
+        stall.quoting(&pod.name)
     }
 
     /// Gives a wait for the members the ways out of whatever is wrong with the cluster.
@@ -174,7 +177,18 @@ impl WayOut {
     /// Lets these source members leave without a comparison, with those that are named already.
     pub(crate) fn allow_source_removal(observed: &Derived, members: &[&str]) -> Self {
         let all = observed.named_sources().into_iter().chain(members.iter().copied());
-        Self::edit(&observed.etcd, Edit::AllowSourceRemoval(all.map(str::to_owned).collect()))
+        let edit = Edit::AllowSourceRemoval(all.map(str::to_owned).collect());
+        let way_out = Self::edit(&observed.etcd, edit);
+
+        let dropped = observed.formerly_named_sources();
+        if dropped.is_empty() {
+            return way_out;
+        }
+        way_out.prepared_by(&format!(
+            "The annotation {ALLOW_SOURCE_REMOVAL} was removed, or no longer names {}: put it in \
+             your manifest",
+            dropped.join(", ")
+        ))
     }
 
     /// Returns the way out for a pod that may be unschedulable only because of its spec.
@@ -206,6 +220,29 @@ fn find_missing_part(observed: &Derived) -> Option<Cause> {
     } else {
         Cause::Voters(others.clone())
     })
+}
+
+/// Returns the way out if a new Etcd with a store can't reach its source. After a disaster, the
+/// manifest may still name the source of a migration that has ended.
+fn for_ended_migration(observed: &Derived, pod: &Pod) -> Option<WayOut> {
+    let etcd = &observed.etcd;
+    let has_never_joined =
+        observed.is_joining() && observed.record.is_none() && etcd.status.members.is_empty();
+    let is_cut_off = pod.wait_reason() == Some(WaitReason::Unreachable);
+    if !has_never_joined || !is_cut_off || backup_store(etcd).is_err() {
+        return None;
+    }
+
+    // A deletion becomes the next step only if there is something to restore.
+    let way_out = if OtherCopy::find_in_backup(observed).is_some() {
+        WayOut::edit(etcd, Edit::RecreateWithoutSource)
+    } else {
+        WayOut::repair(Cause::Manual("recover.md#create-an-etcd-from-a-backup"))
+    };
+    Some(way_out.saying(
+        "If the migration has ended, remove bootstrapWithExistingCluster and restore, for which \
+         you delete this Etcd and create it again",
+    ))
 }
 
 /// Returns `None` if the member serves, or only waits for other members.
@@ -358,8 +395,8 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::Configuration if pod.has_failing_disk() => WayOut::repair(Cause::Storage),
         WaitReason::Configuration => correct(observed, "spec.etcd")
             .saying("Correct the spec, or the image, Secret or storage that it names"),
-        WaitReason::Restoring => WayOut::repair(Cause::BackupStore),
-        WaitReason::RestoreFailed => WayOut::repair(Cause::BackupStore).saying(
+        WaitReason::Restoring => WayOut::repair(Cause::Restore),
+        WaitReason::RestoreFailed => WayOut::repair(Cause::Restore).saying(
             "Correct the annotation etcd-warden.dev/restore, the store, or its credentials",
         ),
         WaitReason::Other => WayOut::repair(Cause::Release),

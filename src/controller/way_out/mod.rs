@@ -24,3 +24,4 @@ pub(crate) use action::Action;
 pub(crate) use action::{Cause, Command, Edit, KeptVolumes, ObjectChange};
 pub(crate) use other_copy::OtherCopy;
 pub(crate) use stall::{Stall, WayOut};
+pub(crate) use text::with_manifest;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::action::{Action, Cause, Command, Edit, ObjectChange};
-use super::text::Text;
+use super::text::{Text, with_manifest};
 use crate::controller::etcd::Etcd;
 
 /// An action that ends a wait, with its text.
@@ -14,11 +14,15 @@ pub(crate) struct WayOut {
     preparation: String,
     instruction: String,
     command: Option<String>,
+    /// Whether the person has to change the Etcd's manifest too.
+    needs_manifest: bool,
 }
 
 impl WayOut {
     pub(crate) fn edit(etcd: &Etcd, edit: Edit) -> Self {
-        Self::new(edit.text(etcd), Action::Edit(edit))
+        // In a manifest, an edit that only ends a deletion would apply to the next Etcd.
+        let needs_manifest = edit.departs_from_manifest() && !etcd.is_terminating;
+        Self { needs_manifest, ..Self::new(edit.text(etcd), Action::Edit(edit)) }
     }
 
     pub(crate) fn run(etcd: &Etcd, command: Command) -> Self {
@@ -34,12 +38,18 @@ impl WayOut {
     }
 
     fn new((instruction, command): Text, action: Action) -> Self {
-        Self { action, preparation: String::new(), instruction, command }
+        Self { action, preparation: String::new(), instruction, command, needs_manifest: false }
     }
 
     /// Replaces the instruction, for example to say when the action is right. The command stays.
     pub(crate) fn saying(self, instruction: impl Into<String>) -> Self {
         Self { instruction: self.preparation.clone() + &instruction.into(), ..self }
+    }
+
+    /// Puts a text before the instruction.
+    pub(crate) fn after(mut self, preface: &str) -> Self {
+        self.instruction.insert_str(self.preparation.len(), preface);
+        self
     }
 
     /// Puts a sentence with a further step before the instruction.
@@ -53,8 +63,12 @@ impl WayOut {
         &self.action
     }
 
-    pub(crate) fn instruction(&self) -> &str {
-        &self.instruction
+    pub(crate) fn instruction(&self) -> String {
+        if self.needs_manifest {
+            with_manifest(&self.instruction)
+        } else {
+            self.instruction.clone()
+        }
     }
 
     /// Returns the command that carries the action out, or else the command to begin with.
@@ -65,9 +79,10 @@ impl WayOut {
 
 impl fmt::Display for WayOut {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let instruction = self.instruction();
         match &self.command {
-            Some(command) => write!(formatter, "{}: {command}", self.instruction),
-            None => formatter.write_str(&self.instruction),
+            Some(command) => write!(formatter, "{instruction}: {command}"),
+            None => formatter.write_str(&instruction),
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::controller::observe::node::command_to_fence;
 use crate::controller::observe::source_set::REPLACED_BY;
 use crate::controller::render::{claim_name, selector};
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
-use crate::etcd::desired::CONTAINER;
+use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
 use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION, RESTORE, RESTORE_PREFIX};
 
 const RETAIN: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
@@ -20,6 +20,11 @@ pub(super) type Text = (String, Option<String>);
 
 fn with_command(instruction: impl Into<String>, command: String) -> Text {
     (instruction.into(), Some(command))
+}
+
+/// Adds to an instruction that its edit of the Etcd belongs in the manifest too.
+pub(crate) fn with_manifest(instruction: &str) -> String {
+    format!("{instruction} (change your manifest too)")
 }
 
 impl Edit {
@@ -249,7 +254,7 @@ impl Cause {
                 "Correct the spec, or whatever rejects or changes the request".to_owned()
             }
             Self::Secret => "Correct the Secret, or the field that names it".to_owned(),
-            Self::BackupStore => "Check the store, and its credentials".to_owned(),
+            Self::BackupStore | Self::Restore => "Check the store, and its credentials".to_owned(),
             Self::DifferentKeys => "Choose the right copy".to_owned(),
             Self::Release => "If a later release wrote it, use that one".to_owned(),
             Self::Manual(page) => return with_command("Follow the steps", explain(page)),
@@ -261,14 +266,14 @@ impl Cause {
     fn command_to_inspect(&self, etcd: &Etcd) -> String {
         let Etcd { name, namespace, .. } = etcd;
         let own = format!("-n {namespace} -l {}", selector(name));
+        let logs = |container| format!("kubectl logs {own} -c {container} --prefix --tail 30");
         match self {
             Self::ApiServer(pod) => format!("kubectl logs {pod} -n {namespace} -c {CONTAINER}"),
             Self::Node(pod) | Self::Pod(pod) => {
                 format!("kubectl describe pod {pod} -n {namespace}")
             }
-            Self::Network | Self::Member | Self::Voters(_) | Self::BackupStore => {
-                format!("kubectl logs {own} -c {CONTAINER} --prefix --tail 30")
-            }
+            Self::Network | Self::Member | Self::Voters(_) | Self::Restore => logs(CONTAINER),
+            Self::BackupStore => logs(BACKUP_CONTAINER),
             Self::Source => explain("migrate.md#if-the-migration-waits"),
             Self::OtherEtcd(_) => "etcd-warden status -A".to_owned(),
             Self::Storage => format!("kubectl describe pvc {own}"),

@@ -10,6 +10,7 @@ pub(crate) const MEMBER_PAGE: &str = "member-down.md";
 pub(crate) const CHANGE_PAGE: &str = "troubleshooting.md#a-change-makes-no-progress";
 pub(crate) const BACKUP_PAGE: &str = "verify-backups.md#backups-fail";
 pub(crate) const DISK_PAGE: &str = "member-down.md#a-disk-is-lost";
+pub(crate) const FOREIGN_PAGE: &str = "member-down.md#a-volume-has-other-data";
 pub(crate) const FULL_PAGE: &str = "database-full.md";
 pub(crate) const CERTIFICATE_PAGE: &str = "expired-certificate.md";
 

@@ -1,8 +1,8 @@
 //! Why a condition has its status. Each reason belongs to one status, and has an explanation.
 
 use super::explanation::{
-    BACKUP_PAGE, CERTIFICATE_PAGE, CHANGE_PAGE, DISK_PAGE, DOWN_PAGE, Explanation, FULL_PAGE,
-    MEMBER_PAGE,
+    BACKUP_PAGE, CERTIFICATE_PAGE, CHANGE_PAGE, DISK_PAGE, DOWN_PAGE, Explanation, FOREIGN_PAGE,
+    FULL_PAGE, MEMBER_PAGE,
 };
 use super::kind::{ConditionStatus, ConditionType};
 
@@ -90,10 +90,13 @@ reasons! {
     VolumeUnreadable: False, [DataVolumesReady], DISK_PAGE,
         "The data in a volume can't be read. The message names the member and the error.";
     DataLost: False, [DataVolumesReady], DISK_PAGE,
-        "A volume has lost its data, or has that of another member or cluster.";
+        "A volume has lost its data.";
+    ForeignData: False, [DataVolumesReady], FOREIGN_PAGE,
+        "A volume has the data of another member, another cluster or an earlier Etcd. That may be \
+         the only copy.";
     NoClusterIDMismatchDetected: False, [ClusterIdMismatch], "",
         "All members report the same cluster.";
-    MultipleClusterIDsDetected: True, [ClusterIdMismatch], DISK_PAGE,
+    MultipleClusterIDsDetected: True, [ClusterIdMismatch], FOREIGN_PAGE,
         "Members report different clusters, mostly because a PVC was swapped or reused. Find out \
          whose data it has before you delete it.";
     NoClusterIDDetected: Unknown, [ClusterIdMismatch], MEMBER_PAGE,

@@ -1,5 +1,5 @@
-//! Adapts the fixes of the rules about an object to an update. Such rules don't see the stored
-//! object.
+//! Adapts the fixes of the rules about an object to a creation or an update. Such rules don't know
+//! the request, and don't see the stored object.
 
 use serde_json::Value;
 
@@ -10,8 +10,10 @@ use crate::etcd::fields::Walk;
 use crate::etcd::json::path::is_within;
 use crate::rules::finding::{Cause, Finding, FindingOrigin, Findings};
 use crate::rules::input::ports::etcd_ports;
+use crate::rules::input::security::{AUTH_SECRET, CA_SECRET};
 use crate::rules::input::{
-    ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME,
+    ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME, RESTORE_FIELD,
+    View,
 };
 
 /// The fields that no update of a valid Etcd can correct.
@@ -19,6 +21,33 @@ const IMMUTABLE_FIELDS: [&str; 3] = [NAME, MEMBER_NAME_PREFIX, "spec.volumeClaim
 /// The rules that reject an empty list of the source.
 const SOURCE_LISTS: [&str; 2] = ["bootstrap-members", "bootstrap-client-endpoints"];
 const STORAGE_CLASS: &str = "spec.storageClass";
+
+/// Offers a restore to a new Etcd that has a source and a store. After a disaster, its manifest may
+/// still name the source of a migration that has ended.
+pub(super) fn adapt_to_creation(found: &mut Findings, new: &View<'_>) {
+    if new.bootstrap().is_none() || new.store().is_none() {
+        return;
+    }
+    for finding in found.all.iter_mut().filter(|finding| prepares_join(finding)) {
+        finding.fix = phrase!(
+            "{}. If the migration has ended, remove bootstrapWithExistingCluster and restore",
+            &finding.fix
+        );
+    }
+}
+
+/// Whether a fix gives something up for the source, or takes something from it.
+fn prepares_join(finding: &Finding) -> bool {
+    let field = finding.field.as_str();
+    match finding.id {
+        "backup-not-restored"
+        | "bootstrap-peer-url-scheme"
+        | "bootstrap-client-endpoint-scheme" => true,
+        "security" => finding.cause == Cause::Required && [AUTH_SECRET, CA_SECRET].contains(&field),
+        "restore" => finding.cause == Cause::Forbidden && field == RESTORE_FIELD,
+        _ => false,
+    }
+}
 
 pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
     for finding in &mut found.all {

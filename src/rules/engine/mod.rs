@@ -125,6 +125,7 @@ fn run_catalogue(
         Request::Create(new) => {
             let mut found = rules::check_creation(new, settings, report);
             found.all.extend(warnings::check_object(new, settings));
+            fixes::adapt_to_creation(&mut found, new);
             found
         }
         Request::Update { old, new } => {

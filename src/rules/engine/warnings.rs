@@ -2,7 +2,7 @@
 
 use crate::rules::catalogue::{SCALE_CONFLICT, WARNINGS, WarningCheck};
 use crate::rules::finding::{
-    EffectiveLevels, Finding, FindingOrigin, Findings, RuleLevel, WarningCollector,
+    EffectiveLevels, Finding, FindingOrigin, Findings, REQUIRE_TLS, RuleLevel, WarningCollector,
 };
 use crate::rules::input::hash::HashSet;
 use crate::rules::input::replicas::{REPLICAS, wakes_with_same_size};
@@ -138,6 +138,11 @@ impl Findings {
             return;
         }
         self.overrides.clear();
+
+        // The steps to TLS for a port that was open would contradict a rejected switch back.
+        if self.rejecting().any(|finding| finding.id == REQUIRE_TLS) {
+            self.all.retain(|finding| finding.is_violation() || finding.id != REQUIRE_TLS);
+        }
 
         // Advice on a number of replicas that is rejected would contradict the rejection.
         let rejects_replicas = self.rejecting().any(|finding| finding.field == REPLICAS);

@@ -9,6 +9,7 @@ use crate::etcd::{Field, Security, Tls};
 
 pub(crate) const SECURITY: &str = "spec.security";
 pub(crate) const ISSUED: &str = Port::Peers.field(TlsSource::Issued);
+pub(crate) const CA_SECRET: &str = "spec.security.tls.caSecretName";
 pub(crate) const PEER_AUTO_TLS: &str = Port::Peers.field(TlsSource::Automatic);
 pub(crate) const CLIENT_AUTO_TLS: &str = Port::Clients.field(TlsSource::Automatic);
 pub(crate) const PLAIN_CLIENTS: &str = "spec.security.plainClients";

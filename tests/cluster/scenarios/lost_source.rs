@@ -45,7 +45,7 @@ fn lost_source_is_given_up_by_the_advised_command() {
     assert_ne!(main.members(0).0, before.0);
     assert_eq!(main.voters(0), ["main-0"]);
     let shown = main.shown();
-    assert!(shown.contains("also in Git"), "{shown}");
+    assert!(shown.contains("the spec still names it"), "{shown}");
 
     // A source at the former addresses, with the former cluster's id.
     let source = Source::serving(&shop, "old", 1, IMAGE_3_6);

@@ -169,12 +169,12 @@ fn first_manifest_starts_the_cluster_after_the_move() {
     assert_eq!(main.members(0), before);
     writer.until_more_than(writer.count() + 5);
     let shown = main.shown();
-    assert!(shown.contains("also in Git") && !shown.contains("step 2 of 4"), "{shown}");
+    assert!(shown.contains("the spec still names it") && !shown.contains("step 2 of 4"), "{shown}");
 
     let pod = main.pod_uid(0);
     end_move(&main);
     main.until_ready();
-    assert!(!main.shown().contains("also in Git"));
+    assert!(!main.shown().contains("the spec still names it"));
     assert_eq!(main.pod_uid(0), pod);
     writer.nothing_is_lost_by(&main, 0);
 }

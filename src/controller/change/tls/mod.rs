@@ -37,8 +37,8 @@ pub(super) fn shape(observed: &mut Derived) -> Security {
 
 pub(super) fn next(observed: &Observed) -> Progress {
     let security = &observed.security;
-    let switching = Port::ALL.into_iter().find(|port| security.is_switching(*port));
-    if switching.is_some() {
+    let switch = security.describe_switch();
+    if switch.is_some() {
         if observed.pods.is_empty() {
             return Progress::Done;
         }
@@ -50,8 +50,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
     if let Some(changeover) = &security.changeover {
         return Progress::Waits(changeover.describe());
     }
-    let Some(port) = switching else { return Progress::Done };
-    Progress::Waits(format!("TLS for {} is being changed", port.name()))
+    switch.map_or(Progress::Done, Progress::Waits)
 }
 
 /// Says why no Etcd may join `source` yet: authentication can't be enabled once the cluster has

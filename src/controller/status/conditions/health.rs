@@ -256,14 +256,12 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
     }
 
     // Until a new cluster answers, an empty volume looks lost.
-    let is_lost = |pod: &&Pod| {
-        matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
-    };
+    let find_fault = |pod| Some((find_data_fault(observed, pod)?, pod));
     if Safeguard::PresentEvidence.is_on()
         && observed.succession().is_none()
-        && let Some(lost) = observed.pods.iter().find(is_lost)
+        && let Some((reason, pod)) = observed.pods.iter().find_map(find_fault)
     {
-        return Some(finding(Reason::DataLost, lost.waits_for()?));
+        return Some(finding(reason, pod.waits_for()?));
     }
 
     // Only an etcd that answers shows that the data of a member can be read.
@@ -284,6 +282,16 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
             format!("no report yet of the volumes of {}", missing.join(", ")),
         )
     })
+}
+
+/// Returns why a member doesn't start on what its volume has.
+fn find_data_fault(observed: &Observed, pod: &Pod) -> Option<Reason> {
+    match pod.wait_reason()? {
+        WaitReason::ForeignData => Some(Reason::ForeignData),
+        WaitReason::DataLost if observed.has_earlier_data(pod) => Some(Reason::ForeignData),
+        WaitReason::DataLost => Some(Reason::DataLost),
+        _ => None,
+    }
 }
 
 pub(super) fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Assessment> {

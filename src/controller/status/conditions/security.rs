@@ -79,26 +79,19 @@ fn describe_tls_change(security: &Security) -> Option<String> {
     if security.changes_client_ca() {
         return Some("the members restart to drop the former CA of clients".to_owned());
     }
-
-    let switching = Port::ALL.into_iter().filter(|port| security.is_switching(*port));
-    let switching: Vec<&str> = switching.map(Port::name).collect();
-    if switching.is_empty() {
-        return None;
-    }
-    Some(format!(
-        "TLS for {} is being changed, with two rounds of restarts",
-        switching.join(" and ")
-    ))
+    security.describe_switch()
 }
 
 fn describe_port(security: &Security, port: Port) -> String {
     let how = match security.next.side(port).level {
-        TlsLevel::Plain => "no TLS",
-        TlsLevel::Both => "TLS, or none",
-        TlsLevel::Tls if security.is_automatic(port) => "automatic TLS, which authenticates no one",
-        TlsLevel::Tls => "TLS",
+        TlsLevel::Plain => "use no TLS",
+        TlsLevel::Both => "can connect with or without TLS",
+        TlsLevel::Tls if security.is_automatic(port) => {
+            "use automatic TLS, which authenticates no one"
+        }
+        TlsLevel::Tls => "use TLS",
     };
-    format!("{} use {how}", port.name())
+    format!("{} {how}", port.name())
 }
 
 /// Says who rejects a certificate: applications with a binding, the JSON gateway, or a member.

@@ -14,11 +14,10 @@ use crate::etcd::{
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required, unsupported};
 use crate::rules::input::secrets::secret_references;
 use crate::rules::input::security::{
-    AUTH_SECRET, CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, is_automatic,
+    AUTH_SECRET, CA_SECRET, CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, is_automatic,
 };
 use crate::rules::input::{Settings, View, items};
 
-const CA_SECRET: &str = "spec.security.tls.caSecretName";
 const PASSWORD_KEY: &str = "spec.security.authentication.passwordKey";
 
 pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
