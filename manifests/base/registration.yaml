@@ -9,8 +9,8 @@
 # - matchPolicy Equivalent: a later version of the API is converted to this one, and doesn't pass by.
 # - timeoutSeconds 5: an answer takes a millisecond; a server that hangs holds a write no longer than that.
 # - matchConditions ask only for fields that may be missing with `?`: an expression that fails would reject the write.
-#   Rules read the spec, the annotations, the finalizers and the keys of our own labels. An UPDATE of `etcds` can't
-#   change the rest that they read: the status and the deletionTimestamp.
+#   Rules read the spec, the annotations, the operators' finalizers and the keys of our own labels. An UPDATE of `etcds`
+#   can't change the rest that they read: the status and the deletionTimestamp. A Scale has a spec too.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
@@ -40,7 +40,7 @@ webhooks:
   matchConditions:
   - name: etcds-that-change
     expression: >-
-      request.operation != 'UPDATE' || request.?subResource.orValue('') != ''
+      request.operation != 'UPDATE' || request.?subResource.orValue('') == 'status'
       || object.?spec != oldObject.?spec
       || object.?metadata.?annotations != oldObject.?metadata.?annotations
       || object.?metadata.?selfLink.orValue('').startsWith('etcd-warden.dev/')
@@ -48,6 +48,16 @@ webhooks:
     expression: >-
       request.?subResource.orValue('') != 'status'
       || oldObject.?status.?bootstrapWithExistingCluster.hasValue()
+  - name: record-or-condition-changes
+    expression: >-
+      request.?subResource.orValue('') != 'status'
+      || object.?status.?bootstrapWithExistingCluster != oldObject.?status.?bootstrapWithExistingCluster
+      || [object, oldObject].exists(etcd, type(etcd.?status.orValue({})) != map
+      || type(etcd.?status.?conditions.orValue([])) != list || size(etcd.?status.?conditions.orValue([])) > 100)
+      || object.?status.?conditions.orValue([]).map(it,
+      type(it) == map && it.?type.orValue('') == 'BootstrappedWithExistingCluster', it.?status.orValue('') == 'True')
+      != oldObject.?status.?conditions.orValue([]).map(it,
+      type(it) == map && it.?type.orValue('') == 'BootstrappedWithExistingCluster', it.?status.orValue('') == 'True')
   # It rejects nothing that /validate accepts, and /validate fails closed.
   failurePolicy: Ignore
   # Another webhook may have changed URLs after it, or repaired a mistake.
@@ -112,22 +122,35 @@ webhooks:
     resources: [etcds/status, etcds/scale]
     scope: Namespaced
   matchConditions:
-  # A change of labels, owner references or managed fields alone can't harm a cluster. But a new label of ours may be
-  # an annotation in the wrong place, such as a deletion protection that protects nothing.
+  # A change of labels, other finalizers, owner references or managed fields alone can't harm a cluster. But a new label
+  # of ours may be an annotation in the wrong place, such as a deletion protection that protects nothing.
   - name: etcds-that-change
     expression: >-
-      request.operation != 'UPDATE' || request.?subResource.orValue('') != ''
+      request.operation != 'UPDATE' || request.?subResource.orValue('') == 'status'
       || object.?spec != oldObject.?spec
       || object.?metadata.?annotations != oldObject.?metadata.?annotations
-      || object.?metadata.?finalizers != oldObject.?metadata.?finalizers
+      || ['etcd-warden.dev/leave', 'druid.gardener.cloud/etcd-druid'].exists(name,
+      (name in object.?metadata.?finalizers.orValue([])) != (name in oldObject.?metadata.?finalizers.orValue([])))
       || object.?metadata.?labels.orValue({}).exists(key,
       key.startsWith('etcd-warden.dev/') && !oldObject.?metadata.?labels[?key].hasValue())
-  # The rules about status guard the record of a join. Without one, the status that a controller writes every few
-  # seconds isn't asked about, and passes when no server runs.
+  # A controller writes the status every few seconds, also while no server runs. The rules about a status apply only once
+  # it has the record of a join.
   - name: status-with-a-record
     expression: >-
       request.?subResource.orValue('') != 'status'
       || oldObject.?status.?bootstrapWithExistingCluster.hasValue()
+  # Of such a status, the rules read only the record, and whether the join's condition exists and is True. The server also
+  # gets what this expression can't compare: a wrong type, or so many conditions that it might exceed CEL's cost limit.
+  - name: record-or-condition-changes
+    expression: >-
+      request.?subResource.orValue('') != 'status'
+      || object.?status.?bootstrapWithExistingCluster != oldObject.?status.?bootstrapWithExistingCluster
+      || [object, oldObject].exists(etcd, type(etcd.?status.orValue({})) != map
+      || type(etcd.?status.?conditions.orValue([])) != list || size(etcd.?status.?conditions.orValue([])) > 100)
+      || object.?status.?conditions.orValue([]).map(it,
+      type(it) == map && it.?type.orValue('') == 'BootstrappedWithExistingCluster', it.?status.orValue('') == 'True')
+      != oldObject.?status.?conditions.orValue([]).map(it,
+      type(it) == map && it.?type.orValue('') == 'BootstrappedWithExistingCluster', it.?status.orValue('') == 'True')
   # A write that wasn't validated may end a cluster; one that is rejected can be made again.
   failurePolicy: Fail
   matchPolicy: Equivalent

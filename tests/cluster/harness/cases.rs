@@ -54,8 +54,18 @@ impl Case {
             .filter(|name| !name.ends_with(".answer"))?;
         let folder = file.parent()?;
         let review: Value = serde_json::from_str(&fs::read_to_string(file).ok()?).ok()?;
-        let request = &review["request"];
+        Some(Self {
+            folder: folder.file_name().unwrap().to_str().unwrap().to_owned(),
+            name: name.to_owned(),
+            accepted: name.starts_with("accepted"),
+            flags: flags(folder),
+            ..Self::from_review(&review)?
+        })
+    }
 
+    /// Returns the request of a review that needn't be a fixture.
+    pub fn from_review(review: &Value) -> Option<Self> {
+        let request = &review["request"];
         let (resource, version) =
             (&request["resource"]["resource"], &request["resource"]["version"]);
         if resource != "etcds"
@@ -78,9 +88,9 @@ impl Case {
         let subresource =
             if subresource.is_empty() { String::new() } else { format!("/{subresource}") };
         has_objects.then(|| Self {
-            folder: folder.file_name().unwrap().to_str().unwrap().to_owned(),
-            name: name.to_owned(),
-            accepted: name.starts_with("accepted"),
+            folder: String::new(),
+            name: String::new(),
+            accepted: review["response"]["allowed"] == true,
             operation,
             subresource,
             namespace: request["namespace"].as_str().unwrap_or("default").to_owned(),
@@ -94,7 +104,7 @@ impl Case {
             user: request["userInfo"].clone(),
             orphans: request["options"]["propagationPolicy"] == "Orphan"
                 || request["options"]["orphanDependents"] == true,
-            flags: flags(folder),
+            flags: Vec::new(),
         })
     }
 

@@ -56,6 +56,7 @@ mod lost_node;
 mod lost_source;
 mod lost_status;
 mod manifests;
+mod match_conditions;
 mod mistaken_moves;
 mod monitoring;
 mod moving;

@@ -119,8 +119,15 @@ fn what_would_be_validated_is_rejected(shop: &Namespace<'_>) {
     }
 
     asked_in_vain(shop.kubectl(&["scale", "etcd", "alone", "--replicas=5"]));
-    // The webhook protects the record of a join.
-    asked_in_vain(status(shop, "joined", &json!({"currentReplicas": 1})));
+    // The webhook protects the condition of a join.
+    let condition = json!({
+        "type": "BootstrappedWithExistingCluster",
+        "status": "False",
+        "reason": "Joining",
+        "message": "",
+        "lastTransitionTime": "2026-01-01T00:00:00Z", "lastUpdateTime": "2026-01-01T00:00:00Z",
+    });
+    asked_in_vain(status(shop, "joined", &json!({"conditions": [condition]})));
 }
 
 fn what_needs_no_validate_passes(shop: &Namespace<'_>) {
@@ -133,12 +140,10 @@ fn what_needs_no_validate_passes(shop: &Namespace<'_>) {
             "message": format!("round {round}"),
             "lastTransitionTime": "2026-01-01T00:00:00Z", "lastUpdateTime": "2026-01-01T00:00:00Z",
         });
-        status(
-            shop,
-            "alone",
-            &json!({"conditions": [condition], "currentReplicas": 1, "readyReplicas": 1}),
-        )
-        .ok();
+        let written = json!({"conditions": [condition], "currentReplicas": 1, "readyReplicas": 1});
+        for etcd in ["alone", "joined"] {
+            status(shop, etcd, &written).ok();
+        }
     }
     for etcd in ["alone", "joined"] {
         shop.kubectl(&["label", "etcd", etcd, "team=storage"]).ok();

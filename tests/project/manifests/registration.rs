@@ -28,6 +28,13 @@ fn second_mutating_webhook_gets_what_the_first_has_marked() {
     assert_eq!(first, *second);
 }
 
+#[test]
+fn both_webhooks_have_the_same_conditions_for_a_status() {
+    let mutating = webhook("MutatingWebhookConfiguration");
+    let validating = webhook("ValidatingWebhookConfiguration");
+    assert_eq!(list(&mutating["matchConditions"])[1..], list(&validating["matchConditions"])[1..]);
+}
+
 /// Returns the operations and resources for which the API server calls a webhook.
 fn asked(webhook: &Value) -> Asked {
     let mut asked = Asked::new();
