@@ -4,6 +4,7 @@
 //!
 //! `cargo bench --bench review` needs Go for the webhook. Its ratios are in `docs/performance.md`.
 //! `PROGRAMS=/one/etcd-warden:/another/etcd-warden` compares these builds with the webhook instead.
+//! `REVIEWS` sets the number of reviews in one round, on all connections together.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -18,10 +19,8 @@
     reason = "a benchmark"
 )]
 
-use std::io::{BufRead, BufReader};
-use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,23 +32,16 @@ use etcd_warden::internal::server::Validator;
 use serde_json::Value;
 
 mod bodies;
+mod servers;
 #[path = "../tests/support/mod.rs"]
 mod support;
 
+use servers::{CpuClock, SHIPPED_FLAGS, Server, median, programs, setting};
 use support::client::{on_each, post};
 use support::process;
 
 const CONNECTIONS: usize = 16;
-/// Reviews in one round, on all connections together.
-const REVIEWS: usize = 2_000;
 const ROUNDS: usize = 5;
-/// The flags that the manifests set. The benchmark's Etcds join a source without TLS.
-const SHIPPED_FLAGS: [&str; 4] = [
-    "--controller-user=controller",
-    "--audit-log=-",
-    "--audit-after-mutation",
-    "--rule-levels=require-tls=off",
-];
 /// Arguments with which this program is a server without rules.
 const PARSES: &str = "--parses";
 const CONSTANT: &str = "--constant";
@@ -102,39 +94,10 @@ struct Call {
     is_allowed: bool,
 }
 
-/// A server in a process of its own.
-struct Server {
-    name: String,
-    https: SocketAddr,
-    process: Child,
-    /// Whether it is also registered as a mutating webhook.
-    mutates: bool,
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
 impl Server {
-    /// Starts a program that prints the address that it listens on.
-    fn start(name: &str, command: &mut Command) -> Self {
-        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let https = line.trim().parse().expect("an address");
-        Self { name: name.to_owned(), https, process, mutates: false }
-    }
-
-    /// Returns the CPU time that the process has used, in seconds.
-    fn cpu(&self) -> f64 {
-        let threads = std::fs::read_dir(format!("/proc/{}/task", self.process.id())).unwrap();
-        let lines = threads.map(|thread| {
-            std::fs::read_to_string(thread.unwrap().path().join("schedstat")).unwrap()
-        });
-        lines.map(|line| line.split(' ').next().unwrap().parse::<f64>().unwrap() / 1e9).sum()
+    /// Whether it has rules, and is also registered as a mutating webhook.
+    fn has_rules(&self) -> bool {
+        !self.name.ends_with("no rules")
     }
 
     /// Returns the resident memory that isn't a mapped file, in kB.
@@ -147,7 +110,7 @@ impl Server {
 
     /// Returns the one call of `/validate`.
     fn single_call(&self, review: &str, is_valid: bool) -> Vec<Call> {
-        let is_allowed = is_valid || self.name.ends_with("no rules");
+        let is_allowed = is_valid || !self.has_rules();
         vec![Call { path: "/validate", review: review.to_owned(), is_allowed }]
     }
 
@@ -156,7 +119,7 @@ impl Server {
     async fn all_calls(&self, ca: &Path, review: &str, is_valid: bool) -> Vec<Call> {
         let mut calls = Vec::new();
         let mut review: Value = serde_json::from_str(review).unwrap();
-        let mut is_mutating = self.mutates;
+        let mut is_mutating = self.has_rules();
         while is_mutating {
             let text = review.to_string();
             let answer = post(self.https, ca, "/mutate", &text).await;
@@ -183,7 +146,7 @@ impl Server {
 
     /// Makes the calls `count` times, and returns the server's microseconds of CPU time for once.
     async fn cost(&self, ca: &Path, calls: &Arc<Vec<Call>>, count: usize) -> f64 {
-        let before = self.cpu();
+        let clock = CpuClock::start(&self.process);
         on_each(self.https, ca, CONNECTIONS, |_, mut client| {
             let calls = Arc::clone(calls);
             async move {
@@ -197,7 +160,7 @@ impl Server {
             }
         })
         .await;
-        (self.cpu() - before) * 1e6 / count as f64
+        clock.elapsed().as_secs_f64() * 1e6 / count as f64
     }
 
     /// Returns the most memory that a large review on each connection takes, in kB.
@@ -229,23 +192,6 @@ async fn serve_constant(parses: bool) {
     server.done.await.unwrap().unwrap();
 }
 
-fn peer(directory: &Path) -> Server {
-    let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/peer");
-    let program = directory.join("peer");
-    let built =
-        Command::new("go").arg("build").arg("-o").arg(&program).current_dir(sources).status();
-    assert!(built.expect("Go is installed").success());
-
-    let mut command = Command::new(program);
-    command.current_dir(directory).args(["-cert", "certs/tls.crt", "-key", "certs/tls.key"]);
-    Server::start("controller-runtime", &mut command)
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
-}
-
 #[tokio::main]
 async fn main() {
     let arguments: Vec<String> = std::env::args().collect();
@@ -264,37 +210,24 @@ async fn main() {
 
     let directory = tempfile::tempdir().unwrap();
     let at = directory.path();
-    let own = |name: &str, program: &Path, arguments: &[&str]| {
-        let mut process = process::spawn_program(program, at, arguments);
-        let placeholder = Command::new("true").spawn().unwrap();
-        Server {
-            name: name.to_owned(),
-            https: process.https,
-            process: std::mem::replace(&mut process.child, placeholder),
-            mutates: true,
-        }
-    };
-
     let without_rules = |name, argument| {
         Server::start(name, Command::new(&arguments[0]).arg(argument).current_dir(at))
     };
-    let others = std::env::var_os("PROGRAMS");
-    let programs = others.clone().unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into());
 
     let mut servers = Vec::new();
-    for program in std::env::split_paths(&programs) {
-        let name = program.file_name().unwrap().display().to_string();
-        servers.push(own(&name, &program, &SHIPPED_FLAGS));
+    for program in programs() {
+        let process = process::spawn_program(&program, at, &SHIPPED_FLAGS);
+        servers.push(Server::from_process(&program, process));
     }
 
-    if others.is_none() {
+    if std::env::var_os("PROGRAMS").is_none() {
         servers.extend([
             without_rules("parsing, no rules", PARSES),
             without_rules("no rules", CONSTANT),
         ]);
     }
 
-    servers.push(peer(at));
+    servers.push(Server::start_peer("127.0.0.1", &at.join("certs")));
     let ca = at.join("certs/ca.crt");
     compare(&servers, &ca, Extent::Review).await;
     compare(&servers, &ca, Extent::Request).await;
@@ -321,6 +254,7 @@ enum Extent {
 /// Measures the servers in turns, and prints their ratios to the last one.
 async fn compare(servers: &[Server], ca: &Path, extent: Extent) {
     let reviews = bodies::usual();
+    let count = setting("REVIEWS", 2_000).next_multiple_of(CONNECTIONS);
     let mut costs = vec![vec![Vec::new(); reviews.len()]; servers.len()];
     let mut memory = vec![Vec::new(); servers.len()];
     for _ in 0..=ROUNDS {
@@ -331,14 +265,14 @@ async fn compare(servers: &[Server], ca: &Path, extent: Extent) {
                     Extent::Review => server.single_call(review, is_valid),
                     Extent::Request => server.all_calls(ca, review, is_valid).await,
                 };
-                costs[row][column].push(server.cost(ca, &Arc::new(calls), REVIEWS).await);
+                costs[row][column].push(server.cost(ca, &Arc::new(calls), count).await);
                 memory[row].push(server.memory());
             }
         }
     }
 
     // The first round warms up.
-    let cost = |row: usize, column: usize| median(costs[row][column][1..].to_vec());
+    let cost = |row: usize, column: usize| median(&costs[row][column][1..]);
     let peak = |sizes: &[f64]| sizes.iter().copied().fold(0.0, f64::max);
     let peer = servers.len() - 1;
     let names: Vec<String> = reviews.iter().map(|(name, _)| format!("{name:>16}")).collect();

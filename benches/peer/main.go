@@ -1,7 +1,9 @@
-// Command peer is an admission webhook as one writes it with controller-runtime: etcd-druid's types and validation, and
-// checks of an Etcd that joins an existing cluster. `cargo bench --bench review` compares etcd-warden with it.
+// Command peer is an admission webhook as one writes it with controller-runtime: etcd-druid's types
+// and validation, and checks of an Etcd that joins an existing cluster. The benchmarks `review` and
+// `write` compare etcd-warden with it.
 //
-// It checks less than etcd-warden: some ten of its rules.
+// It does less than etcd-warden: it checks some ten of its rules, and its defaulter only respells
+// the source's URLs.
 package main
 
 import (
@@ -14,6 +16,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	druid "github.com/gardener/etcd-druid/api/core/v1alpha1"
@@ -29,13 +32,14 @@ import (
 )
 
 func main() {
+	address := flag.String("listen", "127.0.0.1:0", "address to listen on")
 	certificate := flag.String("cert", "", "certificate file")
 	key := flag.String("key", "", "private key file")
 	flag.Parse()
-	log.Fatal(serve(*certificate, *key))
+	log.Fatal(serve(*address, *certificate, *key))
 }
 
-func serve(certificate, key string) error {
+func serve(address, certificate, key string) error {
 	pair, err := tls.LoadX509KeyPair(certificate, key)
 	if err != nil {
 		return err
@@ -45,16 +49,19 @@ func serve(certificate, key string) error {
 	if err := druid.AddToScheme(scheme); err != nil {
 		return err
 	}
-	hook, err := admission.StandaloneWebhook(
-		admission.WithValidator(scheme, validator{}),
-		admission.StandaloneOptions{MetricsPath: "/validate"},
-	)
-	if err != nil {
-		return err
-	}
 	mux := http.NewServeMux()
-	mux.Handle("/validate", hook)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	for path, webhook := range map[string]*admission.Webhook{
+		"/mutate":   admission.WithDefaulter(scheme, defaulter{}),
+		"/validate": admission.WithValidator(scheme, validator{}),
+	} {
+		options := admission.StandaloneOptions{MetricsPath: path}
+		handler, err := admission.StandaloneWebhook(webhook, options)
+		if err != nil {
+			return err
+		}
+		mux.Handle(path, handler)
+	}
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
 	}
@@ -63,6 +70,34 @@ func serve(certificate, key string) error {
 	fmt.Println(listener.Addr())
 	config := &tls.Config{NextProtos: []string{"http/1.1"}, Certificates: []tls.Certificate{pair}}
 	return server.Serve(tls.NewListener(listener, config))
+}
+
+type defaulter struct{}
+
+// Default respells the source's URLs. If none changes, controller-runtime computes no patch.
+func (defaulter) Default(_ context.Context, etcd *druid.Etcd) error {
+	joins := etcd.Spec.Etcd.BootstrapWithExistingCluster
+	if joins == nil {
+		return nil
+	}
+	for _, member := range joins.Members {
+		respell(member.PeerURLs)
+	}
+	respell(joins.ClientEndpoints)
+	return nil
+}
+
+// respell writes scheme and host in lower case, and drops a trailing slash.
+func respell(urls []string) {
+	for index, text := range urls {
+		parsed, err := url.Parse(text)
+		if err != nil {
+			continue
+		}
+		parsed.Host = strings.ToLower(parsed.Host)
+		parsed.Path = strings.TrimSuffix(parsed.Path, "/")
+		urls[index] = parsed.String()
+	}
 }
 
 type validator struct{}
