@@ -24,4 +24,4 @@ pub(crate) use http::{V2Keys, Versions};
 pub(crate) use login::EtcdUser;
 pub(crate) use settings::DEFAULT_TXN_OPS;
 pub(crate) use tls::ServerTrust;
-pub(crate) use users::{LoginResult, UNKNOWN_AUTH_REVISION};
+pub(crate) use users::{LoginResult, PutUserOutcome, UNKNOWN_AUTH_REVISION};

@@ -28,6 +28,18 @@ pub(crate) enum LoginResult {
     Passwordless,
 }
 
+/// What [`Endpoint::put_user`] has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PutUserOutcome {
+    Created,
+    PasswordSet,
+    /// The user had the password already.
+    Unchanged,
+    /// The user was created with `--no-password`, and stays so: etcd would confirm a new password,
+    /// and ignore it.
+    Passwordless,
+}
+
 #[derive(prost::Message)]
 struct AuthStatus {
     #[prost(bool, tag = "2")]
@@ -49,13 +61,12 @@ impl Endpoint {
         Ok(self.auth_revision().await?.is_some())
     }
 
-    /// Enables or disables authentication.
-    pub(crate) async fn set_authentication(&self, is_enabled: bool) -> Result<(), Fault> {
-        if is_enabled {
-            self.unary(Method::AuthEnable, CHANGE_TIMEOUT, AuthRequest {}).await
-        } else {
-            self.unary(Method::AuthDisable, CHANGE_TIMEOUT, AuthRequest {}).await
-        }
+    pub(crate) async fn enable_authentication(&self) -> Result<(), Fault> {
+        self.unary(Method::AuthEnable, CHANGE_TIMEOUT, AuthRequest {}).await
+    }
+
+    pub(crate) async fn disable_authentication(&self) -> Result<(), Fault> {
+        self.unary(Method::AuthDisable, CHANGE_TIMEOUT, AuthRequest {}).await
     }
 
     /// Returns how often users and roles have changed, or `None` if authentication is disabled. A
@@ -145,27 +156,31 @@ impl Endpoint {
         self.unary(Method::UserGrantRole, CHANGE_TIMEOUT, grant).await
     }
 
-    /// Gives a user this password, and creates the user if needed. Returns what a login would have
-    /// led to before. A user without a password stays unchanged: etcd would confirm a change, and
-    /// ignore it.
-    pub(crate) async fn put_user(&self, name: &str, password: &str) -> Result<LoginResult, Fault> {
+    /// Gives a user this password, and creates the user if needed.
+    pub(crate) async fn put_user(
+        &self,
+        name: &str,
+        password: &str,
+    ) -> Result<PutUserOutcome, Fault> {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let found: Result<(), _> = self
             .unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
         if !tolerate(found, Kind::UnknownUser)? {
             let added = self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await;
-            return added.map(|()| LoginResult::Rejected);
+            return added.map(|()| PutUserOutcome::Created);
         }
 
         // Every change of a user invalidates the tokens of all clients.
         match self.try_login(name, password).await {
+            Ok(LoginResult::Accepted) => return Ok(PutUserOutcome::Unchanged),
+            Ok(LoginResult::Passwordless) => return Ok(PutUserOutcome::Passwordless),
             Ok(LoginResult::Rejected) => {}
             Err(fault) if fault.is(Kind::AuthenticationDisabled) => {}
-            unchanged => return unchanged,
+            Err(fault) => return Err(fault),
         }
         let changed = self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await;
-        changed.map(|()| LoginResult::Rejected)
+        changed.map(|()| PutUserOutcome::PasswordSet)
     }
 
     /// Tries a user's password.

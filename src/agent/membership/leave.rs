@@ -16,18 +16,27 @@ pub(crate) fn id_to_remove(live: &Live, own: Identity) -> Result<MemberId, Block
     })
 }
 
-/// Removes a member whose removal was requested. Returns `Ok` once the member is no longer listed.
-pub(crate) async fn out(seen: &Seen, own: Identity) -> Result<(), Blocked> {
+/// How far a member's removal is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// The cluster has committed the removal, and no member list shows that yet.
+    AwaitsList,
+    /// The member list no longer has the member.
+    Confirmed,
+}
+
+/// Removes this pod's member, if the member is still listed and the others keep quorum.
+pub(crate) async fn remove_if_listed(seen: &Seen, own: Identity) -> Result<Removal, Blocked> {
     let id = id_to_remove(&seen.live, own)?;
     if let Some(blocked) = blocker_of_leave(&seen.live, id) {
         return Err(blocked);
     }
     if !seen.live.lists(id) {
-        return Ok(());
+        return Ok(Removal::Confirmed);
     }
 
     remove(seen, id).await?;
-    Err(awaits_list())
+    Ok(Removal::AwaitsList)
 }
 
 /// Requests a member's removal. Returns `Ok` if the cluster has committed it.
@@ -37,7 +46,7 @@ pub(crate) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
             tracing::info!(member = %id, "removed");
             Ok(())
         }
-        // A member that lags gives this answer too.
+        // The result is unknown, since a member that lags gives this answer too.
         Err(fault) if fault.is(Kind::NotFound) => Err(awaits_list()),
         Err(fault) => Err(blocked_by(&fault)),
     }

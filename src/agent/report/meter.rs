@@ -26,7 +26,7 @@ pub(crate) struct Meter(VecDeque<UsageSample>);
 struct UsageSample {
     time: Instant,
     cpu: Duration,
-    memory: u64,
+    memory_bytes: u64,
     fsyncs: Vec<LatencyBucket>,
 }
 
@@ -39,13 +39,12 @@ struct LatencyBucket {
 
 impl UsageSample {
     fn read(metrics: &str, time: Instant) -> Option<Self> {
-        let value =
-            |name: &str| metrics.lines().find_map(|line| parse_number(line.strip_prefix(name)?));
+        let value = |name: &str| metrics.lines().find_map(|line| line.strip_prefix(name));
 
         Some(Self {
             time,
-            cpu: value("process_cpu_seconds_total ")?,
-            memory: value("process_resident_memory_bytes ")?.as_secs(),
+            cpu: parse_seconds(value("process_cpu_seconds_total ")?)?,
+            memory_bytes: parse_count(value("process_resident_memory_bytes ")?)?,
             fsyncs: metrics.lines().filter_map(parse_fsync_bucket).collect(),
         })
     }
@@ -57,17 +56,22 @@ impl UsageSample {
     }
 }
 
-/// Parses a value of a metric. Prometheus' format has floating-point numbers, which `Duration`
-/// rounds without a cast.
-fn parse_number(text: &str) -> Option<Duration> {
+fn parse_seconds(text: &str) -> Option<Duration> {
     Duration::try_from_secs_f64(text.trim().parse().ok()?).ok()
+}
+
+/// Parses a whole number, which Prometheus' format may write with an exponent: `1.048576e+08`.
+#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the range is checked")]
+fn parse_count(text: &str) -> Option<u64> {
+    let number: f64 = text.trim().parse().ok()?;
+    (0.0..1e19).contains(&number).then_some(number as u64)
 }
 
 fn parse_fsync_bucket(line: &str) -> Option<LatencyBucket> {
     let rest = line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"")?;
     let (bound, count) = rest.split_once("\"}")?;
-    let bound = parse_number(bound).unwrap_or(Duration::from_mins(1));
-    Some(LatencyBucket { bound, count: parse_number(count)?.as_secs() })
+    let bound = parse_seconds(bound).unwrap_or(Duration::from_mins(1));
+    Some(LatencyBucket { bound, count: parse_count(count)? })
 }
 
 impl Meter {
@@ -86,7 +90,7 @@ impl Meter {
 
         usage.cpu_millicores = u64::try_from(cpu).unwrap_or(u64::MAX).max(1);
         usage.memory_bytes =
-            self.0.iter().map(|sample| sample.memory + AGENT_BYTES).max().unwrap_or_default();
+            self.0.iter().map(|sample| sample.memory_bytes + AGENT_BYTES).max().unwrap_or_default();
         usage.slow_fsync_milliseconds =
             self.fsync().filter(|time| *time >= SLOW_FSYNC_MILLISECONDS).unwrap_or_default();
     }

@@ -277,8 +277,10 @@ impl Agent {
             return Ok(blocked.into());
         };
 
-        if let Err(blocked) = leave::out(&seen, own).await {
-            return Ok(blocked.into());
+        match leave::remove_if_listed(&seen, own).await {
+            Ok(leave::Removal::Confirmed) => {}
+            Ok(leave::Removal::AwaitsList) => return Ok(leave::awaits_list().into()),
+            Err(blocked) => return Ok(blocked.into()),
         }
 
         if let Some(record) = facts.record_of_departure(own) {

@@ -7,7 +7,7 @@ use crate::agent::report::api::ApiServer;
 use crate::base::member::PasswordRef;
 use crate::base::member::security::ROOT;
 use crate::base::member::users::Users;
-use crate::etcd_client::{Endpoint, LoginResult};
+use crate::etcd_client::{Endpoint, PutUserOutcome};
 
 const ROOT_STAYS: &str =
     "root stays without a password, and the other users have the passwords in their Secrets";
@@ -63,10 +63,12 @@ async fn apply(
             UserChange::PutUser(user, password) => {
                 let password = api.read_password(password).await?;
                 match (own.put_user(user, &password).await?, user) {
-                    (LoginResult::Rejected, ROOT) => result = "has changed the password of root",
-                    (LoginResult::Passwordless, ROOT) => result = ROOT_STAYS,
-                    (LoginResult::Passwordless, _) => passwordless = Some(user),
-                    (LoginResult::Accepted | LoginResult::Rejected, _) => {}
+                    (PutUserOutcome::Created | PutUserOutcome::PasswordSet, ROOT) => {
+                        result = "has changed the password of root";
+                    }
+                    (PutUserOutcome::Passwordless, ROOT) => result = ROOT_STAYS,
+                    (PutUserOutcome::Passwordless, _) => passwordless = Some(user),
+                    _ => {}
                 }
             }
             UserChange::Grant { user, role } => own.grant_role(user, &role).await?,
@@ -76,7 +78,7 @@ async fn apply(
     }
 
     if !own.has_authentication().await? {
-        own.set_authentication(true).await?;
+        own.enable_authentication().await?;
         result = "has enabled authentication";
     }
 
@@ -101,6 +103,6 @@ async fn apply(
 }
 
 pub(super) async fn disable(own: Endpoint) -> TaskOutcome {
-    own.set_authentication(false).await?;
+    own.disable_authentication().await?;
     Ok("has disabled authentication".to_owned())
 }

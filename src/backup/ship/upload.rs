@@ -39,16 +39,14 @@ const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// these parts.
 const FOREIGN_PARTS_MAX: usize = 8;
 
-/// Why the WAL isn't followed any further.
-enum UploadEnd {
-    /// The process is asked to stop, or the credentials have changed.
-    Stop,
+/// Why the WAL can't be followed any further.
+enum UploadError {
     /// The store and the member must be compared again.
     Detach,
     Failed(Box<ShipError>),
 }
 
-impl<E: Into<ShipError>> From<E> for UploadEnd {
+impl<E: Into<ShipError>> From<E> for UploadError {
     fn from(error: E) -> Self {
         Self::Failed(Box::new(error.into()))
     }
@@ -110,30 +108,29 @@ impl<'s> Upload<'s> {
 
     /// Uploads until the backup stops, detaches or fails. Returns whether to attach again.
     pub(super) async fn follow(mut self, stop: &CancellationToken) -> Result<bool, ShipError> {
-        let Err(mut end) = self.run(stop).await;
+        let mut result = self.run(stop).await;
         // If the member has failed, the pending entries may be the last that are ever known of the
         // member.
-        if !matches!(&end, UploadEnd::Failed(error) if matches!(**error, ShipError::Store(_)))
-            && let Err(failed) = self.upload(UploadTime::Now).await
+        if !matches!(&result, Err(UploadError::Failed(error)) if matches!(**error, ShipError::Store(_)))
         {
-            end = failed;
+            result = self.upload(UploadTime::Now).await.and(result);
         }
 
         self.periodic.snapshots.abort().await;
-        match end {
-            UploadEnd::Stop if stop.is_cancelled() => {
+        match result {
+            Ok(()) if stop.is_cancelled() => {
                 let Part { last, until, .. } = self.last_part;
                 tracing::info!(%until, index = last.0, "everything is uploaded");
                 self.note_end().await.map(|()| false)
             }
-            UploadEnd::Stop => Ok(false),
-            UploadEnd::Detach => Ok(true),
-            UploadEnd::Failed(error)
+            Ok(()) => Ok(false),
+            Err(UploadError::Detach) => Ok(true),
+            Err(UploadError::Failed(error))
                 if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) =>
             {
                 self.note_end().await.and(Err(*error))
             }
-            UploadEnd::Failed(error) => Err(*error),
+            Err(UploadError::Failed(error)) => Err(*error),
         }
     }
 
@@ -142,15 +139,12 @@ impl<'s> Upload<'s> {
         self.link.write_note(self.place.timeline, Note::Ended(now_in_seconds())).await
     }
 
-    async fn run(
-        &mut self,
-        stop: &CancellationToken,
-    ) -> Result<std::convert::Infallible, UploadEnd> {
+    /// Uploads until the process is asked to stop, or the credentials have changed.
+    async fn run(&mut self, stop: &CancellationToken) -> Result<(), UploadError> {
         let mut look = self.link.observer.latest().await;
         loop {
             if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
-                self.read_the_rest().await?;
-                return Err(UploadEnd::Stop);
+                return self.read_the_rest().await;
             }
 
             // etcd 3.4 can apply an entry just before writing the entry to the WAL. A second later,
@@ -168,8 +162,8 @@ impl<'s> Upload<'s> {
             match self.periodic.run(&look, progress).await {
                 Turn::Keep => {}
                 Turn::TakeOver => self.pending.take_over(),
-                Turn::Detach => return Err(UploadEnd::Detach),
-                Turn::Reconnect => return Err(UploadEnd::Stop),
+                Turn::Detach => return Err(UploadError::Detach),
+                Turn::Reconnect => return Ok(()),
             }
 
             if !self.session.store_failed {
@@ -181,15 +175,15 @@ impl<'s> Upload<'s> {
     }
 
     /// Fails if the member has another history than the timeline.
-    fn check(&self, look: &Look) -> Result<(), UploadEnd> {
+    fn check(&self, look: &Look) -> Result<(), UploadError> {
         let is_behind = look.began > self.last_part_seen_at
             && look.confirmed().is_ok_and(|index| index < self.last_part.last);
-        if look.era != self.place.era || is_behind { Err(UploadEnd::Detach) } else { Ok(()) }
+        if look.era != self.place.era || is_behind { Err(UploadError::Detach) } else { Ok(()) }
     }
 
     /// Reads all entries that the member has applied. If the member exits together with the backup,
     /// clients can write until that exit.
-    async fn read_the_rest(&mut self) -> Result<(), UploadEnd> {
+    async fn read_the_rest(&mut self) -> Result<(), UploadError> {
         let backup = &self.link.backup;
         let late = CancellationToken::new();
         let deadline = Instant::now() + LAST_ENTRIES_TIMEOUT;
@@ -220,7 +214,7 @@ impl<'s> Upload<'s> {
         &mut self,
         applied: RaftIndex,
         stop: &CancellationToken,
-    ) -> Result<(), UploadEnd> {
+    ) -> Result<(), UploadError> {
         if self.link.backup.period.is_none() {
             self.link.observer.forget_until(Timestamp::MAX);
             self.session.store_failed = false;
@@ -244,7 +238,7 @@ impl<'s> Upload<'s> {
     }
 
     /// Returns the next entries of the WAL, about as many as fill one part.
-    async fn read_entries(&mut self, applied: RaftIndex) -> Result<Vec<Entry>, UploadEnd> {
+    async fn read_entries(&mut self, applied: RaftIndex) -> Result<Vec<Entry>, UploadError> {
         // The read runs in its own thread, since a disk may be slow.
         let mut follower =
             std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.backup.wal, 0));
@@ -254,7 +248,7 @@ impl<'s> Upload<'s> {
 
         // The follower itself notices another WAL only from its second read on.
         if !self.link.confirm_wal().await? {
-            return Err(UploadEnd::Detach);
+            return Err(UploadError::Detach);
         }
 
         match entries {
@@ -265,7 +259,7 @@ impl<'s> Upload<'s> {
             Err(error @ FollowError::Gap { .. }) => Err(self.gap(&error)),
             Err(FollowError::Replaced(_)) => {
                 self.link.observer.start_over();
-                Err(UploadEnd::Detach)
+                Err(UploadError::Detach)
             }
             Err(error) => Err(error.into()),
         }
@@ -273,7 +267,7 @@ impl<'s> Upload<'s> {
 
     /// Adds the next entries to `pending`, with their marks in between. Returns whether there were
     /// entries.
-    async fn read(&mut self, applied: RaftIndex) -> Result<bool, UploadEnd> {
+    async fn read(&mut self, applied: RaftIndex) -> Result<bool, UploadError> {
         let entries = self.read_entries(applied).await?;
         if !self.session.has_seen_v2 && entries.iter().any(is_v2_write) {
             self.session.has_seen_v2 = true;
@@ -303,14 +297,14 @@ impl<'s> Upload<'s> {
         FollowError::Gap { next: self.follower.next(), found: applied.0 }
     }
 
-    fn gap(&mut self, error: &FollowError) -> UploadEnd {
+    fn gap(&mut self, error: &FollowError) -> UploadError {
         tracing::warn!(%error, "the member's WAL has a gap");
         self.session.gap_after = Some((self.place.timeline, self.pending.next() - 1));
-        UploadEnd::Detach
+        UploadError::Detach
     }
 
     /// Uploads what is pending, except what another member has uploaded meanwhile.
-    async fn upload(&mut self, when: UploadTime) -> Result<(), UploadEnd> {
+    async fn upload(&mut self, when: UploadTime) -> Result<(), UploadError> {
         let Some(period) = self.link.backup.period else { return Ok(()) };
 
         while self.is_due(when, period) {
@@ -335,7 +329,7 @@ impl<'s> Upload<'s> {
     }
 
     /// Uploads one part, which ends before the entry `ahead`.
-    async fn upload_before(&mut self, ahead: RaftIndex) -> Result<(), UploadEnd> {
+    async fn upload_before(&mut self, ahead: RaftIndex) -> Result<(), UploadError> {
         self.compare_foreign().await?;
         let store = self.link.store();
         let timeline = self.place.timeline;
@@ -372,7 +366,7 @@ impl<'s> Upload<'s> {
     /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or
     /// the highest index without a gap. This member only fills the gap, and continues the later
     /// parts like any other member's parts, with proof.
-    async fn skip_what_is_stored(&mut self) -> Result<RaftIndex, UploadEnd> {
+    async fn skip_what_is_stored(&mut self) -> Result<RaftIndex, UploadError> {
         let directory = self.place.timeline.directory();
         let last = self.last_part.name(directory);
         let found = self.link.store().list_after(&Part::directory(directory), &last).await?;
@@ -403,12 +397,12 @@ impl<'s> Upload<'s> {
 
     /// Checks that the parts of other members have this member's history, before this member
     /// continues these parts.
-    async fn compare_foreign(&mut self) -> Result<(), UploadEnd> {
+    async fn compare_foreign(&mut self) -> Result<(), UploadError> {
         let Some(&last) = self.foreign.last() else { return Ok(()) };
         let tail = self.link.read_tail(self.place.timeline.directory(), &self.foreign).await?;
-        let tail = tail.ok_or(UploadEnd::Detach)?;
+        let tail = tail.ok_or(UploadError::Detach)?;
         if self.link.compare(&tail.entries, self.last_read()).await? != Proof::Same {
-            return Err(UploadEnd::Detach);
+            return Err(UploadError::Detach);
         }
 
         self.mark = tail.mark.unwrap_or(Mark { time: last.until.as_millisecond(), ..self.mark });
