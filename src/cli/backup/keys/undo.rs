@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use tokio::task::spawn_blocking;
 
 use super::plan::{print_plan, print_plan_json, print_result};
 use super::print::{count_keys, print_line};
@@ -13,7 +14,8 @@ use crate::backup::error::RecoveryError;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::live::Running;
 use crate::backup::keys::plan::{KeyVerdict, Options, RestoredValues, Shortfall, UndoPlan};
-use crate::backup::keys::state::{KeysError, Reader, State};
+use crate::backup::keys::state::{Keys, KeysError, Reader, State};
+use crate::backup::keys::trail::Moments;
 use crate::backup::keys::undo::Undo;
 use crate::backup::keys::write::Writer;
 use crate::backup::plan::Refusal;
@@ -112,99 +114,157 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
-    let is_json = args.common.output != Output::Text;
-    if is_json && !args.yes && !args.dry_run {
+    if !args.prints_text() && !args.yes && !args.dry_run {
         return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
     }
 
-    let opened = args.common.open(Some(&args.running), args.damage).await?;
-    let from = opened.earlier(args.interval.earlier())?;
+    let input = args.common.open(Some(&args.running), args.damage).await?;
+    let from = input.earlier(args.interval.earlier())?;
     let (running, _tunnel) = args.running.connect(&args.common.source).await?;
 
     let filter = args.common.filter();
     let options = args.options();
     let reader = Reader {
-        values: &opened.values,
+        values: &input.values,
         reads: &|_| true,
         keeps: &|key, version| options.may_write(&filter, key, version),
     };
-    let scratch = &opened.scratch.path;
+    let scratch = &input.scratch.path;
     let undo =
         Undo { running: &running, options: &options, reader, scratch, progress: &show_stage };
 
-    let mut read = args.read_backup(&opened, from, &running, reader).await?;
-    let live = undo.read_cluster(&mut read.moments, &filter).await;
-    end_progress();
-    let State { keys: mut live, revision, .. } =
-        live.map_err(|error| describe_unread(&error, &opened, &read.moments.from, from, &filter))?;
-    if args.changed {
-        warn_of_lost_values(&read.moments.from);
+    UndoCommand { args: &args, input: &input, from, filter: &filter, undo }.run().await
+}
+
+/// An undo whose backup is open, and whose cluster is connected.
+struct UndoCommand<'a> {
+    args: &'a Args,
+    /// The store or the file with the backup.
+    input: &'a OpenedSource,
+    /// The moment before the mistake.
+    from: Target,
+    /// The selection, as the flags give it.
+    filter: &'a Filter,
+    undo: Undo<'a>,
+}
+
+impl UndoCommand<'_> {
+    /// Reads the backup and the cluster, shows the plan, writes, and reports the result.
+    async fn run(&self) -> Result<(), Failure> {
+        let Self { args, input, from, ref undo, .. } = *self;
+        let mut backup = args.read_backup(input, from, undo.running, undo.reader).await?;
+        let mut live = self.read_cluster(&mut backup.moments).await?;
+
+        let in_all_planes = backup
+            .resolve(self.filter, Some(&mut live.keys))
+            .map_err(|failure| input.or_earlier(failure, from, self.filter, FROM_REVISION_FLAG))?;
+        let mut selection = in_all_planes.clone();
+        if args.common.control_plane.is_empty() {
+            selection = backup.confine(selection)?;
+        }
+
+        let mut plan = undo.plan(&mut backup.moments, &live.keys, &selection).map_err(failed)?;
+        // The writes replace the verdicts in the plan, and the output shows both.
+        let planned: Vec<KeyVerdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
+        let shortfall = plan.shortfall(undo.options);
+        check_values(&plan, input)?;
+
+        let interval = (&backup.earlier, backup.later.as_ref());
+        if args.prints_text() {
+            print_plan(&plan, interval, undo.running.cluster)?;
+        }
+        if plan.steps.is_empty() {
+            self.explain_empty_plan(&in_all_planes)?;
+        }
+
+        let lacks_values = matches!(shortfall, Some(Shortfall::Values(_)));
+        let writes = !args.dry_run && !lacks_values && planned.contains(&KeyVerdict::Write);
+        let mut write_error = None;
+        if writes {
+            let writer = self.confirm_writes(&plan, &live.keys).await?;
+            write_error = writer.write(&mut plan, &show_stage).await.err();
+            end_progress();
+        }
+
+        // Also after an error, the output says which keys were written.
+        if !args.prints_text() {
+            print_plan_json(args.common.output, &plan, &planned, interval)?;
+        } else if writes {
+            print_result(&plan, &planned)?;
+        }
+
+        if let Some(error) = write_error {
+            let uses_history = input.source.file().is_some() && backup.later.is_none();
+            let history = uses_history.then_some(plan.trail.complete_since);
+            return Err(args.describe_stop(&error, live.revision, history));
+        }
+        conclude_undo(&plan, shortfall, input, &backup.earlier)
     }
 
-    let asked = read
-        .resolve(&filter, Some(&mut live))
-        .map_err(|failure| opened.or_earlier(failure, from, &filter, FROM_REVISION_FLAG))?;
-    let filter = if args.common.control_plane.is_empty() {
-        read.confine(asked.clone())?
-    } else {
-        asked.clone()
-    };
+    /// Returns the present keys. Fails unless the cluster continues the backup.
+    async fn read_cluster(&self, backup: &mut Moments) -> Result<State, Failure> {
+        let live = self.undo.read_cluster(backup, self.filter).await;
+        end_progress();
+        let live = live.map_err(|error| self.describe_unread(&error, &backup.from))?;
 
-    let mut plan = undo.plan(&mut read.moments, &live, &filter).map_err(failed)?;
-    let planned: Vec<KeyVerdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
-    let shortfall = plan.shortfall(&options);
-    check_values(&plan, &opened)?;
-
-    let interval = (&read.earlier, read.later.as_ref());
-    if !is_json {
-        print_plan(&plan, interval, running.cluster)?;
+        if self.args.changed {
+            warn_of_lost_values(&backup.from);
+        }
+        Ok(live)
     }
-    if plan.steps.is_empty() {
-        // The deleted keys can be in a control plane that has no selected key left.
-        match opened.describe_deletions(from, &asked, FROM_REVISION_FLAG) {
-            Some(deletions) if is_json => warn(&deletions),
-            Some(deletions) => print_line(&format!("{deletions}."))?,
-            None if is_json => {}
-            None => print_line("If keys are missing, choose an earlier moment or snapshot.")?,
+
+    /// Says why the running cluster can't be used. If it doesn't seem to continue the backup, the
+    /// cause may be the file, or the moment that has given the `earlier` keys.
+    fn describe_unread(&self, error: &KeysError, earlier: &State) -> Failure {
+        let file = self.input.source.file();
+        match error {
+            KeysError::Unproven if earlier.keys.is_empty() => {
+                self.input.or_earlier(failed(error), self.from, self.filter, FROM_REVISION_FLAG)
+            }
+            KeysError::OtherHistory(_)
+                if let Some(suspect) = describe_suspect(file, revisions(earlier)) =>
+            {
+                failed(format!("{error}. Also, {suspect}"))
+            }
+            _ => failed(error),
         }
     }
 
-    let mut stopped = Ok(());
-    let may_write = !args.dry_run && !matches!(shortfall, Some(Shortfall::Values(_)));
-    if may_write && planned.contains(&KeyVerdict::Write) {
-        if !args.yes {
-            let confirmed =
-                tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
+    /// Says where deleted keys may be found. `selection` must cover all control planes, since the
+    /// keys can be in one that has no selected key left.
+    fn explain_empty_plan(&self, selection: &Filter) -> Result<(), Failure> {
+        let deletions = self.input.describe_deletions(self.from, selection, FROM_REVISION_FLAG);
+        if self.args.prints_text() {
+            let advice = "If keys are missing, choose an earlier moment or snapshot";
+            print_line(&format!("{}.", deletions.as_deref().unwrap_or(advice)))?;
+        } else if let Some(deletions) = deletions {
+            warn(&deletions);
+        }
+        Ok(())
+    }
+
+    /// Asks the user, unless `--yes` is given. Returns a writer that saves the replaced values.
+    async fn confirm_writes<'w>(
+        &'w self,
+        plan: &UndoPlan<'_>,
+        live: &'w Keys,
+    ) -> Result<Writer<'w>, Failure> {
+        if !self.args.yes {
+            let confirmed = spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
             confirmed?;
         }
 
-        let replaces = plan.writes().any(|step| live.contains_key(step.change.key));
-        let saved = replaces.then(|| args.create_saved()).transpose()?;
-        let writer = Writer { running: &running, live: &live, values: &opened.values, saved };
-        stopped = writer.write(&mut plan, &show_stage).await;
-        end_progress();
-
-        if !is_json {
-            print_result(&plan, &planned)?;
-        }
+        let replaces_values = plan.writes().any(|step| live.contains_key(step.change.key));
+        let saved = if replaces_values { Some(self.args.create_saved()?) } else { None };
+        Ok(Writer { running: self.undo.running, live, values: &self.input.values, saved })
     }
-
-    if is_json {
-        print_plan_json(args.common.output, &plan, &planned, interval)?;
-    }
-
-    stopped.map_err(|error| {
-        let needs_cluster = opened.source.file().is_some() && read.later.is_none();
-        args.describe_stop(&error, revision, needs_cluster.then_some(plan.trail.complete_since))
-    })?;
-    conclude_undo(&plan, shortfall, &opened, &read.earlier)
 }
 
 /// Fails with all reasons why a selected key may not be as it should be.
 fn conclude_undo(
     plan: &UndoPlan<'_>,
     shortfall: Option<Shortfall<'_>>,
-    opened: &OpenedSource,
+    input: &OpenedSource,
     earlier: &MomentName,
 ) -> Result<(), Failure> {
     let mut reasons = Vec::new();
@@ -214,7 +274,7 @@ fn conclude_undo(
         reasons.push(format!("{count} can't be undone. backup get --raw prints an earlier value"));
     }
     reasons.extend(shortfall.map(|shortfall| describe_shortfall(&shortfall, plan, earlier)));
-    reasons.extend(conclude(opened.source.file()).err().map(|damage| damage.to_string()));
+    reasons.extend(conclude(input.source.file()).err().map(|damage| damage.to_string()));
 
     if reasons.is_empty() { Ok(()) } else { Err(Failure::Failed(reasons.join(". Also, "))) }
 }
@@ -252,28 +312,6 @@ fn describe_shortfall(
     }
 }
 
-/// Says why the running cluster can't be used. If it doesn't seem to continue the backup, the cause
-/// may be the file, or the `moment` that has given the `earlier` keys.
-fn describe_unread(
-    error: &KeysError,
-    opened: &OpenedSource,
-    earlier: &State,
-    moment: Target,
-    filter: &Filter,
-) -> Failure {
-    match error {
-        KeysError::Unproven if earlier.keys.is_empty() => {
-            opened.or_earlier(failed(error), moment, filter, FROM_REVISION_FLAG)
-        }
-        KeysError::OtherHistory(_)
-            if let Some(suspect) = describe_suspect(opened.source.file(), revisions(earlier)) =>
-        {
-            failed(format!("{error}. Also, {suspect}"))
-        }
-        _ => failed(error),
-    }
-}
-
 /// Warns of the changed keys that a damaged file has lost, and whose present versions stand in.
 fn warn_of_lost_values(earlier: &State) {
     let lost: Vec<_> =
@@ -289,10 +327,10 @@ fn warn_of_lost_values(earlier: &State) {
 
 /// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list
 /// request for its kind.
-fn check_values(plan: &UndoPlan<'_>, opened: &OpenedSource) -> Result<(), Failure> {
+fn check_values(plan: &UndoPlan<'_>, input: &OpenedSource) -> Result<(), Failure> {
     let written =
         plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
-    describe_suspect(opened.source.file(), written).map_or(Ok(()), |suspect| {
+    describe_suspect(input.source.file(), written).map_or(Ok(()), |suspect| {
         Err(Failure::Failed(format!(
             "{suspect}. backup get --raw prints them. Nothing was written"
         )))
@@ -300,6 +338,10 @@ fn check_values(plan: &UndoPlan<'_>, opened: &OpenedSource) -> Result<(), Failur
 }
 
 impl Args {
+    fn prints_text(&self) -> bool {
+        self.common.output == Output::Text
+    }
+
     /// Says how to go on after a failed write. The cluster has reached `revision`. If the last
     /// values come from the cluster's history, `history` is the revision at which that begins.
     fn describe_stop(&self, error: &KeysError, revision: i64, history: Option<i64>) -> Failure {
@@ -372,13 +414,13 @@ impl Args {
 
     async fn read_backup(
         &self,
-        opened: &OpenedSource,
+        input: &OpenedSource,
         from: Target,
         running: &Running,
         reader: Reader<'_>,
     ) -> Result<Read, Failure> {
         let to = self.interval.later();
-        let store = match &opened.source {
+        let store = match &input.source {
             BackupSource::Store(store) => store,
             BackupSource::File(_) if to == Some(from) => {
                 return Err(usage("--to is the snapshot itself: leave it out, or write --to now"));
