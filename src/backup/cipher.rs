@@ -92,6 +92,13 @@ pub enum CipherError {
     Sealing,
 }
 
+/// Where a segment is in its object. The number is a part of the nonce.
+#[derive(Clone, Copy)]
+enum Place {
+    Inner = 0,
+    Last = 1,
+}
+
 /// The key of one object, and the segment that comes next.
 #[derive(Debug)]
 struct Segments {
@@ -110,23 +117,23 @@ impl Segments {
 
     /// Returns the nonce of the next segment. No nonce is used twice with a key, since each object
     /// has its own key.
-    fn next(&mut self, is_last: bool) -> Result<Nonce, CipherError> {
+    fn next(&mut self, place: Place) -> Result<Nonce, CipherError> {
         let mut nonce = [0; NONCE_LEN];
         let [first, second, third, fourth] = self.number.to_be_bytes();
-        nonce[..5].copy_from_slice(&[first, second, third, fourth, u8::from(is_last)]);
+        nonce[..5].copy_from_slice(&[first, second, third, fourth, place as u8]);
         self.number = self.number.checked_add(1).ok_or(CipherError::Sealing)?;
         Ok(Nonce::assume_unique_for_key(nonce))
     }
 
-    fn seal(&mut self, mut segment: Vec<u8>, is_last: bool) -> Result<Vec<u8>, CipherError> {
-        let nonce = self.next(is_last)?;
+    fn seal(&mut self, mut segment: Vec<u8>, place: Place) -> Result<Vec<u8>, CipherError> {
+        let nonce = self.next(place)?;
         let encrypted =
             self.key.seal_in_place_append_tag(nonce, Aad::from(self.name.as_bytes()), &mut segment);
         encrypted.map(|()| segment).map_err(|_| CipherError::Sealing)
     }
 
-    fn open(&mut self, mut segment: Vec<u8>, is_last: bool) -> Result<Vec<u8>, CipherError> {
-        let nonce = self.next(is_last)?;
+    fn open(&mut self, mut segment: Vec<u8>, place: Place) -> Result<Vec<u8>, CipherError> {
+        let nonce = self.next(place)?;
         let opened = self.key.open_in_place(nonce, Aad::from(self.name.as_bytes()), &mut segment);
         let length = opened.map_err(|_| CipherError::Rejected)?.len();
         segment.truncate(length);
@@ -167,7 +174,7 @@ impl Sealer {
 
         // The last segment is marked as such, so one segment is always held back.
         for segment in take_complete_segments(&mut self.rest, SEGMENT_BYTES).chunks(SEGMENT_BYTES) {
-            encrypted.extend(self.segments.seal(segment.to_vec(), /* is_last */ false)?);
+            encrypted.extend(self.segments.seal(segment.to_vec(), Place::Inner)?);
         }
         Ok(encrypted)
     }
@@ -175,7 +182,7 @@ impl Sealer {
     /// Returns the end of the object.
     pub(crate) fn finish(mut self) -> Result<Vec<u8>, CipherError> {
         let mut encrypted = self.header;
-        encrypted.extend(self.segments.seal(self.rest, /* is_last */ true)?);
+        encrypted.extend(self.segments.seal(self.rest, Place::Last)?);
         Ok(encrypted)
     }
 }
@@ -202,10 +209,10 @@ enum OpenerState {
 fn open(
     candidates: &mut Vec<Segments>,
     segment: &[u8],
-    is_last: bool,
+    place: Place,
 ) -> Result<Vec<u8>, CipherError> {
     for (at, candidate) in candidates.iter_mut().enumerate() {
-        if let Ok(plain) = candidate.open(segment.to_vec(), is_last) {
+        if let Ok(plain) = candidate.open(segment.to_vec(), place) {
             candidates.swap(0, at);
             candidates.truncate(1);
             return Ok(plain);
@@ -248,7 +255,7 @@ impl Opener {
                 let mut plain = Vec::new();
                 let length = SEGMENT_BYTES + TAG_BYTES;
                 for segment in take_complete_segments(&mut self.rest, length).chunks(length) {
-                    plain.extend(open(candidates, segment, /* is_last */ false)?);
+                    plain.extend(open(candidates, segment, Place::Inner)?);
                 }
                 Ok(plain)
             }
@@ -259,7 +266,7 @@ impl Opener {
     pub fn finish(self) -> Result<Vec<u8>, CipherError> {
         match self.state {
             OpenerState::Encrypted(mut candidates) => {
-                open(&mut candidates, &self.rest, /* is_last */ true)
+                open(&mut candidates, &self.rest, Place::Last)
             }
             // The object is shorter than the header of an encrypted object.
             OpenerState::Begins if self.rest.starts_with(MAGIC) => Err(CipherError::Rejected),

@@ -79,15 +79,20 @@ pub(super) struct Start {
 }
 
 impl Prepared {
-    /// Plans the recovery of a moment. With `of_druid`, only the backups of etcd-druid count.
-    pub(crate) async fn read(
+    /// Plans the recovery of a moment.
+    pub(crate) async fn read(store: &Store, moment: Moment) -> Result<Self, RecoveryError> {
+        Self::read_with(store, moment, plan).await
+    }
+
+    /// Does the same with a given planner, such as [`super::plan::plan_druid`].
+    pub(crate) async fn read_with(
         store: &Store,
         moment: Moment,
-        of_druid: bool,
+        planner: fn(&Catalog, Moment) -> Result<RecoveryPlan<'_>, Refusal>,
     ) -> Result<Self, RecoveryError> {
         let catalog = Catalog::read(store).await?;
         let target = moment.target;
-        let source = match plan(&catalog, moment, of_druid)? {
+        let source = match planner(&catalog, moment)? {
             RecoveryPlan::Wal { timeline, mut fulls } => {
                 let best = fulls.first().ok_or(Refusal::NoSnapshot(timeline.id))?;
                 let last = find_index(store, timeline, best, target).await?;

@@ -25,7 +25,7 @@ pub(crate) enum OtherBackups {
 
 impl OtherBackups {
     pub(crate) fn find(catalog: &Catalog, own: TimelineId) -> Option<Self> {
-        let other = match plan(catalog, DEFAULT, /* of_druid */ false) {
+        let other = match plan(catalog, DEFAULT) {
             Ok(RecoveryPlan::Druid(_)) | Err(Refusal::Undescribed { .. }) => {
                 return Some(Self::Foreign);
             }

@@ -28,7 +28,7 @@ use crate::backup::data_dir::salvage::{
     Alarms, Loss, Repairs, Suspects, mark_as_salvaged, write_empty,
 };
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
-use crate::backup::data_dir::witness::{Agreement, LogReach, Testimony, Witnesses};
+use crate::backup::data_dir::witness::{Agreement, LogReach, Replay, Testimony, Witnesses};
 use crate::etcd::Minor;
 
 /// A state that the WAL can be replayed on.
@@ -47,9 +47,13 @@ struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
+    const fn replays(self) -> Replay {
+        if self.replay.is_some() { Replay::Yes } else { Replay::No }
+    }
+
     /// Returns the index that the attempt leads to.
     fn end(self) -> u64 {
-        self.base.testimony.end(self.replay.is_some())
+        self.base.testimony.end(self.replays())
     }
 }
 
@@ -88,7 +92,7 @@ impl Base {
     /// content.
     pub(crate) fn faults(&self) -> (Loss, Vec<Doubt>) {
         let Some(file) = &self.file else { return Default::default() };
-        let mut doubts = self.testimony.doubts(/* is_replayed */ true);
+        let mut doubts = self.testimony.doubts(Replay::Yes);
         doubts.retain(|doubt| {
             doubt.is_about_values() || matches!(doubt, Doubt::LostWrite(_) | Doubt::RecentBreak(_))
         });
@@ -101,7 +105,7 @@ impl Base {
 
     /// Returns the index that a replay on this base leads to.
     pub(crate) fn end(&self) -> u64 {
-        self.testimony.end(/* is_replayed */ true)
+        self.testimony.end(Replay::Yes)
     }
 
     pub(crate) fn is_exact(&self) -> bool {
@@ -126,9 +130,9 @@ pub(crate) fn find_bases(
 ) -> Result<Vec<Base>, DatabaseError> {
     let given = given.map(|file| Base::examine(Some(file), witnesses)).transpose()?;
     let mut others = Vec::new();
-    let is_enough = given.as_ref().is_some_and(|base| {
-        base.is_exact() && base.testimony.doubts(/* is_replayed */ true).is_empty()
-    });
+    let is_enough = given
+        .as_ref()
+        .is_some_and(|base| base.is_exact() && base.testimony.doubts(Replay::Yes).is_empty());
 
     if !is_enough && witnesses.wal.is_some() {
         let file = given.iter().filter_map(|base| base.file.as_ref());
@@ -163,7 +167,7 @@ pub(crate) fn find_bases(
 
 /// Returns what the WAL and the other files say if there is no database at all.
 pub(crate) fn doubts_without_database(bases: &[Base]) -> Vec<Doubt> {
-    bases.last().map_or_default(|base| base.testimony.doubts(/* is_replayed */ false))
+    bases.last().map_or_default(|base| base.testimony.doubts(Replay::No))
 }
 
 /// Returns the minor of etcd that a replay needs at least.
@@ -296,7 +300,7 @@ impl<'a> Rescue<'a> {
             replayed: 0,
             uncommitted: 0,
             loss: base.faults().0,
-            doubts: base.testimony.doubts(attempt.replay.is_some()),
+            doubts: base.testimony.doubts(attempt.replays()),
         };
 
         let Some((reach, tools)) = attempt.replay else { return Ok(rescued) };

@@ -35,18 +35,23 @@ impl ClientFactory {
         Self { known_key: key.map(TokenKey::new), ..self }
     }
 
-    /// Creates a client that connects with the first request. `shares_key` says whether the member
-    /// has the same token key.
-    pub(crate) fn connect(
+    /// Creates a client that connects with the first request.
+    pub(crate) fn connect(&self, url: &str, trust: ServerTrust<'_>) -> Result<Endpoint, Fault> {
+        self.connect_with(url, trust, self.known_key.clone())
+    }
+
+    /// Does the same for a member of this Etcd, which accepts tokens of the key in the file.
+    pub(crate) fn connect_own(&self, url: &str, trust: ServerTrust<'_>) -> Result<Endpoint, Fault> {
+        let Some(path) = &self.token_key else { return self.connect(url, trust) };
+        self.connect_with(url, trust, Some(read_token_key(url, path)?))
+    }
+
+    fn connect_with(
         &self,
         url: &str,
         trust: ServerTrust<'_>,
-        shares_key: bool,
+        key: Option<TokenKey>,
     ) -> Result<Endpoint, Fault> {
-        let key = match &self.token_key {
-            Some(path) if shares_key => Some(read_token_key(url, path)?),
-            _ => self.known_key.clone(),
-        };
         let login = self.user.as_ref().map(|user| self.shared_login(url, user));
         Endpoint::connect(url, trust, key, login)
     }

@@ -23,7 +23,7 @@ impl Dialler {
         } else {
             ServerTrust::SignedBy(&self.files, None)
         };
-        Ok(self.clients.connect(url, trust, /* shares_key */ false)?.with_patience(self.patience))
+        Ok(self.clients.connect(url, trust)?.with_patience(self.patience))
     }
 }
 

@@ -90,8 +90,7 @@ impl Tunnel {
             None if etcd.spec.security.client_auto_tls => ("https", ServerTrust::Any),
             None => ("http", ServerTrust::None),
         };
-        let endpoint =
-            clients.connect(&format!("{scheme}://{address}"), trust, /* shares_key */ false);
+        let endpoint = clients.connect(&format!("{scheme}://{address}"), trust);
 
         Ok(Self {
             endpoint: endpoint.map_err(|fault| RemoteError::Member(escaped(&fault.to_string())))?,

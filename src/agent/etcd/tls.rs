@@ -116,17 +116,18 @@ impl Mounted {
         let is_of_etcd = own_host.is_some()
             || host == format!("{name}-client")
             || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
+        let connect = if is_of_etcd { ClientFactory::connect_own } else { ClientFactory::connect };
 
         match Scheme::from_url(url) {
-            Scheme::Http => self.clients.connect(url, ServerTrust::None, is_of_etcd),
+            Scheme::Http => connect(&self.clients, url, ServerTrust::None),
             Scheme::Https if self.modes.clients.is_automatic => {
-                self.clients.connect(url, ServerTrust::Any, is_of_etcd)
+                connect(&self.clients, url, ServerTrust::Any)
             }
             Scheme::Https => {
                 let files = self
                     .read(&TlsFiles::CLIENT)
                     .map_err(|error| Fault::from_tls_error(url, &error))?;
-                self.clients.connect(url, ServerTrust::SignedBy(&files, own_host), is_of_etcd)
+                connect(&self.clients, url, ServerTrust::SignedBy(&files, own_host))
             }
         }
     }

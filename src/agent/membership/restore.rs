@@ -123,8 +123,7 @@ pub(crate) async fn plan_backup(
     let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
 
-    let only_of_druid = false;
-    let prepared = Prepared::read(&store, request.moment.parse()?, only_of_druid).await?;
+    let prepared = Prepared::read(&store, request.moment.parse()?).await?;
     Ok((store, prepared))
 }
 

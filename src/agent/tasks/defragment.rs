@@ -27,9 +27,8 @@ impl Agent {
     /// Whether a defragmentation would take place, and keep the member's clients waiting.
     pub(crate) fn would_pause_clients(&self, status: &StatusResponse) -> bool {
         let used = status.db_size_in_use;
-        let is_full = false;
         used >= NOTICEABLE_BYTES
-            && is_worthwhile(status.db_size, used, is_full)
+            && gains_enough(status.db_size, used)
             && self.context.volume.free().is_ok_and(|free| free >= used.unsigned_abs())
     }
 
@@ -40,14 +39,13 @@ impl Agent {
         status: &StatusResponse,
         seconds: u64,
     ) -> Result<DetachedWork, TaskFailure> {
-        let is_full = shows_no_space(status);
-        if is_full && self.has_only_orphaned_alarms(facts).await {
+        if shows_no_space(status) && self.has_only_orphaned_alarms(facts).await {
             return Ok(finished_work("the member whose database was full has left".to_owned()));
         }
 
         let total = size(status.db_size.unsigned_abs());
         let used = size(status.db_size_in_use.unsigned_abs());
-        if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
+        if !is_worthwhile(status) {
             return Ok(finished_work(format!(
                 "its database stays as it is: {used} of {total} are in use"
             )));
@@ -129,10 +127,14 @@ fn can_pause(live: &Live, own: MemberId) -> bool {
 /// Whether a defragmentation gains enough for the time in which the member doesn't answer. While
 /// the cluster accepts no writes, etcd doesn't notice what a compaction has freed, so only a
 /// defragmentation can show the gain.
-const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
+fn is_worthwhile(status: &StatusResponse) -> bool {
+    shows_no_space(status) || gains_enough(status.db_size, status.db_size_in_use)
+}
+
+const fn gains_enough(size: i64, used: i64) -> bool {
     let gain = size.saturating_sub(used);
     let gains_a_fifth = gain >= NEGLIGIBLE_BYTES && gain.saturating_mul(5) >= size;
-    is_full || gain >= WORTHWHILE_BYTES || gains_a_fifth
+    gain >= WORTHWHILE_BYTES || gains_a_fifth
 }
 
 /// Whether every running voter has a database well below the quota. A voter whose size is unknown
@@ -185,9 +187,12 @@ mod tests {
             (MIB, 0, true),
             (MIB, 1, false),
         ] {
-            assert_eq!(is_worthwhile(size, used, false), is, "{used} of {size}");
+            assert_eq!(gains_enough(size, used), is, "{used} of {size}");
         }
 
-        assert!(is_worthwhile(MIB, MIB, true));
+        let mut status = StatusResponse { db_size: MIB, db_size_in_use: MIB, ..Default::default() };
+        assert!(!is_worthwhile(&status));
+        status.errors.push("memberID:7 alarm:NOSPACE ".to_owned());
+        assert!(is_worthwhile(&status));
     }
 }

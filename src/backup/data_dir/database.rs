@@ -191,19 +191,26 @@ pub(crate) struct Revisions {
     pub(crate) last: i64,
 }
 
+/// At which damage a visit fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Checks {
+    /// Only at what can't be read.
+    Basic,
+    /// Also at all that a salvage would call damaged, except suspect values.
+    Strict,
+}
+
 /// Visits the changes after a revision, the newest first. Returns `None` if etcd has written
 /// meanwhile, so that the visits must be discarded.
-///
-/// With `is_strict`, also fails at all that a salvage would call damaged, except suspect values.
 pub(super) fn visit_changes(
     path: &Path,
     after: i64,
-    is_strict: bool,
+    checks: Checks,
     visit: impl FnMut(Change<'_>) -> io::Result<()>,
 ) -> Result<Option<Revisions>, DatabaseError> {
     read(path, |database| {
         let visited = database.compacted().and_then(|compacted| {
-            ChangeWalker { database, after, is_strict, compacted, oldest: None, visit }.run()?;
+            ChangeWalker { database, after, checks, compacted, oldest: None, visit }.run()?;
             Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
         });
         let is_consistent =
@@ -319,7 +326,7 @@ impl Database {
 struct ChangeWalker<'a, V> {
     database: &'a Database,
     after: i64,
-    is_strict: bool,
+    checks: Checks,
     compacted: i64,
     /// The last change that was seen.
     oldest: Option<Revision>,
@@ -349,7 +356,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
         if entries.is_empty() && depth < DEPTH_MAX {
             return Err(DatabaseFault::Damaged("a page is empty"));
         }
-        if self.is_strict && !is_well_formed(page, &entries, first) {
+        if self.checks == Checks::Strict && !is_well_formed(page, &entries, first) {
             return Err(DatabaseFault::in_page(page, "is damaged or outdated"));
         }
 
@@ -408,7 +415,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
     /// Fails if changes are missing between `due` and the leaf that was visited last.
     fn check_follows(&self, due: Revision) -> Result<(), DatabaseFault> {
         match self.oldest.and_then(|oldest| leaf::find_hole(due, oldest, self.compacted)) {
-            Some(hole) if self.is_strict && !self.database.root.is_salvaged() => {
+            Some(hole) if self.checks == Checks::Strict && !self.database.root.is_salvaged() => {
                 Err(DatabaseFault::Hole(hole.end.main))
             }
             _ => Ok(()),

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use aws_lc_rs::digest::{Context, Digest, SHA256, SHA256_OUTPUT_LEN};
 use rustix::fs::{FlockOperation, flock};
 
-use super::database::{self, Change, DatabaseError, Position, Revisions};
+use super::database::{self, Change, Checks, DatabaseError, Position, Revisions};
 use super::doubt::Doubt;
 use super::format::{BUFFER_BYTES, NonSnapshot, SnapshotFormat, read_start, recognize, unpack};
 use super::page::MetaPage;
@@ -65,7 +65,7 @@ impl Changes for Path {
         after: i64,
         visit: impl FnMut(Change<'_>) -> io::Result<()>,
     ) -> Result<Option<Revisions>, DatabaseError> {
-        database::visit_changes(self, after, /* is_strict */ false, visit)
+        database::visit_changes(self, after, Checks::Basic, visit)
     }
 }
 
@@ -92,6 +92,13 @@ pub(crate) struct SnapshotFile {
     suspects: Mutex<BTreeSet<i64>>,
 }
 
+/// Whether a damaged file is opened, for a salvage.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Damage {
+    Accepted,
+    Rejected,
+}
+
 /// Whether a file begins as a snapshot does.
 pub(crate) fn is_recognized(path: &Path) -> bool {
     File::open(path).and_then(read_start).is_ok_and(|start| recognize(&start).is_ok())
@@ -101,7 +108,7 @@ impl SnapshotFile {
     /// Opens a file that etcd would open. A compressed file is unpacked in `scratch`, a private
     /// directory.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, FileError> {
-        let (mut file, _) = Self::prepare(path, scratch, /* accepts_damage */ false)?;
+        let (mut file, _) = Self::prepare(path, scratch, Damage::Rejected)?;
         // The last pages may be free pages.
         if let Some(cut) = &file.cut
             && !Salvage::read(&file.database, Suspects::Kept)
@@ -132,7 +139,7 @@ impl SnapshotFile {
         scratch: &Path,
         suspects: Suspects,
     ) -> Result<Self, FileError> {
-        let (file, is_garbled) = Self::prepare(path, scratch, /* accepts_damage */ true)?;
+        let (file, is_garbled) = Self::prepare(path, scratch, Damage::Accepted)?;
         let read = |suspects| {
             Salvage::read(&file.database, suspects).map_err(|cause| unreadable(path, &cause))
         };
@@ -197,11 +204,7 @@ impl SnapshotFile {
 
     /// Unpacks and measures a file. Also returns whether the compressed data was damaged, and not
     /// just cut off.
-    fn prepare(
-        path: &Path,
-        scratch: &Path,
-        accepts_damage: bool,
-    ) -> Result<(Self, bool), FileError> {
+    fn prepare(path: &Path, scratch: &Path, damage: Damage) -> Result<(Self, bool), FileError> {
         let mut file = File::open(path).map_err(|cause| unreadable(path, &cause))?;
         if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK)
         {
@@ -212,7 +215,7 @@ impl SnapshotFile {
         let mut broken = None;
         let mut is_behind_text = false;
         let mut is_compressed = false;
-        while let format = identify_format(path, &file, accepts_damage)?
+        while let format = identify_format(path, &file, damage)?
             && format != SnapshotFormat::Plain
         {
             if matches!(format, SnapshotFormat::BehindText(_)) {
@@ -229,7 +232,7 @@ impl SnapshotFile {
             if let Err(error) = unpack(file, format, &plain) {
                 let has_some = plain.stream_position().is_ok_and(|length| length > 0);
                 match describe_unpacking(path, &error, scratch) {
-                    FileError::Damaged { why, .. } if accepts_damage && has_some => {
+                    FileError::Damaged { why, .. } if damage == Damage::Accepted && has_some => {
                         broken = Some((error.kind(), why));
                     }
                     failure => return Err(failure),
@@ -317,7 +320,7 @@ impl Changes for SnapshotFile {
             let visited = salvage.visit_changes(after, visit).map(|()| Some(salvage.revisions));
             return visited.map_err(|cause| DatabaseError::unreadable(&self.original, cause));
         }
-        database::visit_changes(&self.database, after, /* is_strict */ true, visit)
+        database::visit_changes(&self.database, after, Checks::Strict, visit)
             .map_err(|error| error.of_original(&self.original))
     }
 
@@ -345,16 +348,12 @@ pub(crate) fn hash(reader: impl Read) -> io::Result<Digest> {
     Ok(context.finish())
 }
 
-/// Returns the format of `file`, which is `path` or an unpacked copy. With `accepts_damage`, an
+/// Returns the format of `file`, which is `path` or an unpacked copy. If damage is accepted, an
 /// unknown beginning counts as a damaged database.
-fn identify_format(
-    path: &Path,
-    file: &File,
-    accepts_damage: bool,
-) -> Result<SnapshotFormat, FileError> {
+fn identify_format(path: &Path, file: &File, damage: Damage) -> Result<SnapshotFormat, FileError> {
     let start = read_start(file).map_err(|cause| unreadable(path, &cause))?;
     match recognize(&start) {
-        Err(NonSnapshot::Zeros | NonSnapshot::Unknown) if accepts_damage => {
+        Err(NonSnapshot::Zeros | NonSnapshot::Unknown) if damage == Damage::Accepted => {
             Ok(SnapshotFormat::Plain)
         }
         found => found.map_err(|other| describe_other(path, other)),

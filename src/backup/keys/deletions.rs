@@ -49,7 +49,7 @@ impl Deletions {
             keys.extend(last.map(|last| (key, last)));
         }
 
-        Layout::apply(&mut [&mut keys], filter.is_about_objects());
+        Layout::apply(&mut [&mut keys], filter.copies());
         let filter = filter.clone().resolve(&[&keys]);
         let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
         for (key, revision) in deleted {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::details::Details;
 use super::kinds::{is_built_in, split};
-use super::layout::shows_prefix;
+use super::layout::{Copies, shows_prefix};
 use super::names::NAMESPACES;
 use super::object::Object;
 use super::place::ControlPlane;
@@ -41,6 +41,10 @@ impl Filter {
     /// Whether the filter has a condition that only Kubernetes objects meet.
     pub(crate) const fn is_about_objects(&self) -> bool {
         !(self.kinds.is_empty() && self.namespaces.is_empty() && self.planes.is_empty())
+    }
+
+    pub(crate) const fn copies(&self) -> Copies {
+        if self.is_about_objects() { Copies::AsObjects } else { Copies::AsPlainKeys }
     }
 
     /// Whether a key can be selected, before its object is placed and `resolve` has run.

@@ -7,7 +7,7 @@ use std::io::Read as _;
 use fastrand::Rng;
 
 use super::filter::Filter;
-use super::layout::Layout;
+use super::layout::{Copies, Layout};
 use super::plan::{Options, States, plan};
 use super::state::{Keys, Reader, State, Values};
 use super::trail::Trail;
@@ -47,7 +47,7 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let is_intact = loss.as_ref().is_some_and(|loss| loss.has_all_changes() && !loss.is_unlocated);
     assert!(is_intact || !file.doubts.is_empty(), "only a salvage notices {loss:?}");
 
-    Layout::apply(&mut [&mut keys], /* with_copies */ true);
+    Layout::apply(&mut [&mut keys], Copies::AsObjects);
     let mut trail = Trail::begin(&State::default());
     trail.read_on(reader, &file, None)?;
     let none = Keys::new();

@@ -20,7 +20,7 @@ use super::built_in::BuiltIn;
 use super::details::Details;
 use super::names::API_SERVICES;
 use super::object::Object;
-use super::place::{ControlPlane, Reading, directory, name_resource};
+use super::place::{ControlPlane, Reading, directory, name_custom};
 use super::state::{Keys, Version, objects};
 
 /// The prefixes of the API servers.
@@ -40,15 +40,20 @@ pub(super) fn shows_prefix(key: &[u8]) -> bool {
         .any(|segment| segment == b"namespaces" || segment == b"apiservices")
 }
 
+/// What the copies of objects count as, which applications keep in JSON, under keys that no API
+/// server would choose.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Copies {
+    AsObjects,
+    AsPlainKeys,
+}
+
 impl Layout {
     /// Places the objects of all states by one layout.
-    ///
-    /// Applications keep copies of objects in JSON, under keys that no API server would choose.
-    /// Such copies count as objects only with `with_copies`.
-    pub(crate) fn apply(states: &mut [&mut Keys], with_copies: bool) {
+    pub(crate) fn apply(states: &mut [&mut Keys], copies: Copies) {
         let layout = Self::learn(states.iter().flat_map(|keys| objects(keys)));
         for (key, version) in states.iter_mut().flat_map(|keys| keys.iter_mut()) {
-            layout.place_version(key, version, with_copies);
+            layout.place_version(key, version, copies);
         }
     }
 
@@ -158,15 +163,15 @@ impl Layout {
         }
     }
 
-    fn place_version(&self, key: &[u8], version: &mut Version, with_copies: bool) {
+    fn place_version(&self, key: &[u8], version: &mut Version, copies: Copies) {
         let Some(object) = &mut version.object else { return };
         self.place(key, object);
-        if !with_copies && self.is_copy(key, object) {
+        if copies == Copies::AsPlainKeys && self.is_copy(key, object) {
             version.object = None;
             version.intact = None;
         }
         if let Some(intact) = &mut version.intact {
-            self.place_version(key, &mut intact.0, with_copies);
+            self.place_version(key, &mut intact.0, copies);
         }
     }
 
@@ -220,7 +225,7 @@ impl Layout {
             && reading.namespace == object.namespace
         {
             let plural = reading.resource.rsplit('/').next().unwrap_or_default();
-            object.resource = name_resource(&object.group, plural, /* is_custom */ true);
+            object.resource = name_custom(&object.group, plural);
             object.plane = Some(ControlPlane::new(reading.prefix, None));
         }
     }

@@ -92,9 +92,13 @@ pub(super) fn directory<'k>(key: &'k str, namespace: &str, name: &str) -> Option
 }
 
 /// Names a resource as kube-apiserver's keys do: with the group, unless the resource is built in.
-pub(super) fn name_resource(group: &str, plural: &str, is_custom: bool) -> String {
-    let is_foreign = group.contains('.') && (is_custom || !group.ends_with(".k8s.io"));
-    if is_foreign { format!("{group}/{plural}") } else { plural.to_owned() }
+fn name_resource(group: &str, plural: &str) -> String {
+    if group.ends_with(".k8s.io") { plural.to_owned() } else { name_custom(group, plural) }
+}
+
+/// Names a resource that is known not to be built in, even if its group ends in `.k8s.io`.
+pub(super) fn name_custom(group: &str, plural: &str) -> String {
+    if group.contains('.') { format!("{group}/{plural}") } else { plural.to_owned() }
 }
 
 /// Returns the control plane and the resource of a directory that holds objects of a kind.
@@ -106,11 +110,8 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
         (Some(row), _) => {
             without_end(directory, row.resource).map(|prefix| (prefix, row.resource.to_owned()))
         }
-        (None, Some(prefix)) => Some((prefix, name_resource(group, last, /* is_custom */ true))),
-        (None, None) => {
-            is_resource_of(last, kind)
-                .then(|| (parent, name_resource(group, last, /* is_custom */ false)))
-        }
+        (None, Some(prefix)) => Some((prefix, name_custom(group, last))),
+        (None, None) => is_resource_of(last, kind).then(|| (parent, name_resource(group, last))),
     };
 
     if let Some((prefix, resource)) = plain {
@@ -121,7 +122,8 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
     let (rest, plural) = custom.map_or(parent, |(rest, _)| rest).rsplit_once('/')?;
     let resource = match built_in {
         Some(row) => is_resource_of(plural, kind).then_some(row.resource)?.to_owned(),
-        None => name_resource(group, plural, custom.is_some()),
+        None if custom.is_some() => name_custom(group, plural),
+        None => name_resource(group, plural),
     };
     Some((ControlPlane::new(without_end(rest, in_kcp(group))?, Some(last)), resource))
 }
@@ -155,10 +157,10 @@ impl<'k> Reading<'k> {
         let segments: Vec<&str> = rest.split('/').collect();
         let (workspace, resource, rest) = match (is_kcp, segments.as_slice()) {
             (true, [group, plural, identity, workspace, rest @ ..]) if is_identity(identity) => {
-                (Some(*workspace), name_in_kcp(group, plural, /* is_custom */ true), rest)
+                (Some(*workspace), name_in_kcp(group, plural, name_custom), rest)
             }
             (true, [group, plural, workspace, rest @ ..]) => {
-                (Some(*workspace), name_in_kcp(group, plural, /* is_custom */ false), rest)
+                (Some(*workspace), name_in_kcp(group, plural, name_resource), rest)
             }
             // OpenShift keeps its tokens below `oauth`.
             (false, [first, second, rest @ ..])
@@ -191,8 +193,8 @@ impl<'k> Reading<'k> {
     }
 }
 
-fn name_in_kcp(group: &str, plural: &str, is_custom: bool) -> String {
+fn name_in_kcp(group: &str, plural: &str, name_other: fn(&str, &str) -> String) -> String {
     let built_in =
         BUILT_IN.iter().find(|row| in_kcp(row.group) == group && is_resource_of(plural, row.kind));
-    built_in.map_or_else(|| name_resource(group, plural, is_custom), |row| row.resource.to_owned())
+    built_in.map_or_else(|| name_other(group, plural), |row| row.resource.to_owned())
 }

@@ -39,22 +39,15 @@ pub(crate) enum RecoveryPlan<'c> {
 /// The moment that a restore uses unless a person names one.
 pub(crate) const DEFAULT: Moment = Moment { target: Target::Latest, cluster: None };
 
-/// Plans the recovery of a moment. With `of_druid`, only etcd-druid's backups count.
-pub(crate) fn plan(
-    catalog: &Catalog,
-    moment: Moment,
-    of_druid: bool,
-) -> Result<RecoveryPlan<'_>, Refusal> {
+/// Plans the recovery of a moment.
+pub(crate) fn plan(catalog: &Catalog, moment: Moment) -> Result<RecoveryPlan<'_>, Refusal> {
     let Moment { target, cluster } = moment;
     let mut timelines = catalog.select(cluster);
     timelines.retain(|timeline| {
         !timeline.is_imported() || cluster.is_some() || catalog.not_imported().is_empty()
     });
-    if of_druid || timelines.is_empty() {
-        return match cluster {
-            Some(cluster) => Err(no_backup(catalog, format!(" of cluster {cluster}"))),
-            None => plan_druid(catalog, target),
-        };
+    if timelines.is_empty() {
+        return plan_druid(catalog, moment);
     }
 
     let head = match catalog.heads(cluster).as_slice() {
@@ -73,7 +66,7 @@ pub(crate) fn plan(
     let own = chosen.and_then(|timeline| {
         Ok(RecoveryPlan::Wal { timeline, fulls: choose_fulls(timeline, target)? })
     });
-    if cluster.is_some() { own } else { prefer_druid(catalog, head, target, own) }
+    if cluster.is_some() { own } else { prefer_druid(catalog, head, moment, own) }
 }
 
 /// Decides between our plan and etcd-druid's backups. A prefix has both kinds after a takeover from
@@ -81,7 +74,7 @@ pub(crate) fn plan(
 fn prefer_druid<'c>(
     catalog: &'c Catalog,
     head: &Timeline,
-    target: Target,
+    moment: Moment,
     own: Result<RecoveryPlan<'c>, Refusal>,
 ) -> Result<RecoveryPlan<'c>, Refusal> {
     let Some(foreign) = newest_foreign(catalog) else { return own };
@@ -92,17 +85,17 @@ fn prefer_druid<'c>(
     let is_chosen = head.notes.iter().any(|note| matches!(note, Note::Kept(_) | Note::Parent(_)));
     let is_ahead = !is_chosen && foreign.revision > head.highest_revision();
 
-    match (target, own) {
-        (Target::Latest, _) if has_later_deltas => plan_druid(catalog, target),
+    match (moment.target, own) {
+        (Target::Latest, _) if has_later_deltas => plan_druid(catalog, moment),
         (Target::Latest, _) if is_later(&foreign) || is_ahead => {
             Err(Refusal::Undescribed { snapshot: foreign.name, head: head.id })
         }
         (_, Err(refusal @ Refusal::Ambiguous { .. })) => Err(refusal),
         (Target::Revision(_), Ok(own)) if has_later_deltas => {
-            Ok(plan_druid(catalog, target).unwrap_or(own))
+            Ok(plan_druid(catalog, moment).unwrap_or(own))
         }
         (Target::Time(_) | Target::Revision(_), Err(refusal)) if has_deltas(catalog) => {
-            plan_druid(catalog, target).map_err(|_| refusal)
+            plan_druid(catalog, moment).map_err(|_| refusal)
         }
         (_, own) => own,
     }
@@ -310,7 +303,13 @@ fn find_end(timeline: &Timeline) -> Result<RaftIndex, Refusal> {
 }
 
 /// Plans a recovery from the backups of etcd-backup-restore.
-fn plan_druid(catalog: &Catalog, target: Target) -> Result<RecoveryPlan<'_>, Refusal> {
+/// Plans the recovery of a moment from etcd-druid's backups alone.
+pub(crate) fn plan_druid(catalog: &Catalog, moment: Moment) -> Result<RecoveryPlan<'_>, Refusal> {
+    let Moment { target, cluster } = moment;
+    if let Some(cluster) = cluster {
+        return Err(no_backup(catalog, format!(" of cluster {cluster}")));
+    }
+
     let names = catalog.not_imported();
     let which = match target {
         _ if names.is_empty() => return Err(no_backup(catalog, String::new())),

@@ -52,7 +52,7 @@ fn keep(names: &mut Vec<Vec<String>>, id: TimelineId) {
 /// Returns the timeline and the indices of the snapshots that a recovery tries. etcd-druid's have
 /// no timeline.
 fn planned(names: &[Vec<String>], target: Target, cluster: Option<ClusterId>) -> Planned {
-    match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }, false) {
+    match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }) {
         Ok(RecoveryPlan::Wal { timeline, fulls }) => {
             Ok((Some(timeline.id), fulls.iter().map(|full| full.at_least.0).collect()))
         }

@@ -324,10 +324,9 @@ impl fmt::Debug for Pages {
 /// Returns both interfaces of a cloud's client.
 fn with_pages(
     client: impl ObjectStore + PaginatedListStore,
-    takes_offset: bool,
 ) -> (Arc<dyn ObjectStore>, Option<Pages>) {
     let client = Arc::new(client);
-    (client.clone(), Some(Pages { client, takes_offset }))
+    (client.clone(), Some(Pages { client, takes_offset: true }))
 }
 
 /// An object in a store, with its size.
@@ -376,17 +375,18 @@ impl Store {
                 let builder = builder.with_retry(retry).with_http_connector(connector);
                 let express = builder.get_config_value(&AmazonS3ConfigKey::S3Express);
                 let takes_offset = express.is_none_or(|value| value == "false");
-                with_pages(builder.build().map_err(setup)?, takes_offset)
+                let (objects, pages) = with_pages(builder.build().map_err(setup)?);
+                (objects, pages.map(|pages| Pages { takes_offset, ..pages }))
             }
             Provider::Azure => {
                 let builder = azure(credentials, endpoint)?.with_container_name(container);
                 let builder = builder.with_retry(retry).with_http_connector(connector);
-                with_pages(builder.build().map_err(setup)?, /* takes_offset */ true)
+                with_pages(builder.build().map_err(setup)?)
             }
             Provider::Google => {
                 let builder = google(credentials, endpoint)?.with_bucket_name(container);
                 let builder = builder.with_retry(retry).with_http_connector(connector);
-                with_pages(builder.build().map_err(setup)?, /* takes_offset */ true)
+                with_pages(builder.build().map_err(setup)?)
             }
             Provider::Directory => {
                 let path = PathBuf::from(container);

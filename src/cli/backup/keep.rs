@@ -41,7 +41,7 @@ pub(super) async fn keep(args: Args) -> Result<(), Failure> {
 
     // The other timelines expire, so this one must be whole.
     let moment = Moment { cluster: args.timeline.id(), ..DEFAULT };
-    let planned = plan(&catalog, moment, /* of_druid */ false).map_err(failed)?;
+    let planned = plan(&catalog, moment).map_err(failed)?;
     let kept = match planned {
         RecoveryPlan::Wal { timeline, .. } if !timeline.is_imported() => timeline,
         _ => {

@@ -11,7 +11,7 @@ use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
 use crate::backup::druid;
 use crate::backup::plan::describe_losses;
-use crate::backup::plan::{DEFAULT, RecoveryPlan, has_deltas, newest_foreign, plan};
+use crate::backup::plan::{DEFAULT, RecoveryPlan, has_deltas, newest_foreign, plan, plan_druid};
 use crate::backup::readiness::Undecryptable;
 use crate::backup::runs::Period;
 use crate::backup::timeline::Timeline;
@@ -48,7 +48,7 @@ pub(super) async fn list(args: Args) -> Result<(), Failure> {
 async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), Failure> {
     let store = args.store.open_existing().await?.impatient();
     let mut catalog = Catalog::read(&store).await.map_err(failed)?;
-    let planned = plan(&catalog, DEFAULT, /* of_druid */ false).map(|planned| match planned {
+    let planned = plan(&catalog, DEFAULT).map(|planned| match planned {
         RecoveryPlan::Wal { timeline, .. } => (Some(timeline.id), timeline.newest()),
         RecoveryPlan::Druid(chain) => (None, Some(chain.newest().taken)),
     });
@@ -102,7 +102,7 @@ fn describe_all(catalog: &Catalog) -> MonitorFindings {
     let is_newest =
         |foreign: druid::Snapshot| timelines.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
-        && let Ok(RecoveryPlan::Druid(chain)) = plan(catalog, DEFAULT, /* of_druid */ true)
+        && let Ok(RecoveryPlan::Druid(chain)) = plan_druid(catalog, DEFAULT)
     {
         text.push_str(&describe_druid(&chain));
         let newest = chain.newest();

@@ -12,6 +12,7 @@ use super::{
     shown_origin, shown_timeline, warn,
 };
 use crate::backup::cursor::parts_until;
+use crate::backup::plan::{plan, plan_druid};
 use crate::backup::prepared::{Outcome, Prepared, Source};
 use crate::backup::replay::append_checksum;
 use crate::backup::request::V2_WARNING;
@@ -327,8 +328,9 @@ impl SourceArgs {
     /// Recovers the moment in a scratch directory within `place`. Returns `None` after a dry run.
     async fn recover(&self, place: &Path) -> Result<Option<RecoveredMoment>, Failure> {
         let store = self.store.open_existing().await?;
+        let planner = if self.etcd_druid { plan_druid } else { plan };
         let prepared =
-            Prepared::read(&store, self.moment.moment()?, self.etcd_druid).await.map_err(failed)?;
+            Prepared::read_with(&store, self.moment.moment()?, planner).await.map_err(failed)?;
         if self.dry_run {
             prepared.check_revision(&store).await.map_err(failed)?;
             return print_as_is(describe_plan(&prepared).as_bytes()).map(|()| None);

@@ -314,11 +314,8 @@ impl Args {
             None if self.insecure_skip_tls_verify => ServerTrust::Unverified(&files),
             None => ServerTrust::None,
         };
-        Ok(ClientFactory::new(self.pod.token_key.clone(), self.user()?).connect(
-            &self.url(),
-            trust,
-            /* shares_key */ true,
-        )?)
+        let clients = ClientFactory::new(self.pod.token_key.clone(), self.user()?);
+        Ok(clients.connect_own(&self.url(), trust)?)
     }
 
     fn user(&self) -> Result<Option<EtcdUser>, ShipError> {
@@ -448,7 +445,7 @@ async fn expects_tls(url: &str) -> bool {
     let Some(address) = url.strip_prefix("http://") else { return false };
     let clients = ClientFactory::new(None, None);
     let url = format!("https://{address}");
-    match clients.connect(&url, ServerTrust::Any, /* shares_key */ false) {
+    match clients.connect(&url, ServerTrust::Any) {
         Ok(endpoint) => endpoint.status().await.err().is_none_or(|fault| is_rejected(&fault)),
         Err(_) => false,
     }

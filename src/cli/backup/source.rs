@@ -12,6 +12,7 @@ use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
 use crate::backup::data_dir::search::{locate, locate_lost, search};
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
+use crate::backup::data_dir::witness::Replay;
 use crate::backup::error::RecoveryError;
 use crate::backup::note::OWN;
 use crate::backup::prepared::Prepared;
@@ -165,7 +166,7 @@ pub(super) fn open_file(
         return Err(Failure::Failed(format!("{}. {advice}", describe_lost(&file))));
     }
 
-    file.add_doubts(testimony.doubts(/* is_replayed */ false));
+    file.add_doubts(testimony.doubts(Replay::No));
     announce_doubts(&file.doubts);
     announce(&file, &file.loss());
     if has_more && conclude(Some(&file)).is_err() {
@@ -213,9 +214,7 @@ fn describe_missing(path: &Path) -> String {
 }
 
 pub(super) async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, Failure> {
-    Prepared::read(store, moment, /* of_druid */ false)
-        .await
-        .map_err(|error| unprepared(error, moment.target))
+    Prepared::read(store, moment).await.map_err(|error| unprepared(error, moment.target))
 }
 
 pub(super) fn unprepared(error: RecoveryError, target: Target) -> Failure {

@@ -19,7 +19,7 @@ use crate::backup::error::RecoveryError;
 use crate::backup::note::Note;
 use crate::backup::object::Full;
 use crate::backup::plan::describe_losses;
-use crate::backup::plan::{RecoveryPlan, plan};
+use crate::backup::plan::{RecoveryPlan, plan, plan_druid};
 use crate::backup::prepared::Prepared;
 use crate::backup::replay::Recovery;
 use crate::backup::request::V2_WARNING;
@@ -31,6 +31,8 @@ use crate::backup::verified::Verified;
 use crate::base::text::counted;
 use crate::base::util::moment::{Moment, Target};
 use crate::cli::Failure;
+
+const NOT_COMPARED: &str = "It has no hash to be compared with, so no verification is recorded.\n";
 
 /// The flags of `backup verify`.
 #[derive(Debug, clap::Args)]
@@ -101,7 +103,7 @@ impl Args {
         findings: &mut MonitorFindings,
     ) -> Result<Option<String>, RecoveryError> {
         let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
-        let newest = plan(catalog, moment, /* of_druid */ false)?;
+        let newest = plan(catalog, moment)?;
         let mut proof = None;
         let mut timelines = Vec::new();
         let mut warnings = Vec::new();
@@ -137,11 +139,10 @@ impl Args {
                 warnings.extend(verified.lacks_v2.then(|| V2_WARNING.to_owned()));
                 let Verified { until, recovered, is_newest_compared, .. } = verified;
                 findings.newest = Some(until);
-                findings.text.push_str(&describe_newest(
-                    until,
-                    recovered.revision,
-                    is_newest_compared,
-                ));
+                findings.text.push_str(&describe_newest(until, recovered.revision));
+                if !is_newest_compared {
+                    findings.text.push_str(NOT_COMPARED);
+                }
                 findings.json.insert("compared".to_owned(), is_newest_compared.into());
                 let note = Note::Verified { until, at: Timestamp::now() };
                 proof = is_newest_compared.then(|| note.name(timeline.directory()));
@@ -155,7 +156,7 @@ impl Args {
 
         findings.json.insert("warnings".to_owned(), warnings.into());
         if let RecoveryPlan::Druid(chain) = newest {
-            let outcome = Prepared::read(store, moment, /* of_druid */ true)
+            let outcome = Prepared::read_with(store, moment, plan_druid)
                 .await?
                 .recover(store, tools, scratch, &show_progress)
                 .await?;
@@ -170,11 +171,10 @@ impl Args {
                 "Only the newest state was recovered, from {}.",
                 shown_origin(&chain)
             );
-            findings.text.push_str(&describe_newest(
-                outcome.time.until,
-                outcome.recovered.revision,
-                /* is_compared */ false,
-            ));
+            findings
+                .text
+                .push_str(&describe_newest(outcome.time.until, outcome.recovered.revision));
+            findings.text.push_str(NOT_COMPARED);
             findings.json.insert("compared".to_owned(), false.into());
         }
 
@@ -222,16 +222,8 @@ fn describe_timeline(timeline: &Timeline, snapshots: usize, verified: &Verified)
     text
 }
 
-fn describe_newest(until: Timestamp, revision: i64, is_compared: bool) -> String {
-    let limit = if is_compared {
-        ""
-    } else {
-        "It has no hash to be compared with, so no verification is recorded.\n"
-    };
-    format!(
-        "The newest backup, of {} UTC, can be recovered: revision {revision}.\n{limit}",
-        shown(until)
-    )
+fn describe_newest(until: Timestamp, revision: i64) -> String {
+    format!("The newest backup, of {} UTC, can be recovered: revision {revision}.\n", shown(until))
 }
 
 fn timeline_to_json(timeline: &Timeline, snapshots: usize, verified: &Verified) -> Value {

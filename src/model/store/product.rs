@@ -100,7 +100,7 @@ impl Listing {
     pub(super) fn plan(&self, wanted: Wanted) -> Result<Plan, String> {
         let target = wanted.before.map_or(Target::Latest, Target::Before);
         let moment = Moment { target, cluster: wanted.timeline.map(TimelineId::selector) };
-        let planned = plan(&self.0, moment, /* of_druid */ false);
+        let planned = plan(&self.0, moment);
 
         Ok(match planned.map_err(|refusal| refusal.to_string())? {
             RecoveryPlan::Wal { timeline, fulls } => {

@@ -26,6 +26,7 @@ use crate::base::member::MemberId;
 use crate::base::member::comparison::{Comparison, Scope, Verdict};
 use crate::etcd_client::Fault;
 pub(crate) use comparer::{ComparedMembers, Comparer};
+use ranges::OnError;
 pub(crate) use ranges::find_differing_key;
 use verdict::MemberSample;
 
@@ -90,8 +91,9 @@ impl<'a> Round<'a> {
         };
 
         let is_large = bytes > HARMLESS_BYTES;
+        let on_error = if is_large { OnError::Retry } else { OnError::Fail };
         let mut by_keys =
-            self.decide(ranges::checksum_keys(&self.read, is_large, self.options.progress).await);
+            self.decide(ranges::checksum_keys(&self.read, on_error, self.options.progress).await);
         by_keys.scope = Some(Scope::PresentKeys);
 
         if !is_large || (self.options.allows_pause && by_keys.verdict != Verdict::Different) {

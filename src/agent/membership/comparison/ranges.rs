@@ -31,11 +31,18 @@ struct MemberReader<'a> {
     is_behind: bool,
 }
 
-/// Returns a checksum of the keys of each member that lets this client read keys. With
-/// `is_patient`, waits for a member that fails, since beginning again would cost more.
+/// What happens if a member fails to return a page.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OnError {
+    Fail,
+    /// Wait and ask again, since beginning again would cost more.
+    Retry,
+}
+
+/// Returns a checksum of the keys of each member that lets this client read keys.
 pub(super) async fn checksum_keys(
     members: &[Contact],
-    is_patient: bool,
+    on_error: OnError,
     progress: &(dyn Fn(u64, u64) + Sync),
 ) -> Result<Vec<MemberSample>, Fault> {
     let mut samples: Vec<MemberSample> =
@@ -55,7 +62,7 @@ pub(super) async fn checksum_keys(
     let mut revision = first;
     let mut has_more = readers.len() > 1;
     while has_more {
-        let (pages, slowest) = read_with_retries(&readers, &mut cursor, is_patient).await?;
+        let (pages, slowest) = read_with_retries(&readers, &mut cursor, on_error).await?;
         for (reader, page) in readers.iter_mut().zip(&pages) {
             reader.checksum = checksum([reader.checksum, page.checksum].map(u32::to_be_bytes));
         }
@@ -91,7 +98,7 @@ pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec
 
     let mut cursor = KeyCursor::new();
     loop {
-        let (pages, slowest) = read_with_retries(&readers, &mut cursor, false).await?;
+        let (pages, slowest) = read_with_retries(&readers, &mut cursor, OnError::Fail).await?;
         if pages.array_windows().all(|[one, other]| one.checksum == other.checksum) {
             if !cursor.advance(&pages, slowest) {
                 return Ok(None);
@@ -134,12 +141,12 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64
 async fn read_with_retries(
     readers: &[MemberReader<'_>],
     cursor: &mut KeyCursor,
-    is_patient: bool,
+    on_error: OnError,
 ) -> Result<(Vec<PageSummary>, Duration), Fault> {
     for attempt in 0..PAGE_ATTEMPTS_MAX {
         match read_from_each(readers, &cursor.span()).await {
             Err(fault) if fault.is(Kind::Compacted) || fault.is(Kind::ResponseTooLarge) => {}
-            Err(_) if is_patient => sleep(FIRST_PAUSE * (1 << attempt)).await,
+            Err(_) if on_error == OnError::Retry => sleep(FIRST_PAUSE * (1 << attempt)).await,
             answer => return answer,
         }
         cursor.shrink();

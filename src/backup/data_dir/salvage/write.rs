@@ -130,7 +130,8 @@ impl<'a> PageWriter<'a> {
             roots.insert(name, builder.finish(&mut self)?);
         }
 
-        let mut names = TreeBuilder { has_buckets: true, ..TreeBuilder::default() };
+        let mut names = TreeBuilder::default();
+        names.leaf.has_buckets = true;
         for (name, root) in roots {
             names.add(&mut self, name.as_bytes(), &[root, 0].map(u64::to_le_bytes).concat())?;
         }
@@ -145,6 +146,8 @@ impl<'a> PageWriter<'a> {
 /// The entries of a page that isn't written yet.
 #[derive(Default)]
 struct PendingPage {
+    /// Whether the values in a leaf are buckets.
+    has_buckets: bool,
     table: Vec<TableEntry>,
     data: Vec<u8>,
 }
@@ -170,12 +173,7 @@ impl PendingPage {
     }
 
     /// Writes the page, and leaves `self` empty. Returns the page's first key and number.
-    fn write(
-        &mut self,
-        out: &mut PageWriter<'_>,
-        flags: u16,
-        has_buckets: bool,
-    ) -> io::Result<(Vec<u8>, u64)> {
+    fn write(&mut self, out: &mut PageWriter<'_>, flags: u16) -> io::Result<(Vec<u8>, u64)> {
         let word = |number: usize| u32::try_from(number).map_err(io::Error::other);
         let number = out.pages;
         let pages = self.length().div_ceil(PAGE_BYTES);
@@ -190,7 +188,8 @@ impl PendingPage {
                 [&place[..], &last_field.to_le_bytes()].concat()
             } else {
                 let value = u32::try_from(last_field).map_err(io::Error::other)?;
-                [&u32::from(has_buckets).to_le_bytes()[..], &place, &value.to_le_bytes()].concat()
+                let entry_flags = u32::from(self.has_buckets);
+                [&entry_flags.to_le_bytes()[..], &place, &value.to_le_bytes()].concat()
             })?;
         }
 
@@ -209,7 +208,6 @@ impl PendingPage {
 /// Writes a tree whose keys are added in ascending order.
 #[derive(Default)]
 struct TreeBuilder {
-    has_buckets: bool,
     leaf: PendingPage,
     /// The first key and the number of each written leaf.
     written: Vec<(Vec<u8>, u64)>,
@@ -227,7 +225,7 @@ impl TreeBuilder {
             && !self.leaf.table.is_empty()
             && (room * 8 < length || self.leaf.table.len() >= 4)
         {
-            self.written.push(self.leaf.write(out, LEAF, self.has_buckets)?);
+            self.written.push(self.leaf.write(out, LEAF)?);
         }
 
         self.leaf.add(key, value, value.len() as u64);
@@ -236,7 +234,7 @@ impl TreeBuilder {
 
     /// Returns the number of the top page.
     fn finish(mut self, out: &mut PageWriter<'_>) -> io::Result<u64> {
-        self.written.push(self.leaf.write(out, LEAF, self.has_buckets)?);
+        self.written.push(self.leaf.write(out, LEAF)?);
         let mut level = self.written;
         loop {
             if let [(_, top)] = level[..] {
@@ -256,7 +254,7 @@ impl TreeBuilder {
                 for (key, child) in rest.split_off(..count).unwrap_or_default() {
                     branch.add(key, &[], *child);
                 }
-                above.push(branch.write(out, BRANCH, /* has_buckets */ false)?);
+                above.push(branch.write(out, BRANCH)?);
             }
 
             level = above;

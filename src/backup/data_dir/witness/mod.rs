@@ -64,6 +64,13 @@ pub(crate) struct Testimony {
     latest: Option<(u64, PathBuf)>,
 }
 
+/// Whether the WAL is replayed on the database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Replay {
+    Yes,
+    No,
+}
+
 impl Witnesses {
     /// Finds the files around a database, which need not exist. `wal` is what etcd got as
     /// `--wal-dir`.
@@ -266,25 +273,25 @@ impl Testimony {
     }
 
     /// Returns the index up to which the database has all requests, with or without a replay.
-    pub(crate) fn end(&self, is_replayed: bool) -> u64 {
+    pub(crate) fn end(&self, replay: Replay) -> u64 {
         match &self.reach {
-            Some(reach) if is_replayed || self.later == 0 => reach.end(),
+            Some(reach) if replay == Replay::Yes || self.later == 0 => reach.end(),
             _ => self.applied,
         }
     }
 
     /// Returns the reasons to doubt the database, with or without a replay.
-    pub(crate) fn doubts(&self, is_replayed: bool) -> Vec<Doubt> {
+    pub(crate) fn doubts(&self, replay: Replay) -> Vec<Doubt> {
         let mut doubts = self.doubts.clone();
-        if self.later > 0 && !is_replayed {
+        if self.later > 0 && replay == Replay::No {
             doubts.push(Doubt::Unreplayed(self.later));
         }
 
-        if let Some((index, file)) =
-            self.latest.clone().filter(|(index, _)| *index > self.end(/* is_replayed */ true))
+        if let Some((index, file)) = self.latest.clone()
+            && index > self.end(Replay::Yes)
             && !doubts.contains(&Doubt::NoStart)
         {
-            doubts.push(Doubt::LaterFile { file, index, last: self.end(is_replayed) });
+            doubts.push(Doubt::LaterFile { file, index, last: self.end(replay) });
         }
         doubts
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{Stored, kind, pair, planned, shop, undo};
 use crate::backup::keys::encryption::Encryption;
 use crate::backup::keys::filter::Filter;
-use crate::backup::keys::layout::Layout;
+use crate::backup::keys::layout::{Copies, Layout};
 use crate::backup::keys::object::Object;
 use crate::backup::keys::plan::Options;
 use crate::backup::keys::state::Keys;
@@ -37,7 +37,7 @@ fn sealed(key: &str) -> Stored {
 /// Returns `CONTROL_PLANE KIND NAMESPACE` for each key.
 fn read(stored: &[Stored]) -> Vec<String> {
     let mut keys: Keys = stored.iter().cloned().collect();
-    Layout::apply(&mut [&mut keys], false);
+    Layout::apply(&mut [&mut keys], Copies::AsPlainKeys);
     let describe = |it: &Object| {
         let plane = it.plane.as_ref().map_or_else(|| "?".to_owned(), ToString::to_string);
         format!("{plane} {} {}", it.kind, it.namespace).trim_end().to_owned()

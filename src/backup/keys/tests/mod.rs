@@ -91,7 +91,7 @@ fn shop() -> Filter {
 fn planned(from: &[Stored], live: &[Stored], filter: &Filter, options: &Options) -> Vec<String> {
     let (mut from, mut live): (Keys, Keys) =
         (from.iter().cloned().collect(), live.iter().cloned().collect());
-    Layout::apply(&mut [&mut from, &mut live], filter.is_about_objects());
+    Layout::apply(&mut [&mut from, &mut live], filter.copies());
     let trail = Trail::default();
     let plan = plan(States { from: &from, to: &live, live: &live, trail: &trail }, filter, options)
         .unwrap();

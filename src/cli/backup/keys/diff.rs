@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use super::print::{keyed, kind, print_document, print_line, print_table, version_json};
-use super::read::{MomentKeys, Read, revisions};
+use super::read::{Follow, MomentKeys, Read, revisions};
 use super::{KeyArgs, OUTPUT, OpenedSource, RunningArgs};
 use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::keys::continuity;
@@ -156,7 +156,7 @@ impl Args {
                     (&self.common, store, scratch),
                     (&from, Some(&to)),
                     reader,
-                    /* follows */ false,
+                    Follow::No,
                 )
                 .await?;
 
@@ -175,7 +175,7 @@ impl Args {
 
         [&**file].into_iter().chain(other).try_for_each(verify)?;
         let to_in_file = if other.is_some() { None } else { to };
-        let mut read = Read::from_file(file, (from, to_in_file), reader, /* follows */ false)?;
+        let mut read = Read::from_file(file, (from, to_in_file), reader, Follow::No)?;
         let later = match (other, to) {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {

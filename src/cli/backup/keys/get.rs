@@ -9,7 +9,7 @@ use serde_json::json;
 use super::print::{
     count_keys, keyed, kind, print_document, print_line, print_table, version_json,
 };
-use super::read::Read;
+use super::read::{Follow, Read};
 use super::{KeyArgs, OUTPUT, OpenedSource};
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::state::{Reader, Values, Version};
@@ -68,17 +68,12 @@ pub(crate) async fn get(args: Args) -> Result<(), Failure> {
             if needs_values {
                 verify(file)?;
             }
-            Read::from_file(file, (target, None), reader, /* follows */ false)?
+            Read::from_file(file, (target, None), reader, Follow::No)?
         }
         BackupSource::Store(store) => {
             let moment = prepare(store, args.moment.moment()?).await?;
-            Read::from_store(
-                (&args.common, store, scratch),
-                (&moment, None),
-                reader,
-                /* follows */ false,
-            )
-            .await?
+            Read::from_store((&args.common, store, scratch), (&moment, None), reader, Follow::No)
+                .await?
         }
     };
 

@@ -127,6 +127,14 @@ impl fmt::Display for MomentName {
     }
 }
 
+/// Whether the changes of the keys are followed up to the later moment, or to the end of the
+/// backup.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Follow {
+    Yes,
+    No,
+}
+
 /// The keys of one or two moments.
 pub(super) struct Read {
     /// The trail is empty unless the keys were followed.
@@ -141,13 +149,12 @@ impl Read {
         Self { moments: Moments { from: earlier.state, to, trail }, earlier: earlier.name, later }
     }
 
-    /// Recovers the moments from a store. With `follows`, follows the keys up to the later moment,
-    /// or to the end of the backup.
+    /// Recovers the moments from a store.
     pub(super) async fn from_store(
         (common, store, scratch): (&KeyArgs, &Store, &Scratch),
         moments: (&Prepared, Option<&Prepared>),
         reader: Reader<'_>,
-        follows: bool,
+        follow: Follow,
     ) -> Result<Self, Failure> {
         let tools = common.source.tools.find().await?;
         let visitor =
@@ -162,14 +169,15 @@ impl Read {
 
         let mut read = |database: &Path| {
             let state = reader.state(database, None).map_err(io::Error::other)?;
-            if follows {
+            if follow == Follow::Yes {
                 harvest(database)?;
                 lock().get_or_insert_with(|| Trail::begin(&state));
             }
             Ok(state)
         };
 
-        let found = visitor.visit(moments, &mut read, follows.then_some(harvest)).await;
+        let between = (follow == Follow::Yes).then_some(harvest);
+        let found = visitor.visit(moments, &mut read, between).await;
         end_progress();
 
         let (earlier, later) = found.map_err(failed)?;
@@ -177,13 +185,12 @@ impl Read {
         Ok(Self::new(MomentKeys::in_store(earlier), later.map(MomentKeys::in_store), trail))
     }
 
-    /// Reads the moments from a file. With `follows`, follows the keys up to the later moment, or
-    /// to the end of the file.
+    /// Reads the moments from a file.
     pub(super) fn from_file(
         file: &SnapshotFile,
         (from, to): (Target, Option<Target>),
         reader: Reader<'_>,
-        follows: bool,
+        follow: Follow,
     ) -> Result<Self, Failure> {
         let earlier = MomentKeys::in_file(file, from, reader)?;
         let later = to.map(|to| MomentKeys::in_file(file, to, reader)).transpose()?;
@@ -193,7 +200,7 @@ impl Read {
         }
 
         let mut trail = Trail::default();
-        if follows {
+        if follow == Follow::Yes {
             trail = Trail::begin(&earlier.state);
             trail.read_on(reader, file, until).map_err(failed_in(file))?;
         }
@@ -217,10 +224,7 @@ impl Read {
         let later = self.moments.to.as_mut().map(|to| &mut to.keys);
         let states =
             [Some(&mut self.moments.from.keys), Some(&mut self.moments.trail.deleted), later, live];
-        Layout::apply(
-            &mut states.into_iter().flatten().collect::<Vec<_>>(),
-            filter.is_about_objects(),
-        );
+        Layout::apply(&mut states.into_iter().flatten().collect::<Vec<_>>(), filter.copies());
         self.check_planes(filter)?;
         self.check_selection(filter).map(|()| filter.clone().resolve(&self.states()))
     }

@@ -8,7 +8,7 @@ use tokio::task::spawn_blocking;
 
 use super::plan::{print_plan, print_plan_json, print_result};
 use super::print::{count_keys, print_line};
-use super::read::{MomentName, Read, revisions, show_stage};
+use super::read::{Follow, MomentName, Read, revisions, show_stage};
 use super::{KeyArgs, OpenedSource, RunningArgs};
 use crate::backup::error::RecoveryError;
 use crate::backup::keys::filter::Filter;
@@ -428,7 +428,7 @@ impl Args {
             BackupSource::File(file) => {
                 verify(file)?;
                 refuse_corrupt(file)?;
-                return Read::from_file(file, (from, to), reader, /* follows */ true);
+                return Read::from_file(file, (from, to), reader, Follow::Yes);
             }
         };
 
@@ -441,7 +441,7 @@ impl Args {
             (&self.common, store, &opened.scratch),
             (&from, to.as_ref()),
             reader,
-            /* follows */ true,
+            Follow::Yes,
         )
         .await
     }
@@ -455,7 +455,7 @@ impl Args {
         running: &Running,
     ) -> Result<Prepared, Failure> {
         let moment = Moment { target, cluster: self.interval.cluster()? };
-        let prepared = match Prepared::read(store, moment, /* of_druid */ false).await {
+        let prepared = match Prepared::read(store, moment).await {
             Ok(prepared) => prepared,
             Err(RecoveryError::Refused(Refusal::Ambiguous { .. } | Refusal::Heads { .. }))
                 if moment.cluster.is_none() =>
