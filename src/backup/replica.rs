@@ -11,11 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full};
 use hyper::{Method, Request};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 use prost::Message as _;
 use serde::Deserialize;
 use tokio::net::TcpSocket;
@@ -30,6 +26,7 @@ use crate::base::pb::walpb::{Append, Entry};
 use crate::base::text::{causes, tail};
 use crate::etcd::Release;
 use crate::etcd_client::endpoint::KeyHash;
+use crate::etcd_client::http1::Http1Client;
 
 /// raft's number for a message with entries.
 const APPEND_MESSAGE: i32 = 3;
@@ -73,7 +70,7 @@ pub(super) struct Replica {
 
 /// The peer endpoint of the running etcd.
 struct Peer {
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: Http1Client,
     url: String,
     cluster: ClusterId,
     release: Release,
@@ -99,9 +96,7 @@ impl Replica {
         let url = format!("http://{address}");
         let etcd = tools.start_follower(data, &url, &data.with_extension("log"))?;
 
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
-        let client = Client::builder(TokioExecutor::new()).build(connector);
+        let client = Http1Client::plain();
         let peer = Peer { client, url, cluster, release: tools.release, _reserved: reserved };
 
         let next = Append {
@@ -234,13 +229,19 @@ impl Replica {
     async fn call(&mut self, method: Method, path: &str, body: Bytes) -> Result<Bytes, ToolsError> {
         let deadline = Instant::now() + CALL_TIMEOUT;
         loop {
-            let request = self.peer.call(method.clone(), path, body.clone());
-            let error = match timeout(CALL_TIMEOUT, request).await {
-                Ok(Ok((status, answer))) if status.is_success() => return Ok(answer),
-                Ok(Ok((_, answer))) => {
-                    return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
+            let request = Request::builder()
+                .method(&method)
+                .uri(format!("{}{path}", self.peer.url))
+                .header("x-etcd-cluster-id", self.peer.cluster.to_string())
+                .header("x-server-version", format!("{}.0", self.peer.release.minor))
+                .header("x-min-cluster-version", "3.0.0");
+            let answer = self.peer.client.send(request, body.clone(), usize::MAX);
+            let error = match timeout(CALL_TIMEOUT, answer).await {
+                Ok(Ok(answer)) if answer.status().is_success() => return Ok(answer.into_body()),
+                Ok(Ok(answer)) => {
+                    return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(answer.body()))));
                 }
-                Ok(Err(error)) => causes(&*error),
+                Ok(Err(error)) => causes(&error),
                 Err(_) => "it doesn't answer".to_owned(),
             };
 
@@ -250,24 +251,6 @@ impl Replica {
             }
             sleep(POLL_INTERVAL).await;
         }
-    }
-}
-
-impl Peer {
-    /// Sends a request, and returns the status and the body of the answer.
-    async fn call(
-        &self,
-        method: Method,
-        path: &str,
-        body: Bytes,
-    ) -> Result<(hyper::StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
-        let request = Request::builder().method(method).uri(format!("{}{path}", self.url));
-        let request = request
-            .header("x-etcd-cluster-id", self.cluster.to_string())
-            .header("x-server-version", format!("{}.0", self.release.minor))
-            .header("x-min-cluster-version", "3.0.0");
-        let answer = self.client.request(request.body(Full::new(body))?).await?;
-        Ok((answer.status(), answer.into_body().collect().await?.to_bytes()))
     }
 }
 

@@ -4,16 +4,15 @@ use std::future::poll_fn;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::{BodyExt as _, Limited};
 use hyper::Request;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
 use serde::Deserialize;
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::Service as _;
 
 use super::endpoint::{Endpoint, READ_TIMEOUT};
+use super::http1::Http1Client;
 use crate::base::member::MemberId;
 use crate::etcd::{Minor, Release};
 
@@ -146,23 +145,12 @@ impl Endpoint {
         let body = if self.url().starts_with("https:") {
             let mut channel = self.channel.clone();
             poll_fn(|context| channel.poll_ready(context)).await.ok()?;
-            channel.call(request.body(Body::empty()).ok()?).await.ok()?.into_body()
+            let answer = channel.call(request.body(Body::empty()).ok()?).await.ok()?;
+            Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await.ok()?.to_bytes()
         } else {
-            // hyper is compiled once for each type of body, and the other plain clients have this
-            // one.
-            let request = request.body(Full::<Bytes>::default()).ok()?;
-            Body::new(
-                Client::builder(TokioExecutor::new())
-                    .build_http()
-                    .request(request)
-                    .await
-                    .ok()?
-                    .into_body(),
-            )
+            let client = Http1Client::plain();
+            client.send(request, Bytes::new(), ANSWER_BYTES_MAX).await.ok()?.into_body()
         };
-        String::from_utf8(
-            Limited::new(body, ANSWER_BYTES_MAX).collect().await.ok()?.to_bytes().into(),
-        )
-        .ok()
+        String::from_utf8(body.into()).ok()
     }
 }

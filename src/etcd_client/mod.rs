@@ -7,6 +7,7 @@ mod codec;
 pub(crate) mod endpoint;
 pub(crate) mod fault;
 mod http;
+pub(crate) mod http1;
 pub(crate) mod kv;
 mod login;
 mod method;

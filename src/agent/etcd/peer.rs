@@ -5,12 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::{HeaderMap, Request, Response, StatusCode};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 use rustls::ClientConfig;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -24,6 +19,7 @@ pub(crate) use crate::agent::decide::peer::{Peer, PeerMember};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Minor;
 use crate::etcd_client::endpoint::{HASH_TIMEOUT, Hashed, KeyHash};
+use crate::etcd_client::http1::{Http1Client, Http1Error};
 use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Fault, Kind, Versions};
 
@@ -88,29 +84,14 @@ pub(crate) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor,
 #[derive(Clone, Debug)]
 pub(crate) struct PeerPort {
     url: String,
-    transport: Transport,
-}
-
-#[derive(Clone, Debug)]
-enum Transport {
-    Plain(Client<HttpConnector, Full<Bytes>>),
-    Tls(Client<HttpsConnector<HttpConnector>, Full<Bytes>>),
+    client: Http1Client,
 }
 
 impl PeerPort {
     /// Creates a client that connects with the first request.
     pub(crate) fn new(url: &str, tls: Option<ClientConfig>) -> Self {
-        let builder = Client::builder(TokioExecutor::new());
-        let transport = match tls {
-            None => Transport::Plain(builder.build_http()),
-            // No protocol is offered in the handshake: etcd's listener negotiates only HTTP/2
-            // there, and serves peers HTTP/1.1.
-            Some(tls) => {
-                let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
-                Transport::Tls(builder.build(connector.enable_http1().build()))
-            }
-        };
-        Self { url: url.to_owned(), transport }
+        let client = tls.map_or_else(Http1Client::plain, Http1Client::with_tls);
+        Self { url: url.to_owned(), client }
     }
 
     /// Creates a client with the pod's peer certificate.
@@ -196,21 +177,15 @@ impl PeerPort {
         longest: usize,
     ) -> Result<Response<Bytes>, Fault> {
         let url = &self.url;
-        let target = Url::parse(url).and_then(|url| url.join(path)).ok();
-        let request =
-            target.and_then(|target| Request::get(target.as_str()).body(Full::from(body)).ok());
-        let request =
-            request.ok_or_else(|| Fault::odd(url, "it is no URL of a host and a port"))?;
+        let invalid = || Fault::odd(url, "it is no URL of a host and a port");
+        let target = Url::parse(url).and_then(|url| url.join(path)).map_err(|_| invalid())?;
 
-        let answer = match &self.transport {
-            Transport::Plain(client) => client.request(request),
-            Transport::Tls(client) => client.request(request),
-        };
-
-        let (head, body) = answer.await.map_err(|error| Fault::of_peer(url, &error))?.into_parts();
-        let body = Limited::new(body, longest).collect().await;
-        let body = body.map_err(|error| Fault::odd(url, &error.to_string()))?;
-        Ok(Response::from_parts(head, body.to_bytes()))
+        let answer = self.client.send(Request::get(target.as_str()), body.into(), longest).await;
+        answer.map_err(|error| match error {
+            Http1Error::Request(_) => invalid(),
+            Http1Error::Connection(cause) => Fault::of_peer(url, &cause),
+            Http1Error::Body(cause) => Fault::odd(url, &cause.to_string()),
+        })
     }
 }
 
