@@ -23,7 +23,7 @@ use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::base::text::shortened;
 use crate::etcd_client::Endpoint;
 
-/// Longest result, in characters. A report has room for three.
+/// Longest result, in characters.
 const RESULT_CHARS_MAX: usize = 300;
 
 /// A task needs the member list, and no endpoint has returned one.
@@ -108,20 +108,9 @@ impl Agent {
 
             let kind = request.task.kind().to_owned();
             let message = shortened(&message, RESULT_CHARS_MAX);
-            let tasks = &mut reporter.report().tasks;
-
-            // The controller of an earlier release finds its results here alone, and knows two
-            // kinds.
-            tasks.retain(|done| {
-                done.kind != kind && [Task::Lead.kind(), "defragment"].contains(&done.kind.as_str())
-            });
-            tasks.push(TaskResult {
-                kind,
-                occasion: request.occasion,
-                message,
-                failed,
-                last_entry,
-            });
+            let occasion = request.occasion;
+            reporter.report().tasks =
+                vec![TaskResult { kind, occasion, message, failed, last_entry }];
         }
     }
 

@@ -75,7 +75,7 @@ pub struct Report {
     /// requested a removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub eviction: Option<Eviction>,
-    /// The result of the last task of each kind.
+    /// The result of the last task. Agents up to 0.8.0 list earlier results too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<TaskResult>,
     /// What the member waits for, if anything.
