@@ -9,6 +9,8 @@
 //!
 //! A write that is in progress when a leader stops can still arrive. Therefore everything that a
 //! leader writes is guarded by its resource version as well.
+//!
+//! `kube-lease-manager` 0.13 can't replace this module: its leader goes on while renewals fail.
 
 mod candidate;
 mod elector;
