@@ -18,6 +18,7 @@ use super::timeline::Timeline;
 use crate::backup::data_dir::database::{self, Position};
 use crate::backup::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
 use crate::base::member::{ClusterId, MemberId};
+use crate::base::text::hash_prefix;
 
 /// Why a snapshot isn't imported.
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +44,7 @@ pub(crate) async fn import(
 ) -> Result<ClusterId, ImportError> {
     let checksum = file.checksum()?;
     file.visit(0, |change| change.decode().map(drop)).map_err(FileError::from)?;
-    let id = ClusterId(checksum.as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes));
+    let id = ClusterId(hash_prefix(&checksum));
 
     let catalog = Catalog::read(store).await?;
     if catalog.find(id).is_some_and(|timeline| !timeline.fulls.is_empty()) {

@@ -14,6 +14,7 @@ use super::note::{Extent, MemberData};
 use crate::base::member::format::{decode, encode};
 use crate::base::member::restored_data::RestoredData;
 use crate::base::member::{ClusterId, MemberId};
+use crate::base::text::hash_prefix;
 use crate::base::util::moment::{Moment, Target};
 
 /// Where a data directory has its [`Origin`]. etcd warns of unknown files only one level higher.
@@ -66,7 +67,7 @@ impl Origin {
 
 /// Returns the first eight bytes of a text's SHA-256, for an object's name.
 pub(crate) fn digest_of(text: &str) -> u64 {
-    digest(&SHA256, text.as_bytes()).as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes)
+    hash_prefix(&digest(&SHA256, text.as_bytes()))
 }
 
 /// Returns the digest of a moment that a person has named, or 0 for the default.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::member::id::{ClusterId, MemberId};
 use crate::base::member::security::PasswordRef;
+use crate::base::text::hash_prefix;
 
 /// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants the
 /// permit to all pods, and each pod uses the permit once.
@@ -54,7 +55,7 @@ impl BootstrapPermit {
         let mut ids = self.members()?.into_values().collect::<Vec<_>>();
         ids.sort_unstable();
         let bytes: Vec<u8> = ids.into_iter().flat_map(|MemberId(id)| id.to_be_bytes()).collect();
-        sha1_prefix(&bytes).map(ClusterId)
+        Some(ClusterId(sha1_prefix(&bytes)))
     }
 
     /// Returns the id that etcd gives to a member of this permit's cluster, or `None` if the
@@ -72,19 +73,18 @@ impl BootstrapPermit {
             urls.entry(name).or_default().push(url);
         }
 
-        urls.into_iter().map(|(name, urls)| Some((name, self.member_id(urls)?))).collect()
+        Some(urls.into_iter().map(|(name, urls)| (name, self.member_id(urls))).collect())
     }
 
-    fn member_id(&self, mut urls: Vec<&str>) -> Option<MemberId> {
+    fn member_id(&self, mut urls: Vec<&str>) -> MemberId {
         urls.sort_unstable();
-        sha1_prefix((urls.concat() + &self.token).as_bytes()).map(MemberId)
+        MemberId(sha1_prefix((urls.concat() + &self.token).as_bytes()))
     }
 }
 
 /// Returns the first eight bytes of the SHA-1.
-fn sha1_prefix(bytes: &[u8]) -> Option<u64> {
-    let hash = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, bytes);
-    hash.as_ref().first_chunk().copied().map(u64::from_be_bytes)
+fn sha1_prefix(bytes: &[u8]) -> u64 {
+    hash_prefix(&digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, bytes))
 }
 
 /// Asks a member to leave its cluster.

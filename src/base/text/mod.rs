@@ -15,7 +15,7 @@ use std::error::Error;
 use std::fmt::{Display, Write as _};
 use std::ops::Range;
 
-use aws_lc_rs::digest::{SHA256, digest};
+use aws_lc_rs::digest::{Digest, SHA256, digest};
 use data_encoding::HEXLOWER;
 
 /// Maximum length of a value in a message, in characters. Longer values are cut in the middle,
@@ -140,6 +140,11 @@ pub(crate) fn causes(error: &dyn Error) -> String {
 /// Returns the SHA-256 hash of bytes, in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
     HEXLOWER.encode(digest(&SHA256, bytes).as_ref())
+}
+
+/// Returns the first eight bytes of a hash as a big-endian number, as etcd derives its ids.
+pub(crate) fn hash_prefix(hash: &Digest) -> u64 {
+    hash.as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
 /// Cuts text to at most `max` characters: keeps both ends, with an ellipsis in the middle.
