@@ -24,6 +24,7 @@ use crate::agent::volume::Volume;
 use crate::agent::volume::record::Record;
 use crate::backup::data_dir::wal;
 use crate::base::kubernetes::Backoff;
+use crate::base::member::restored_data::RestoredData;
 use crate::base::member::{MemberId, Scheme, WaitReason};
 use crate::etcd::settings::Settings;
 
@@ -78,6 +79,8 @@ pub(crate) struct Agent {
     /// End of the WAL when etcd last exited. The agent reads the WAL only once, since a WAL may
     /// have hundreds of megabytes.
     pub(super) log_end: Option<wal::End>,
+    /// The restore that has made the data, if any. It is read together with `log_end`.
+    pub(super) data_origin: Option<RestoredData>,
     /// The UID of the PVC that the pod has mounted, if the API server can tell.
     pub(super) claim: OnceLock<Option<String>>,
     pub(super) volume_task: VolumeTask,
@@ -168,6 +171,7 @@ impl Agent {
             unanswered_since: None,
             lock: None,
             log_end: None,
+            data_origin: None,
             claim: OnceLock::new(),
             volume_task: VolumeTask::default(),
             prober: Prober::default(),

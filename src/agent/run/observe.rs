@@ -69,11 +69,7 @@ impl Agent {
         };
 
         let has_log = matches!(data, Data::Log(_));
-        if !has_log {
-            self.log_end = None;
-        } else if self.log_end.is_none() {
-            self.log_end = self.context.volume.log_end();
-        }
+        self.read_data_once(&data);
 
         let mut facts = Facts {
             config,
@@ -123,6 +119,23 @@ impl Agent {
             return Err(blocked_by_lock);
         }
         Ok(Observation { facts, seen })
+    }
+
+    /// Reads the end of the WAL and the origin of the data, unless they are known. Both change only
+    /// when etcd runs or the data is replaced, which resets `log_end`.
+    fn read_data_once(&mut self, data: &Data) {
+        let Some(identity) = data.identity() else {
+            self.log_end = None;
+            self.data_origin = None;
+            return;
+        };
+
+        if self.log_end.is_none() {
+            let volume = &self.context.volume;
+            let origin = Origin::read(&volume.data(), identity.cluster());
+            self.data_origin = origin.map(|origin| origin.data);
+            self.log_end = volume.log_end();
+        }
     }
 
     /// Reads the configuration, and asks the endpoints. The source is asked only once a
@@ -223,9 +236,7 @@ impl Agent {
         report.etcd.clone_from(&facts.config.owner.uid);
         report.committed = self.log_end.map(|end| end.committed);
         report.alarms.clear();
-        let data = self.context.volume.data();
-        let origin = facts.data.identity().and_then(|held| Origin::read(&data, held.cluster()));
-        report.stamp.volume.origin = origin.map(|origin| origin.data);
+        report.stamp.volume.origin = self.data_origin;
         report.holds_v2 = None;
         report.etcd_version =
             self.context.binary.as_ref().ok().map(|binary| binary.release.to_string());
