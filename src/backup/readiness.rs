@@ -1,9 +1,11 @@
 //! Checks that a restore with default settings would return a timeline's data: that the planner
 //! chooses the timeline, and that the present keys decrypt it.
 
+use std::collections::HashSet;
 use std::fmt;
 
-use futures_util::future::join_all;
+use futures_util::TryStreamExt as _;
+use futures_util::future::{join_all, ready};
 use jiff::Timestamp;
 
 use super::catalog::Catalog;
@@ -66,29 +68,52 @@ pub(crate) struct Undecryptable {
 }
 
 impl Undecryptable {
-    /// Reads each snapshot's description, and the last part. All other objects were written between
-    /// those. Any other damage is left to a verification.
-    pub(crate) async fn find(store: &Store, timeline: &Timeline) -> Option<Self> {
+    /// Decrypts each snapshot's description, and the start of the last part. All other objects were
+    /// written between those. Any other damage is left to a verification.
+    ///
+    /// `decrypted` has the names that these keys have decrypted, which aren't read again. Fails if
+    /// an object can't be read, unless another one shows that a key is missing.
+    pub(crate) async fn find(
+        store: &Store,
+        timeline: &Timeline,
+        decrypted: &mut HashSet<String>,
+    ) -> Result<Option<Self>, StoreError> {
+        let Some(newest) = timeline.fulls.last() else { return Ok(None) };
         let directory = timeline.directory();
         let fulls =
             timeline.fulls.iter().map(|full| (full.name(directory), full.taken, Some(*full)));
-        let newest = timeline.fulls.last()?;
         let last = timeline.chain(newest).pop().filter(|part| part.until > newest.taken);
         let objects = fulls.chain(last.map(|part| (part.name(directory), part.until, None)));
 
-        let failures = objects.map(async |(name, time, full)| match store.read(&name).await {
-            Err(StoreError::Cipher { cause, .. }) => Some((time, full, cause)),
-            _ => None,
+        let known = std::mem::take(decrypted);
+        let reads = objects.map(async |(name, until, full)| {
+            let result =
+                if known.contains(&name) { Ok(()) } else { read_start(store, &name).await };
+            (name, until, full, result)
         });
-        let failures: Vec<_> = join_all(failures).await.into_iter().flatten().collect();
 
-        let &(until, _, cause) = failures.last()?;
-        Some(Self {
-            fulls: failures.iter().filter_map(|(_, full, _)| *full).collect(),
-            until,
-            cause,
-        })
+        let mut fulls = Vec::new();
+        let mut found = Ok(None);
+        for (name, until, full, result) in join_all(reads).await {
+            match result {
+                Ok(()) => drop(decrypted.insert(name)),
+                Err(StoreError::Cipher { cause, .. }) => {
+                    fulls.extend(full);
+                    found = Ok(Some((until, cause)));
+                }
+                // An object that is gone has expired since the listing.
+                Err(error) if error.is_not_found() || matches!(found, Ok(Some(_))) => {}
+                Err(error) => found = Err(error),
+            }
+        }
+        Ok(found?.map(|(until, cause)| Self { fulls, until, cause }))
     }
+}
+
+/// Reads an object up to its first decrypted bytes, which prove the key.
+async fn read_start(store: &Store, name: &str) -> Result<(), StoreError> {
+    let (_, pieces) = store.stream(name).await?;
+    pieces.try_any(|piece| ready(!piece.is_empty())).await.map(drop)
 }
 
 impl fmt::Display for Undecryptable {
@@ -102,6 +127,32 @@ impl fmt::Display for Undecryptable {
                  restored: add the key of that time on a further line of encryptionKey, or of the \
                  key's file. If that key is lost, back up to another prefix"
             ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::store::mock::{Mock, error};
+    use crate::backup::testing::backups_of;
+    use crate::base::member::ClusterId;
+
+    #[tokio::test(start_paused = true)]
+    async fn object_is_read_until_it_was_decrypted_once() {
+        let names = backups_of(ClusterId(7), 3, 10, 20);
+        let mock = Mock::with_keys(&names);
+        let store = mock.open("s3://b");
+        let catalog = Catalog::of_names(names);
+        let mut decrypted = HashSet::new();
+
+        // The store's answer, whether the check then succeeds, and how many objects it has proved.
+        for (status, succeeds, proved) in
+            [(403, false, 0), (404, true, 0), (200, true, 2), (403, true, 2)]
+        {
+            mock.set_rule(move |_| (status != 200).then(|| error(status, "No")));
+            let found = Undecryptable::find(&store, &catalog.timelines[0], &mut decrypted).await;
+            assert_eq!((found.is_ok(), decrypted.len()), (succeeds, proved), "{status}");
         }
     }
 }

@@ -16,14 +16,16 @@ mod requests;
 mod snapshots;
 mod upload;
 
+use std::collections::HashSet;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use jiff::{SignedDuration, Timestamp};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinError;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -282,11 +284,14 @@ struct Link {
     /// The last known position in the WAL that was compared with the store.
     bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
+    /// The objects that the keys of these credentials have decrypted.
+    decrypted: Arc<Mutex<HashSet<String>>>,
 }
 
 impl Link {
     fn new(backup: Backup, observer: &Observer) -> Self {
-        Self { backup, bookmark: watch::Sender::default(), observer: observer.handle() }
+        let observer = observer.handle();
+        Self { backup, bookmark: watch::Sender::default(), observer, decrypted: Arc::default() }
     }
 
     const fn store(&self) -> &Store {
@@ -296,13 +301,8 @@ impl Link {
     /// Reports what a restore would make of the member's timeline.
     async fn report(&self, catalog: &Catalog, id: TimelineId) {
         let timeline = catalog.find(id.directory()).filter(|timeline| timeline.has_backups());
-        let (others, key_fault) = match timeline {
-            Some(timeline) => (
-                OtherBackups::find(catalog, id),
-                Undecryptable::find(self.store(), timeline).await.map(|found| found.to_string()),
-            ),
-            None => (None, None),
-        };
+        let others = timeline.and_then(|_| OtherBackups::find(catalog, id));
+        let key_fault = self.check_keys(timeline).await;
 
         let whole = timeline.filter(|timeline| choose_fulls(timeline, Target::Latest).is_ok());
         let newest = whole.and_then(|timeline| timeline.periods().pop());
@@ -326,6 +326,18 @@ impl Link {
             state.until = newest.map(|period| period.until);
             state.verified = timeline.and_then(Timeline::verified);
         });
+    }
+
+    /// Returns why the keys don't decrypt a timeline. After a failed read, the last result stays.
+    async fn check_keys(&self, timeline: Option<&Timeline>) -> Option<String> {
+        let mut decrypted = self.decrypted.lock().await;
+        match Undecryptable::find(self.store(), timeline?, &mut decrypted).await {
+            Ok(found) => found.map(|found| found.to_string()),
+            Err(error) => {
+                tracing::warn!(%error, "the encryption key can't be checked");
+                self.backup.state.borrow().key_fault.clone()
+            }
+        }
     }
 
     /// Returns how a person's command names the store.

@@ -1,5 +1,6 @@
 //! `backup list`: lists what can be recovered.
 
+use std::collections::HashSet;
 use std::fmt::Write as _;
 
 use jiff::SignedDuration;
@@ -53,32 +54,42 @@ async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), 
         RecoveryPlan::Druid(chain) => (None, Some(chain.newest().taken)),
     });
 
-    // A monitoring job may be kept from the key, but an Etcd's Secret must have it.
+    // A monitoring job may be kept from the key and the objects, but an Etcd's Secret needs both.
     let needs_key = matches!(args.store.store, StoreName::Of(_));
-    let mut key_faults = Vec::new();
+    let head = planned.as_ref().ok().and_then(|(head, _)| *head);
+    let mut head_error = None;
     for timeline in &mut catalog.timelines {
-        match Undecryptable::find(&store, timeline).await {
-            Some(found) if found.cause == CipherError::NoKey && !needs_key => {
+        let is_head = Some(timeline.id) == head;
+        match Undecryptable::find(&store, timeline, &mut HashSet::new()).await {
+            Ok(Some(found)) if found.cause == CipherError::NoKey && !needs_key => {
                 warn(&format!(
                     "cluster {} is encrypted, and no key was given to check",
                     timeline.id
                 ));
             }
-            Some(found) => {
+            Ok(Some(found)) => {
                 let (unusable, usable): (Vec<_>, _) =
                     timeline.fulls.iter().partition(|full| found.fulls.contains(full));
                 timeline.fulls = usable;
                 timeline.undecryptable = unusable;
-                key_faults.push((timeline.id, found));
+                if is_head {
+                    head_error = Some(failed(found));
+                }
             }
-            None => {}
+            Ok(None) => {}
+            Err(error) if is_head && (needs_key || !error.is_rejection()) => {
+                head_error = Some(failed(error));
+            }
+            Err(error) => {
+                warn(&format!("the key of cluster {} isn't checked: {error}", timeline.id))
+            }
         }
     }
     *findings = describe_all(&catalog);
 
-    let (head, newest) = planned.map_err(failed)?;
-    if let Some((_, fault)) = key_faults.iter().find(|(id, _)| Some(*id) == head) {
-        return Err(failed(fault));
+    let (_, newest) = planned.map_err(failed)?;
+    if let Some(error) = head_error {
+        return Err(error);
     }
     findings.newest = newest;
     newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
