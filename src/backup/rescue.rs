@@ -22,13 +22,15 @@ use super::index::RaftIndex;
 use super::replay::{Progress, create_private};
 use super::salvage::replay;
 use super::tools::Tools;
+use crate::backup::data_dir::consistency::{
+    Agreement, ConsistencyCheck, LogReach, MemberFiles, Replay,
+};
 use crate::backup::data_dir::database::DatabaseError;
-use crate::backup::data_dir::doubt::Doubt;
+use crate::backup::data_dir::finding::DataFinding;
 use crate::backup::data_dir::salvage::{
     Alarms, Loss, Repairs, Suspects, mark_as_salvaged, write_empty,
 };
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
-use crate::backup::data_dir::witness::{Agreement, LogReach, Replay, Testimony, Witnesses};
 use crate::etcd::Minor;
 
 /// A state that the WAL can be replayed on.
@@ -36,7 +38,7 @@ use crate::etcd::Minor;
 pub(crate) struct Base {
     /// `None` for the empty state.
     pub(crate) file: Option<Arc<SnapshotFile>>,
-    testimony: Testimony,
+    check: ConsistencyCheck,
 }
 
 /// A base, with or without a replay.
@@ -53,7 +55,7 @@ impl Attempt<'_> {
 
     /// Returns the index that the attempt leads to.
     fn end(self) -> u64 {
-        self.base.testimony.end(self.replays())
+        self.base.check.end(self.replays())
     }
 }
 
@@ -67,17 +69,17 @@ pub(crate) struct Rescued<'a> {
     pub(crate) replayed: usize,
     /// Number of replayed requests that the member didn't know to be committed.
     pub(crate) uncommitted: usize,
-    /// What the result lacks, also because of the doubts.
+    /// What the result lacks, also because of the findings.
     pub(crate) loss: Loss,
-    pub(crate) doubts: Vec<Doubt>,
+    pub(crate) findings: Vec<DataFinding>,
 }
 
 impl Base {
     fn examine(
         file: Option<Arc<SnapshotFile>>,
-        witnesses: &Witnesses,
+        files: &MemberFiles,
     ) -> Result<Self, DatabaseError> {
-        Ok(Self { testimony: witnesses.examine(file.as_deref())?, file })
+        Ok(Self { check: files.examine(file.as_deref())?, file })
     }
 
     fn index(&self) -> u64 {
@@ -88,15 +90,15 @@ impl Base {
         self.file.as_ref().map_or(1, |file| file.position.revision)
     }
 
-    /// Returns what the base's file has lost, and what the witnesses say against the file's
-    /// content.
-    pub(crate) fn faults(&self) -> (Loss, Vec<Doubt>) {
+    /// Returns what the base's file has lost, and the findings about its content.
+    pub(crate) fn damage(&self) -> (Loss, Vec<DataFinding>) {
         let Some(file) = &self.file else { return Default::default() };
-        let mut doubts = self.testimony.doubts(Replay::Yes);
-        doubts.retain(|doubt| {
-            doubt.is_about_values() || matches!(doubt, Doubt::LostWrite(_) | Doubt::RecentBreak(_))
+        let mut findings = self.check.findings(Replay::Yes);
+        findings.retain(|finding| {
+            finding.is_about_values()
+                || matches!(finding, DataFinding::LostWrite(_) | DataFinding::RecentBreak(_))
         });
-        (Loss::clone(&file.loss()), doubts)
+        (Loss::clone(&file.loss()), findings)
     }
 
     fn has_keys(&self) -> bool {
@@ -105,49 +107,49 @@ impl Base {
 
     /// Returns the index that a replay on this base leads to.
     pub(crate) fn end(&self) -> u64 {
-        self.testimony.end(Replay::Yes)
+        self.check.end(Replay::Yes)
     }
 
     pub(crate) fn is_exact(&self) -> bool {
-        let (loss, doubts) = self.faults();
-        loss.is_empty() && doubts.is_empty()
+        let (loss, findings) = self.damage();
+        loss.is_empty() && findings.is_empty()
     }
 
     /// Returns the WAL, if the WAL has requests for this base and the first of these requests is
     /// known.
     pub(crate) fn wal(&self) -> Option<&LogReach> {
         let has_index = self.index() > 0 || (self.revision() == 1 && self.is_exact());
-        if has_index && self.testimony.later > 0 { self.testimony.reach.as_ref() } else { None }
+        if has_index && self.check.later > 0 { self.check.reach.as_ref() } else { None }
     }
 }
 
 /// Returns the bases that are worth a try. `given` comes first, if that file could be opened.
 pub(crate) fn find_bases(
     given: Option<Arc<SnapshotFile>>,
-    witnesses: &Witnesses,
+    files: &MemberFiles,
     scratch: &Path,
     suspects: Suspects,
 ) -> Result<Vec<Base>, DatabaseError> {
-    let given = given.map(|file| Base::examine(Some(file), witnesses)).transpose()?;
+    let given = given.map(|file| Base::examine(Some(file), files)).transpose()?;
     let mut others = Vec::new();
     let is_enough = given
         .as_ref()
-        .is_some_and(|base| base.is_exact() && base.testimony.doubts(Replay::Yes).is_empty());
+        .is_some_and(|base| base.is_exact() && base.check.findings(Replay::Yes).is_empty());
 
-    if !is_enough && witnesses.wal.is_some() {
+    if !is_enough && files.wal.is_some() {
         let file = given.iter().filter_map(|base| base.file.as_ref());
         for tree in file.flat_map(|file| file.each_root()) {
-            let base = Base::examine(Some(tree.into()), witnesses)?;
-            if base.testimony.agreement == Agreement::Confirmed {
+            let base = Base::examine(Some(tree.into()), files)?;
+            if base.check.agreement == Agreement::Confirmed {
                 others.push(base);
             }
         }
 
-        let paths = witnesses.databases.iter();
+        let paths = files.databases.iter();
         for file in paths.flat_map(|path| SnapshotFile::salvage(path, scratch, suspects)) {
-            let base = Base::examine(Some(file.into()), witnesses)?;
+            let base = Base::examine(Some(file.into()), files)?;
             // A defragmentation copies the index last.
-            let is_usable = base.index() > 0 && base.testimony.agreement != Agreement::Foreign;
+            let is_usable = base.index() > 0 && base.check.agreement != Agreement::Foreign;
             let is_worth_it = base.is_exact() || !given.as_ref().is_some_and(Base::has_keys);
             if is_usable && is_worth_it {
                 others.push(base);
@@ -156,18 +158,17 @@ pub(crate) fn find_bases(
     }
 
     let is_foreign = given.as_ref().is_some_and(|base| {
-        base.testimony.agreement == Agreement::Foreign || base.testimony.has_two_histories
+        base.check.agreement == Agreement::Foreign || base.check.has_two_histories
     });
-    if witnesses.wal.is_some() && !is_foreign && (!is_enough || witnesses.has_only_first_wal_file())
-    {
-        others.push(Base::examine(None, witnesses)?);
+    if files.wal.is_some() && !is_foreign && (!is_enough || files.has_only_first_wal_file()) {
+        others.push(Base::examine(None, files)?);
     }
     Ok(given.into_iter().chain(others).collect())
 }
 
 /// Returns what the WAL and the other files say if there is no database at all.
-pub(crate) fn doubts_without_database(bases: &[Base]) -> Vec<Doubt> {
-    bases.last().map_or_default(|base| base.testimony.doubts(Replay::No))
+pub(crate) fn findings_without_database(bases: &[Base]) -> Vec<DataFinding> {
+    bases.last().map_or_default(|base| base.check.findings(Replay::No))
 }
 
 /// Returns the minor of etcd that a replay needs at least.
@@ -200,14 +201,14 @@ impl<'a> Rescue<'a> {
                 Ok(mut rescued)
                     if (found..=self.highest_revision(attempt)).contains(&rescued.revision) =>
                 {
-                    rescued.doubts.extend(self.find_later_base(attempt));
-                    rescued.doubts.extend(contradiction);
-                    rescued.count_doubts();
+                    rescued.findings.extend(self.find_later_base(attempt));
+                    rescued.findings.extend(contradiction);
+                    rescued.count_findings();
                     return Ok(Some(rescued));
                 }
-                Ok(rescued) if attempt.base.is_exact() && rescued.doubts.is_empty() => {
+                Ok(rescued) if attempt.base.is_exact() && rescued.findings.is_empty() => {
                     contradiction =
-                        Some(Doubt::OtherRevision { replayed: rescued.revision, found });
+                        Some(DataFinding::OtherRevision { replayed: rescued.revision, found });
                 }
                 Ok(_) => {}
                 Err(error) if attempt.replay.is_some() => (self.failed)(attempt.base, &error),
@@ -229,15 +230,15 @@ impl<'a> Rescue<'a> {
         }
         let exact = self.bases.iter().filter(|base| base.is_exact() && base.end() == attempt.end());
         let limits =
-            exact.map(|base| base.revision().saturating_add_unsigned(base.testimony.later as u64));
+            exact.map(|base| base.revision().saturating_add_unsigned(base.check.later as u64));
         limits.min().unwrap_or(i64::MAX)
     }
 
     /// A database without a readable key can still show that the member went further.
-    fn find_later_base(&self, attempt: Attempt<'_>) -> Option<Doubt> {
+    fn find_later_base(&self, attempt: Attempt<'_>) -> Option<DataFinding> {
         let given = self.bases.first()?.file.as_ref()?;
         let index = given.position.index;
-        (index > attempt.end()).then(|| Doubt::LaterFile {
+        (index > attempt.end()).then(|| DataFinding::LaterFile {
             file: given.original.clone(),
             index,
             last: attempt.end(),
@@ -299,8 +300,8 @@ impl<'a> Rescue<'a> {
             repairs: writing.await?.map_err(unwritten)?,
             replayed: 0,
             uncommitted: 0,
-            loss: base.faults().0,
-            doubts: base.testimony.doubts(attempt.replays()),
+            loss: base.damage().0,
+            findings: base.check.findings(attempt.replays()),
         };
 
         let Some((reach, tools)) = attempt.replay else { return Ok(rescued) };
@@ -330,15 +331,15 @@ impl Rescued<'_> {
         self.replayed > 0 && !self.base.is_exact()
     }
 
-    fn count_doubts(&mut self) {
+    fn count_findings(&mut self) {
         let mut exact = self.revision;
         if self.may_diverge() {
             exact = self.base.revision();
             self.loss.lose_end(exact + 1);
         }
 
-        for doubt in &self.doubts {
-            doubt.add_to(&mut self.loss, exact);
+        for finding in &self.findings {
+            finding.add_to(&mut self.loss, exact);
         }
     }
 }

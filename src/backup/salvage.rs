@@ -19,7 +19,7 @@ use super::replay::Recovered;
 use super::request::is_replayed;
 use super::runs::Period;
 use super::tools::Tools;
-use crate::backup::data_dir::witness::LogReach;
+use crate::backup::data_dir::consistency::LogReach;
 use crate::backup::data_dir::{database, wal};
 use crate::base::member::ClusterId;
 use crate::base::member::restored_data::RestoredFrom;

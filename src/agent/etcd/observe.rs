@@ -605,8 +605,8 @@ mod tests {
             Observer::new(vec![url], Mounted::below(std::path::Path::new("/nonexistent")));
         observer.set_copied_from(Some("shop"));
 
-        let unseen = observer.observe_own(OwnCluster::Id(None)).await.unwrap_err();
-        assert_eq!(unseen.why, WaitReason::ForeignData);
+        let error = observer.observe_own(OwnCluster::Id(None)).await.unwrap_err();
+        assert_eq!(error.why, WaitReason::ForeignData);
         assert_eq!(original.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     }
 

@@ -32,7 +32,7 @@ impl FirstStart {
         let live = facts
             .cluster
             .as_ref()
-            .map_err(|unseen| Blocked::new(unseen.why, unseen.message.clone()))?;
+            .map_err(|error| Blocked::new(error.why, error.message.clone()))?;
         Ok(self.tries < FIRST_STARTS_MAX && live.is_learner(self.id))
     }
 }

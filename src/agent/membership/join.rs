@@ -222,8 +222,8 @@ fn pods_before(facts: &Facts, live: &Live) -> u32 {
 }
 
 /// Removes a member by id, unless the member has started or was promoted since the observation: a
-/// namesake in another Kubernetes cluster may run the member now. The next observation shows
-/// whether the removal worked.
+/// pod of the same name in another Kubernetes cluster may run the member now. The next observation
+/// shows whether the removal worked.
 pub(crate) async fn remove(seen: Option<CheckedLists<Seen>>, id: MemberId) -> AfterStep {
     let Some(seen) = seen else { return AfterStep::Now };
     match seen.has_changed(id).await {

@@ -254,10 +254,10 @@ mod tests {
 
     #[test]
     fn rejected_certificate_blocks_even_if_voter_is_down() {
-        let mut unseen = others(1);
-        unseen.healthy_for = None;
+        let mut unhealthy = others(1);
+        unhealthy.healthy_for = None;
         assert_blocked(
-            &unseen,
+            &unhealthy,
             &[refused(), distrusted()],
             WaitReason::Certificate,
             &["UnknownIssuer", "compare the CA"],

@@ -32,7 +32,7 @@ const RESULT_CHARS_MAX: usize = 300;
 struct NoMemberList(Unseen);
 
 impl Agent {
-    /// Begins a task. Returns `None` if the task was done for this occasion already, or runs apart
+    /// Begins a task. Returns `None` if the task was done for this request already, or runs apart
     /// from the other tasks.
     pub(super) async fn begin_task(
         &mut self,

@@ -1,7 +1,8 @@
 //! Reads etcd's data directory: the write-ahead log (WAL), and the bbolt database.
 
+pub(crate) mod consistency;
 pub(crate) mod database;
-pub(crate) mod doubt;
+pub(crate) mod finding;
 pub(crate) mod follower;
 mod format;
 mod leaf;
@@ -10,7 +11,6 @@ pub(crate) mod salvage;
 pub(crate) mod search;
 pub(crate) mod snapshot;
 pub(crate) mod wal;
-pub(crate) mod witness;
 
 /// Returns the name of the directory, next to etcd's, in which an agent keeps the data of a cluster
 /// that was replaced.

@@ -96,14 +96,14 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
     }
 
     files.retain(|file| {
-        file.ends_with(DATABASE_PATHS[0]) || (has_database(file) && !is_witness(file))
+        file.ends_with(DATABASE_PATHS[0]) || (has_database(file) && !is_extra_database(file))
     });
     files
 }
 
 /// Whether a file is an additional database in `member/snap`, which only serves to check the
 /// member's `db`.
-fn is_witness(file: &Path) -> bool {
+fn is_extra_database(file: &Path) -> bool {
     snap_directory_of(file).is_some()
         && file.with_file_name("db").is_file()
         && !file.ends_with("db")

@@ -12,7 +12,7 @@ use aws_lc_rs::digest::{Context, Digest, SHA256, SHA256_OUTPUT_LEN};
 use rustix::fs::{FlockOperation, flock};
 
 use super::database::{self, Change, Checks, DatabaseError, Position, Revisions};
-use super::doubt::Doubt;
+use super::finding::DataFinding;
 use super::format::{BUFFER_BYTES, NonSnapshot, SnapshotFormat, read_start, recognize, unpack};
 use super::page::MetaPage;
 use super::salvage::{Buckets, Loss, Salvage, Suspects, read_buckets};
@@ -85,8 +85,8 @@ pub(crate) struct SnapshotFile {
     /// Whether lines of text precede the database in the file.
     pub(crate) is_behind_text: bool,
     pub(crate) buckets: Arc<Buckets>,
-    /// The reasons to doubt the database, apart from [`Changes::loss`].
-    pub(crate) doubts: Vec<Doubt>,
+    /// The findings about the database, apart from [`Changes::loss`].
+    pub(crate) findings: Vec<DataFinding>,
     pub(crate) salvage: Option<Salvage>,
     /// The revisions of the inspected values that seem overwritten.
     suspects: Mutex<BTreeSet<i64>>,
@@ -180,21 +180,21 @@ impl SnapshotFile {
             position: salvage.position(),
             cut: self.cut.clone(),
             buckets: Arc::clone(&salvage.buckets),
-            doubts: Vec::new(),
+            findings: Vec::new(),
             salvage: Some(salvage),
             suspects: Mutex::default(),
             ..*self
         }
     }
 
-    /// Adds reasons to doubt the database. A salvage counts the data in doubt as lost.
-    pub(crate) fn add_doubts(&mut self, doubts: Vec<Doubt>) {
+    /// Adds findings about the database. A salvage counts the affected data as lost.
+    pub(crate) fn add_findings(&mut self, findings: Vec<DataFinding>) {
         if let Some(salvage) = &mut self.salvage {
-            for doubt in &doubts {
-                doubt.add_to(Arc::make_mut(&mut salvage.loss), self.position.revision);
+            for finding in &findings {
+                finding.add_to(Arc::make_mut(&mut salvage.loss), self.position.revision);
             }
         }
-        self.doubts.extend(doubts);
+        self.findings.extend(findings);
     }
 
     /// Whether damage has left no change of a key.
@@ -248,8 +248,11 @@ impl SnapshotFile {
             broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
         let cut = describe_length(length, &roots);
         // With one damaged meta page, etcd uses the other, which may be older.
-        let doubts =
-            if roots.len() == 1 { vec![Doubt::MetaPage(path.to_owned())] } else { Vec::new() };
+        let findings = if roots.len() == 1 {
+            vec![DataFinding::MetaPage(path.to_owned())]
+        } else {
+            Vec::new()
+        };
 
         let file = Self {
             original: path.to_owned(),
@@ -260,7 +263,7 @@ impl SnapshotFile {
             cut: cut.or_else(|| broken.map(|(_, why)| why)),
             is_behind_text,
             buckets: Arc::default(),
-            doubts,
+            findings,
             salvage: None,
             suspects: Mutex::default(),
         };

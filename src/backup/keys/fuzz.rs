@@ -45,7 +45,7 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
 
     let mut keys = reader.state(&file, None)?.keys;
     let is_intact = loss.as_ref().is_some_and(|loss| loss.has_all_changes() && !loss.is_unlocated);
-    assert!(is_intact || !file.doubts.is_empty(), "only a salvage notices {loss:?}");
+    assert!(is_intact || !file.findings.is_empty(), "only a salvage notices {loss:?}");
 
     Layout::apply(&mut [&mut keys], Copies::AsObjects);
     let mut trail = Trail::begin(&State::default());

@@ -138,7 +138,7 @@ impl Object {
     }
 
     /// Returns the key of an object with the same namespace and name.
-    pub(super) fn namesake(&self, resource: &str) -> Vec<u8> {
+    pub(super) fn key_in(&self, resource: &str) -> Vec<u8> {
         self.key_of(resource, &format!("{}/{}", self.namespace, self.name))
     }
 

@@ -26,7 +26,7 @@ struct Requested {
 pub(super) struct Requests(Option<Requested>);
 
 impl Requests {
-    /// Reads the file with the request. Nothing is done twice for the same occasion.
+    /// Reads the file with the request. No request is carried out twice.
     pub(super) async fn read(&mut self, link: &Link) {
         let Some(file) = &link.backup.requests else { return };
         // The file is empty, or not there yet, while nothing is requested.

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::{failed, warn};
-use crate::backup::data_dir::doubt::Doubt;
+use crate::backup::data_dir::consistency::MemberFiles;
+use crate::backup::data_dir::finding::DataFinding;
 use crate::backup::data_dir::salvage::{Loss, Suspects};
 use crate::backup::data_dir::search::locate_wal;
 use crate::backup::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
-use crate::backup::data_dir::witness::Witnesses;
 use crate::backup::keys::state::KeysError;
 use crate::base::text::{counted, escaped, in_shell, printable};
 use crate::cli::Failure;
@@ -58,8 +58,8 @@ fn parse_wal_directory(text: &str) -> Result<PathBuf, &'static str> {
 }
 
 impl WalArgs {
-    pub(super) fn witnesses(&self, database: &Path) -> Witnesses {
-        Witnesses::find(database, self.wal_dir.clone())
+    pub(super) fn member_files(&self, database: &Path) -> MemberFiles {
+        MemberFiles::find(database, self.wal_dir.clone())
     }
 
     /// Returns the `backup salvage` command for a source.
@@ -77,7 +77,7 @@ impl WalArgs {
         let why = escaped(&error.to_string());
         let command = self.salvage_command(path);
         Failure::Failed(match error {
-            FileError::Unusable { .. } if self.witnesses(path).wal.is_some() => {
+            FileError::Unusable { .. } if self.member_files(path).wal.is_some() => {
                 format!("{why}. {USE_THE_REST} {command}")
             }
             FileError::Unusable { .. } | FileError::InUse(_) => why,
@@ -135,9 +135,9 @@ pub(super) fn announce(file: &SnapshotFile, loss: &Loss) {
     }
 }
 
-pub(super) fn announce_doubts(doubts: &[Doubt]) {
-    for doubt in doubts {
-        warn(&escaped(&doubt.to_string()));
+pub(super) fn announce_findings(findings: &[DataFinding]) {
+    for finding in findings {
+        warn(&escaped(&finding.to_string()));
     }
 }
 
@@ -152,23 +152,27 @@ pub(super) fn describe_lost(file: &SnapshotFile) -> String {
 pub(super) const USE_ANOTHER: &str = "Use the data directory of another member, or a backup. If \
                                       you gave a packed file, unpack it first";
 
-/// Fails if the file that a command has read is damaged or in doubt.
+/// Fails if the file that a command has read is damaged, or has findings.
 pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), Failure> {
-    file.map_or(Ok(()), |file| conclude_with(&name(file), &file.loss(), &file.doubts))
+    file.map_or(Ok(()), |file| conclude_with(&name(file), &file.loss(), &file.findings))
 }
 
-/// Fails if a loss or a doubt affects the result.
-pub(super) fn conclude_with(name: &str, loss: &Loss, doubts: &[Doubt]) -> Result<(), Failure> {
-    let doubts: Vec<_> = doubts.iter().filter(|doubt| doubt.concerns_result()).collect();
-    Err(Failure::Failed(match doubts.as_slice() {
+/// Fails if a loss or a finding affects the result.
+pub(super) fn conclude_with(
+    name: &str,
+    loss: &Loss,
+    findings: &[DataFinding],
+) -> Result<(), Failure> {
+    let findings: Vec<_> = findings.iter().filter(|finding| finding.concerns_result()).collect();
+    Err(Failure::Failed(match findings.as_slice() {
         [] if loss.is_empty() => return Ok(()),
         [] if loss.has_all_changes() => format!("values in {name} may be wrong"),
         [] => format!("{name} is damaged: the result has only what could be read"),
-        [Doubt::Unreplayed(_)] if loss.pages.is_empty() => {
+        [DataFinding::Unreplayed(_)] if loss.pages.is_empty() => {
             "the result lacks what only the WAL has, unless those requests changed nothing"
                 .to_owned()
         }
-        [Doubt::EarlierBreak(_)] if loss.is_empty() => {
+        [DataFinding::EarlierBreak(_)] if loss.is_empty() => {
             "the WAL is damaged, although no write is known to be missing".to_owned()
         }
         _ => "the result may differ from what the member had: see the warnings".to_owned(),
@@ -178,7 +182,7 @@ pub(super) fn conclude_with(name: &str, loss: &Loss, doubts: &[Doubt]) -> Result
 /// Fails if values may be wrong because of the alarm CORRUPT, unless the person has accepted
 /// damage.
 pub(super) fn refuse_corrupt(file: &SnapshotFile) -> Result<(), Failure> {
-    if file.salvage.is_none() && file.doubts.iter().any(Doubt::is_about_values) {
+    if file.salvage.is_none() && file.findings.iter().any(DataFinding::is_about_values) {
         return Err(failed(
             "nothing was written, because of the alarm CORRUPT: to use these values anyway, add \
              --salvage",

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use super::monitor::{MonitorArgs, MonitorFindings};
+use super::monitor::{MonitorArgs, MonitorReport};
 use super::{StoreArgs, StoreName, failed, shown, shown_origin, shown_timeline, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
@@ -39,14 +39,14 @@ pub(super) struct Args {
 }
 
 pub(super) async fn list(args: Args) -> Result<(), Failure> {
-    let mut findings = MonitorFindings::default();
-    let result = check_store(&args, &mut findings).await;
-    args.monitor.print("list", findings, result)
+    let mut report = MonitorReport::default();
+    let result = check_store(&args, &mut report).await;
+    args.monitor.print("list", report, result)
 }
 
-/// Describes the store in `findings`. Fails if a restore with these flags wouldn't return the
+/// Describes the store in `report`. Fails if a restore with these flags wouldn't return the
 /// newest state, or if that is too old.
-async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), Failure> {
+async fn check_store(args: &Args, report: &mut MonitorReport) -> Result<(), Failure> {
     let store = args.store.open_existing().await?.impatient();
     let mut catalog = Catalog::read(&store).await.map_err(failed)?;
     let planned = plan(&catalog, DEFAULT).map(|planned| match planned {
@@ -85,17 +85,17 @@ async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), 
             }
         }
     }
-    *findings = describe_all(&catalog);
+    *report = describe_all(&catalog);
 
     let (_, newest) = planned.map_err(failed)?;
     if let Some(error) = head_error {
         return Err(error);
     }
-    findings.newest = newest;
+    report.newest = newest;
     newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
 }
 
-fn describe_all(catalog: &Catalog) -> MonitorFindings {
+fn describe_all(catalog: &Catalog) -> MonitorReport {
     let timelines = catalog.select(None);
     let mut text = timelines
         .iter()
@@ -123,7 +123,7 @@ fn describe_all(catalog: &Catalog) -> MonitorFindings {
         );
     }
 
-    MonitorFindings { text, json, newest: None }
+    MonitorReport { text, json, newest: None }
 }
 
 /// Describes the newest backup that etcd-druid has taken.

@@ -42,9 +42,9 @@ enum Output {
     Prometheus,
 }
 
-/// The findings of a command, which are printed even if the command fails.
+/// The report of a command, which is printed even if the command fails.
 #[derive(Debug, Default)]
-pub(super) struct MonitorFindings {
+pub(super) struct MonitorReport {
     pub(super) text: String,
     pub(super) json: serde_json::Map<String, Value>,
     /// The time of the newest state that can be recovered.
@@ -67,14 +67,14 @@ impl MonitorArgs {
         )))
     }
 
-    /// Prints the findings of a command, and passes its result on.
+    /// Prints the report of a command, and passes its result on.
     pub(super) fn print(
         &self,
         command: &str,
-        findings: MonitorFindings,
+        report: MonitorReport,
         result: Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let MonitorFindings { text, mut json, newest } = findings;
+        let MonitorReport { text, mut json, newest } = report;
         let text = match self.output {
             Output::Text => text,
             Output::Json | Output::Yaml => {

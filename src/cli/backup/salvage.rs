@@ -7,20 +7,20 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::damage::{
-    DAMAGED, USE_ANOTHER, WalArgs, announce, announce_doubts, conclude_with, describe,
+    DAMAGED, USE_ANOTHER, WalArgs, announce, announce_findings, conclude_with, describe,
     describe_lost, describe_pages, name, suspects,
 };
 use super::recover::{ToolsArgs, describe_bump, move_snapshot, must_be_new, unwritten};
 use super::source::find_file;
 use super::{end_progress, failed, show_progress, warn};
 use crate::backup::data_dir::database;
-use crate::backup::data_dir::doubt::Doubt;
+use crate::backup::data_dir::finding::DataFinding;
 use crate::backup::data_dir::salvage::{LEASE_SECONDS, Repairs};
 use crate::backup::data_dir::snapshot::{FileError, SnapshotFile};
 use crate::backup::error::RecoveryError;
 use crate::backup::replay::append_checksum;
 use crate::backup::rescue::{
-    Base, Rescue, Rescued, doubts_without_database, find_bases, needed_minor,
+    Base, Rescue, Rescued, find_bases, findings_without_database, needed_minor,
 };
 use crate::backup::restore::next_revision;
 use crate::backup::scratch::{Scratch, parent};
@@ -59,8 +59,8 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     let source = find_file(&args.source)?;
     must_be_new(&args.file)?;
 
-    let witnesses = args.wal.witnesses(&source);
-    if witnesses.contain(parent(&args.file)) {
+    let files = args.wal.member_files(&source);
+    if files.contain(parent(&args.file)) {
         return Err(Failure::Usage(format!(
             "{} is among the member's own files: give a file elsewhere",
             args.file.display()
@@ -70,14 +70,13 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     let scratch = Scratch::create(parent(&args.file)).map_err(failed)?;
     let suspects = suspects(args.keep_suspect);
     let given = match SnapshotFile::salvage(&source, &scratch.path, suspects) {
-        Err(error) if witnesses.wal.is_none() || matches!(error, FileError::InUse(_)) => {
+        Err(error) if files.wal.is_none() || matches!(error, FileError::InUse(_)) => {
             return Err(failed(escaped(&error.to_string())));
         }
         opened => opened.map(Arc::new).map_err(|error| escaped(&error.to_string())),
     };
 
-    let bases =
-        find_bases(given.clone().ok(), &witnesses, &scratch.path, suspects).map_err(failed)?;
+    let bases = find_bases(given.clone().ok(), &files, &scratch.path, suspects).map_err(failed)?;
     let tools = if bases.iter().any(|base| base.wal().is_some()) {
         Some(args.find_tools(&bases).await?)
     } else {
@@ -96,7 +95,7 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
 
     let without_etcd = tools.as_ref().and_then(|found| found.as_ref().err());
     let Some(rescued) = rescued.map_err(failed)? else {
-        announce_doubts(&doubts_without_database(&bases));
+        announce_findings(&findings_without_database(&bases));
         let why = given.map_or_else(|why| why, |file| describe_lost(&file));
         let advice = without_etcd.map_or_else(
             || USE_ANOTHER.to_owned(),
@@ -109,7 +108,7 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     match (given, bases.first()) {
         (Err(why), _) => warn(&why),
         (Ok(_), Some(given)) if !std::ptr::eq(given, rescued.base) => warn_of_unused(given),
-        (Ok(file), _) if witnesses.wal.is_none() && !file.has_checksum && file.cut.is_none() => {
+        (Ok(file), _) if files.wal.is_none() && !file.has_checksum && file.cut.is_none() => {
             warn(&format!(
                 "{} has no checksum, so wrong bytes in it don't show. If its member's WAL is left, \
                  add --wal-dir",
@@ -121,7 +120,7 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
 
     warn_of_losses(&rescued, &bases);
     let concluded =
-        conclude_with(&escaped(&source.to_string_lossy()), &rescued.loss, &rescued.doubts);
+        conclude_with(&escaped(&source.to_string_lossy()), &rescued.loss, &rescued.findings);
     if let (Some(why), Err(_)) = (without_etcd, &concluded) {
         warn(&format!("the WAL wasn't replayed, because {why}"));
     }
@@ -213,8 +212,9 @@ fn warn_of_unused(given: &Base) {
         return;
     }
 
-    let (loss, doubts) = given.faults();
-    let lost_write = doubts.iter().find(|doubt| !doubt.is_about_values()).map(Doubt::to_string);
+    let (loss, findings) = given.damage();
+    let lost_write =
+        findings.iter().find(|finding| !finding.is_about_values()).map(DataFinding::to_string);
     let why = describe_pages(&loss)
         .or(lost_write)
         .unwrap_or_else(|| "it may be incomplete or wrong".to_owned());
@@ -222,7 +222,7 @@ fn warn_of_unused(given: &Base) {
 }
 
 fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
-    announce_doubts(&rescued.doubts);
+    announce_findings(&rescued.findings);
     match &rescued.base.file {
         Some(file) => announce(file, &rescued.loss),
         None => describe(&rescued.loss).iter().for_each(|line| warn(line)),

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use super::damage::{
-    SalvageArgs, USE_ANOTHER, USE_THE_REST, WalArgs, announce, announce_doubts, conclude,
+    SalvageArgs, USE_ANOTHER, USE_THE_REST, WalArgs, announce, announce_findings, conclude,
     describe_lost, suspects,
 };
 use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
+use crate::backup::data_dir::consistency::Replay;
 use crate::backup::data_dir::search::{locate, locate_lost, search};
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
-use crate::backup::data_dir::witness::Replay;
 use crate::backup::error::RecoveryError;
 use crate::backup::note::OWN;
 use crate::backup::prepared::Prepared;
@@ -155,10 +155,9 @@ pub(super) fn open_file(
     };
 
     let mut file = opened.map_err(|error| wal.unusable(&path, &error))?;
-    let witnesses = wal.witnesses(&path);
-    let testimony =
-        witnesses.examine(Some(&file)).map_err(|error| wal.unusable(&path, &error.into()))?;
-    let has_more = testimony.reach.is_some() || !witnesses.databases.is_empty();
+    let files = wal.member_files(&path);
+    let check = files.examine(Some(&file)).map_err(|error| wal.unusable(&path, &error.into()))?;
+    let has_more = check.reach.is_some() || !files.databases.is_empty();
     let command = wal.salvage_command(&path);
 
     if file.is_lost() {
@@ -166,8 +165,8 @@ pub(super) fn open_file(
         return Err(Failure::Failed(format!("{}. {advice}", describe_lost(&file))));
     }
 
-    file.add_doubts(testimony.doubts(Replay::No));
-    announce_doubts(&file.doubts);
+    file.add_findings(check.findings(Replay::No));
+    announce_findings(&file.findings);
     announce(&file, &file.loss());
     if has_more && conclude(Some(&file)).is_err() {
         warn(&format!("this command reads only the database. {USE_THE_REST} {command}"));

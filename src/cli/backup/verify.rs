@@ -8,7 +8,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::monitor::{MonitorArgs, MonitorFindings};
+use super::monitor::{MonitorArgs, MonitorReport};
 use super::recover::ToolsArgs;
 use super::{
     ETCD, StoreArgs, TimelineArgs, end_progress, failed, show_progress, shown, shown_origin,
@@ -61,31 +61,31 @@ pub(super) struct Args {
 }
 
 pub(super) async fn verify(args: Args) -> Result<(), Failure> {
-    let mut findings = MonitorFindings::default();
-    let result = args.verify(&mut findings).await;
+    let mut report = MonitorReport::default();
+    let result = args.verify(&mut report).await;
     end_progress();
-    args.monitor.print("verify", findings, result)
+    args.monitor.print("verify", report, result)
 }
 
 impl Args {
-    async fn verify(&self, findings: &mut MonitorFindings) -> Result<(), Failure> {
+    async fn verify(&self, report: &mut MonitorReport) -> Result<(), Failure> {
         let tools = self.tools.find().await?;
         let store = self.store.open_existing().await?;
         let scratch = Scratch::create(&self.scratch_dir).map_err(failed)?;
 
         let mut catalog = Catalog::read(&store).await.map_err(failed)?;
         let mut result =
-            self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
+            self.verify_catalog((&store, &tools, &scratch.path), &catalog, report).await;
         if result.as_ref().is_err_and(RecoveryError::is_not_found) {
             // The object may have expired meanwhile. If the object was lost, a new listing or its
             // plan shows the loss.
             catalog = Catalog::read(&store).await.map_err(failed)?;
-            *findings = MonitorFindings::default();
-            result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
+            *report = MonitorReport::default();
+            result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, report).await;
         }
 
         let proof = result.map_err(failed)?;
-        findings.newest.map_or(Ok(()), |newest| self.monitor.check_age(newest))?;
+        report.newest.map_or(Ok(()), |newest| self.monitor.check_age(newest))?;
         if let Some(name) = proof
             && let Err(error) = store.create(&name, Bytes::new()).await
         {
@@ -100,7 +100,7 @@ impl Args {
         &self,
         (store, tools, scratch): (&Store, &Tools, &Path),
         catalog: &Catalog,
-        findings: &mut MonitorFindings,
+        report: &mut MonitorReport,
     ) -> Result<Option<String>, RecoveryError> {
         let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let newest = plan(catalog, moment)?;
@@ -132,29 +132,29 @@ impl Args {
                 progress: &show_progress,
             };
             let verified = Verified::verify(&recovery, timeline, fulls).await?;
-            findings.text.push_str(&describe_timeline(timeline, fulls.len(), &verified));
+            report.text.push_str(&describe_timeline(timeline, fulls.len(), &verified));
             timelines.push(timeline_to_json(timeline, fulls.len(), &verified));
 
             if is_newest {
                 warnings.extend(verified.lacks_v2.then(|| V2_WARNING.to_owned()));
                 let Verified { until, recovered, is_newest_compared, .. } = verified;
-                findings.newest = Some(until);
-                findings.text.push_str(&describe_newest(until, recovered.revision));
+                report.newest = Some(until);
+                report.text.push_str(&describe_newest(until, recovered.revision));
                 if !is_newest_compared {
-                    findings.text.push_str(NOT_COMPARED);
+                    report.text.push_str(NOT_COMPARED);
                 }
-                findings.json.insert("compared".to_owned(), is_newest_compared.into());
+                report.json.insert("compared".to_owned(), is_newest_compared.into());
                 let note = Note::Verified { until, at: Timestamp::now() };
                 proof = is_newest_compared.then(|| note.name(timeline.directory()));
             }
         }
 
-        findings.json.insert("timelines".to_owned(), timelines.into());
+        report.json.insert("timelines".to_owned(), timelines.into());
         for warning in &warnings {
             warn(warning);
         }
 
-        findings.json.insert("warnings".to_owned(), warnings.into());
+        report.json.insert("warnings".to_owned(), warnings.into());
         if let RecoveryPlan::Druid(chain) = newest {
             let outcome = Prepared::read_with(store, moment, plan_druid)
                 .await?
@@ -165,17 +165,15 @@ impl Args {
                 return Err(damage);
             }
 
-            findings.newest = Some(outcome.time.until);
+            report.newest = Some(outcome.time.until);
             let _ = writeln!(
-                findings.text,
+                report.text,
                 "Only the newest state was recovered, from {}.",
                 shown_origin(&chain)
             );
-            findings
-                .text
-                .push_str(&describe_newest(outcome.time.until, outcome.recovered.revision));
-            findings.text.push_str(NOT_COMPARED);
-            findings.json.insert("compared".to_owned(), false.into());
+            report.text.push_str(&describe_newest(outcome.time.until, outcome.recovered.revision));
+            report.text.push_str(NOT_COMPARED);
+            report.json.insert("compared".to_owned(), false.into());
         }
 
         Ok(proof)

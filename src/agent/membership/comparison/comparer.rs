@@ -41,10 +41,10 @@ pub(crate) struct ComparedMembers {
     pub(crate) auth_revision: Option<u64>,
 }
 
-/// The comparisons for one occasion.
+/// The comparisons for one request.
 #[derive(Default)]
 pub(crate) struct Comparer {
-    occasion: Option<String>,
+    request_id: Option<String>,
     running: Option<RunningComparison>,
     last: Option<FinishedComparison>,
     /// The voters at the last check.
@@ -67,10 +67,10 @@ struct FinishedComparison {
 }
 
 impl Comparer {
-    /// Returns the latest result for an occasion. A new occasion resets the comparer.
-    pub(crate) fn result(&mut self, occasion: Option<&str>) -> Option<Comparison> {
-        if self.occasion.as_deref() != occasion {
-            self.occasion = occasion.map(str::to_owned);
+    /// Returns the latest result for a request. A new request resets the comparer.
+    pub(crate) fn result(&mut self, request_id: Option<&str>) -> Option<Comparison> {
+        if self.request_id.as_deref() != request_id {
+            self.request_id = request_id.map(str::to_owned);
             self.reset();
         }
 
@@ -89,7 +89,7 @@ impl Comparer {
             last.comparison.verdict == Verdict::Equal && last.repeat_at <= Instant::now()
         });
         let last = self.last.as_ref()?;
-        Some(Comparison { occasion: self.occasion.clone(), ..last.comparison.clone() })
+        Some(Comparison { occasion: self.request_id.clone(), ..last.comparison.clone() })
     }
 
     /// Aborts a running comparison, and drops the last result: a person who asks again wants a new
@@ -255,7 +255,7 @@ mod tests {
         };
         let mut comparer = Comparer::default();
         comparer.note_members(&list(false));
-        comparer.result(Some("another occasion"));
+        comparer.result(Some("another request"));
         let task = AbortOnDropHandle::new(tokio::spawn(std::future::pending()));
         comparer.running =
             Some(RunningComparison { task, began: Instant::now(), percent: Arc::default() });

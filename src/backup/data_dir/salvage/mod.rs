@@ -88,7 +88,7 @@ impl Salvage {
             }
 
             // Only after the last compaction do revisions without a hole show that nothing is
-            // missing, and nothing is left over. If the end is lost, each key is in doubt anyway.
+            // missing, and nothing is left over. If the end is lost, any key may be stale anyway.
             let lacks_end = survey.gaps.last().is_some_and(|gap| gap.end == Revision::MAX);
             if lacks_end || !loss.buckets.contains(&"meta") {
                 let after = Revision::begin(survey.buckets.compacted().unwrap_or_default() + 1);

@@ -108,7 +108,7 @@ pub(super) fn companions(object: &Object, filter: &Filter) -> Vec<Vec<u8>> {
 
     let mut keys = bound_keys(object);
     if has_own_endpoints {
-        keys.push(object.namesake(ENDPOINTS));
+        keys.push(object.key_in(ENDPOINTS));
     }
     if takes_whole_kind {
         keys.extend(object.definition());
@@ -195,8 +195,8 @@ impl<'k> Cluster<'k> {
         }
 
         // An opaque object shows no UID, so its name, kind and namespace must do.
-        let namesakes = self.opaque.get(&scoped(object, &owner.name))?;
-        let (key, _) = namesakes.iter().find(|(_, other)| {
+        let same_name = self.opaque.get(&scoped(object, &owner.name))?;
+        let (key, _) = same_name.iter().find(|(_, other)| {
             other.is_called(&owner.kind) && ["", &object.namespace].contains(&&*other.namespace)
         })?;
         Some(key)
@@ -224,7 +224,7 @@ impl<'k> Cluster<'k> {
         let mut places = vec![object.key_of(NAMESPACES, &object.namespace)];
         places.extend(object.definition());
         if object.resource == ENDPOINTS {
-            places.push(object.namesake(SERVICES));
+            places.push(object.key_in(SERVICES));
         }
         if object.resource != LOGICAL_CLUSTERS {
             places.extend(object.plane.as_ref().and_then(ControlPlane::logical_cluster));
@@ -254,7 +254,7 @@ impl<'k> Cluster<'k> {
                 needs.push((object.key_of(CLAIMS, name), Role::Claim(uid.clone())));
             }
             Details::Set { templates, ordinals, .. }
-                if !self.states.live.contains_key(&object.namesake(&object.resource)) =>
+                if !self.states.live.contains_key(&object.key_in(&object.resource)) =>
             {
                 let claims = templates
                     .iter()
@@ -345,7 +345,7 @@ impl<'k> Cluster<'k> {
             }
             (Role::Address, _)
                 if other.uid() != old.and_then(Version::uid)
-                    && !self.states.live.contains_key(&object.namesake(SERVICES)) =>
+                    && !self.states.live.contains_key(&object.key_in(SERVICES)) =>
             {
                 Some("was given away")
             }

@@ -2,7 +2,7 @@
 //! object.
 //!
 //! The exception is a namespace, which comes last unless the namespace owns an object. Until the
-//! namespace exists, no controller can create a namesake of an object that is still to come, such
+//! namespace exists, no controller can take the name of an object that is still to come, such
 //! as the `ServiceAccount` `default` or a Deployment's `ReplicaSet`.
 //!
 //! A Deployment or StatefulSet follows its `ReplicaSets`, `ControllerRevisions` and PVCs, so that

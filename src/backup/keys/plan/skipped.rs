@@ -48,7 +48,7 @@ impl Cluster<'_> {
             "volumeattachments" => true,
             "endpointslices" => object.uid.is_none(),
             ENDPOINTS => {
-                let key = object.namesake(SERVICES);
+                let key = object.key_in(SERVICES);
                 let mut services = [self.states.from, self.states.live]
                     .into_iter()
                     .filter_map(|keys| keys.get(&key));

@@ -1,4 +1,4 @@
-//! The reasons to doubt that a database has all of the member's writes.
+//! The findings that a database may lack some of the member's writes.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use crate::base::text::counted;
 
 /// Evidence that contradicts a database, or unreadable evidence that may do so.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Doubt {
+pub(crate) enum DataFinding {
     #[error("a meta page of {} is damaged, so its last writes can be missing: --salvage searches \
              for them", .0.display())]
     MetaPage(PathBuf),
@@ -47,7 +47,7 @@ pub(crate) enum Doubt {
     )]
     ForeignWal(PathBuf),
     #[error("the database's {} differ from what the WAL has written to it, as after a lost page write", .0.name())]
-    LostWrite(DoubtedPart),
+    LostWrite(DifferingPart),
     #[error(
         "the WAL goes further than the database, by {}, so the last writes can be missing",
         counted(*.0, "request")
@@ -61,14 +61,14 @@ pub(crate) enum Doubt {
     Corrupt(CorruptMember),
 }
 
-impl Doubt {
-    /// Adds the revisions or values in doubt to the loss of a database whose last revision is
+impl DataFinding {
+    /// Adds the affected revisions or values to the loss of a database whose last revision is
     /// `revision`.
     pub(crate) fn add_to(&self, loss: &mut Loss, revision: i64) {
         match self {
             Self::EarlierBreak(_) => {}
             Self::Corrupt(_) => loss.is_corrupt |= self.is_about_values(),
-            Self::LostWrite(DoubtedPart::Keys { since }) => loss.lose_end(*since),
+            Self::LostWrite(DifferingPart::Keys { since }) => loss.lose_end(*since),
             _ => loss.lose_end(revision + 1),
         }
     }
@@ -78,7 +78,7 @@ impl Doubt {
         matches!(self, Self::Corrupt(CorruptMember { is_own: None | Some(true), .. }))
     }
 
-    /// Whether the doubt concerns this member, and not only another member.
+    /// Whether the finding concerns this member, and not only another member.
     pub(crate) const fn concerns_result(&self) -> bool {
         !matches!(self, Self::Corrupt(CorruptMember { is_own: Some(false), .. }))
     }
@@ -86,7 +86,7 @@ impl Doubt {
 
 /// The part of a database that differs from what the WAL has written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DoubtedPart {
+pub(crate) enum DifferingPart {
     /// The keys, from the revision `since` on.
     Keys {
         since: i64,
@@ -95,7 +95,7 @@ pub(crate) enum DoubtedPart {
     Users,
 }
 
-impl DoubtedPart {
+impl DifferingPart {
     const fn name(self) -> &'static str {
         match self {
             Self::Keys { .. } => "keys",

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use prost::Message as _;
 
 use super::records::Records;
-use crate::backup::data_dir::doubt::{Doubt, WalBreak};
+use crate::backup::data_dir::finding::{DataFinding, WalBreak};
 use crate::backup::data_dir::wal::{self, ENTRY, METADATA, SNAPSHOT, STATE, WalError};
 use crate::base::member::MemberId;
 use crate::base::pb::walpb::{Entry, HardState, Metadata, Record, Snapshot};
@@ -206,20 +206,21 @@ impl LogReach {
     }
 
     /// Returns why the member may have had more than the usable part.
-    pub(super) fn doubts(&self) -> Vec<Doubt> {
+    pub(super) fn findings(&self) -> Vec<DataFinding> {
         let is_recent = self.term_of(self.applied.saturating_sub(RECENT_ENTRIES)).is_none();
-        let passed = if is_recent { Doubt::RecentBreak } else { Doubt::EarlierBreak };
-        let mut doubts = Vec::from_iter(self.passed.clone().map(passed));
-        doubts.extend(self.broken.clone().map(Doubt::BrokenWal));
+        let passed = if is_recent { DataFinding::RecentBreak } else { DataFinding::EarlierBreak };
+        let mut findings = Vec::from_iter(self.passed.clone().map(passed));
+        findings.extend(self.broken.clone().map(DataFinding::BrokenWal));
 
         if self.highest > 0 && self.end() == 0 {
-            doubts.push(Doubt::NoStart);
+            findings.push(DataFinding::NoStart);
         } else if self.highest > self.end() {
-            doubts.push(Doubt::MissingEntries { next: self.end() + 1, highest: self.highest });
+            findings
+                .push(DataFinding::MissingEntries { next: self.end() + 1, highest: self.highest });
         } else if self.last < self.applied && self.broken.is_none() {
-            doubts.push(Doubt::ShortWal { last: self.last, applied: self.applied });
+            findings.push(DataFinding::ShortWal { last: self.last, applied: self.applied });
         }
-        doubts
+        findings
     }
 }
 
@@ -270,7 +271,7 @@ mod tests {
 
     #[test]
     fn only_entries_that_continue_the_database_count() {
-        for (words, applied, positions, doubt) in [
+        for (words, applied, positions, expected) in [
             ("f0 2/1 2/2 c1 s2/1 f3 2/3", 1, &[2, 6][..], ""),
             ("f0 2/1 c1 2/2 2/3 f4 3/2", 0, &[1, 6], ""),
             // As `--force-new-cluster` does it, in the same term.
@@ -294,9 +295,9 @@ mod tests {
                 reach.later_entries().flat_map(|entry| entry.unwrap().data).collect();
             assert_eq!(found, positions, "{words}");
 
-            let said: String = reach.doubts().iter().map(Doubt::to_string).collect();
-            assert!(said.contains(doubt), "{words}: {said}");
-            assert_eq!(said.is_empty(), doubt.is_empty(), "{words}: {said}");
+            let said: String = reach.findings().iter().map(DataFinding::to_string).collect();
+            assert!(said.contains(expected), "{words}: {said}");
+            assert_eq!(said.is_empty(), expected.is_empty(), "{words}: {said}");
         }
     }
 }

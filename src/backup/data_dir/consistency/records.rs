@@ -5,7 +5,7 @@ use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Take};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::backup::data_dir::doubt::{WalBreak, WalFault};
+use crate::backup::data_dir::finding::{WalBreak, WalFault};
 use crate::backup::data_dir::page::is_zero;
 use crate::backup::data_dir::wal::{self, CHECKSUM, ENTRY_MAX};
 use crate::base::pb::walpb::Record;

@@ -19,7 +19,7 @@ use self::comparison::TxnComparison;
 pub(crate) use self::reach::LogReach;
 use self::request::{LoggedRequest, RequestKind, changed_member};
 use super::database::{self, DatabaseError};
-use super::doubt::{CorruptMember, Doubt};
+use super::finding::{CorruptMember, DataFinding};
 use super::search::snap_directory_of;
 use super::snapshot::{Changes as _, SnapshotFile};
 use super::wal::{self, WalError};
@@ -29,7 +29,7 @@ use crate::base::pb::etcdserverpb::{AlarmMember, AlarmType};
 
 /// The files around a database. A snapshot file has none.
 #[derive(Debug, Default)]
-pub(crate) struct Witnesses {
+pub(crate) struct MemberFiles {
     database: PathBuf,
     /// The directory that should have the WAL.
     pub(crate) wal: Option<PathBuf>,
@@ -42,12 +42,12 @@ pub(crate) struct Witnesses {
     is_wal_elsewhere: bool,
     /// The members in the `.snap` files. Only read if `is_wal_elsewhere` is set.
     members: Vec<u64>,
-    doubts: Vec<Doubt>,
+    findings: Vec<DataFinding>,
 }
 
-/// What the [`Witnesses`] show about one database.
+/// The result of checking one database against the [`MemberFiles`].
 #[derive(Debug, Default)]
-pub(crate) struct Testimony {
+pub(crate) struct ConsistencyCheck {
     applied: u64,
     /// The part of the WAL that can be replayed on the database, if any.
     pub(crate) reach: Option<LogReach>,
@@ -59,8 +59,8 @@ pub(crate) struct Testimony {
     pub(crate) later: usize,
     /// The members with the alarm CORRUPT.
     corrupt: BTreeSet<u64>,
-    /// The doubts that a replay doesn't remove.
-    doubts: Vec<Doubt>,
+    /// The findings that a replay doesn't remove.
+    findings: Vec<DataFinding>,
     latest: Option<(u64, PathBuf)>,
 }
 
@@ -71,23 +71,23 @@ pub(crate) enum Replay {
     No,
 }
 
-impl Witnesses {
+impl MemberFiles {
     /// Finds the files around a database, which need not exist. `wal` is what etcd got as
     /// `--wal-dir`.
     pub(crate) fn find(database: &Path, wal: Option<PathBuf>) -> Self {
-        let mut witnesses = Self {
+        let mut found = Self {
             database: database.to_owned(),
             is_wal_elsewhere: wal.is_some(),
             wal,
             ..Self::default()
         };
-        let Some(snap) = snap_directory_of(database) else { return witnesses };
+        let Some(snap) = snap_directory_of(database) else { return found };
 
         let own = snap.with_file_name("wal");
-        let used = witnesses.wal.get_or_insert_with(|| own.clone());
-        witnesses.is_wal_elsewhere = used.canonicalize().ok() != own.canonicalize().ok();
-        if witnesses.is_wal_elsewhere && wal::read_in(&own).is_ok_and(|ids| ids.is_some()) {
-            witnesses.doubts.push(Doubt::SecondWal(own));
+        let used = found.wal.get_or_insert_with(|| own.clone());
+        found.is_wal_elsewhere = used.canonicalize().ok() != own.canonicalize().ok();
+        if found.is_wal_elsewhere && wal::read_in(&own).is_ok_and(|ids| ids.is_some()) {
+            found.findings.push(DataFinding::SecondWal(own));
         }
 
         let listed =
@@ -95,7 +95,7 @@ impl Witnesses {
         let files: BTreeSet<PathBuf> = listed.unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
                 let why = format!("can't read {}: {error}", snap.display());
-                witnesses.doubts.push(Doubt::Unreadable(why));
+                found.findings.push(DataFinding::Unreadable(why));
             }
             BTreeSet::new()
         });
@@ -103,20 +103,20 @@ impl Witnesses {
         for file in files.into_iter().filter(|file| file.file_name() != database.file_name()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
             let mut index = snap::index_in_name(&name);
-            if witnesses.is_wal_elsewhere
+            if found.is_wal_elsewhere
                 && file.extension().is_some_and(|extension| extension == "snap")
             {
-                witnesses.members.extend(snap::read_members(&file).unwrap_or_default());
+                found.members.extend(snap::read_members(&file).unwrap_or_default());
             }
 
             if database::is_named_by_etcd(&name) {
                 index = index.max(database::position(&file).ok().map(|position| position.index));
-                witnesses.databases.push(file.clone());
+                found.databases.push(file.clone());
             }
-            witnesses.latest = witnesses.latest.max(index.map(|index| (index, file)));
+            found.latest = found.latest.max(index.map(|index| (index, file)));
         }
 
-        witnesses
+        found
     }
 
     /// Whether the WAL has never outgrown the first file.
@@ -126,44 +126,49 @@ impl Witnesses {
     }
 
     /// Examines a database or, without one, the empty state before the first entry.
-    pub(crate) fn examine(&self, file: Option<&SnapshotFile>) -> Result<Testimony, DatabaseError> {
+    pub(crate) fn examine(
+        &self,
+        file: Option<&SnapshotFile>,
+    ) -> Result<ConsistencyCheck, DatabaseError> {
         let alarms =
             file.iter().flat_map(|file| file.buckets.keys("alarm")).flat_map(AlarmMember::decode);
-        let mut testimony = Testimony {
+        let mut check = ConsistencyCheck {
             applied: file.map_or(0, |file| file.position.index),
             corrupt: alarms
                 .filter(|alarm| alarm.alarm() == AlarmType::Corrupt)
                 .map(|alarm| alarm.member_id)
                 .collect(),
-            doubts: self.doubts.clone(),
+            findings: self.findings.clone(),
             latest: self.latest.clone(),
-            ..Testimony::default()
+            ..ConsistencyCheck::default()
         };
 
         if let Some(directory) = &self.wal {
-            match LogReach::read(directory, testimony.applied) {
+            match LogReach::read(directory, check.applied) {
                 Ok(reach) if reach.member.is_some_and(|member| self.excludes(member)) => {
-                    testimony.agreement = Agreement::Foreign;
+                    check.agreement = Agreement::Foreign;
                 }
-                Ok(reach) => testimony.add_wal_evidence(reach, file, self.is_wal_elsewhere)?,
-                Err(WalError::NoFile(_)) => testimony.doubts.push(Doubt::NoWal(directory.clone())),
-                Err(error) => testimony.doubts.push(Doubt::Unreadable(error.to_string())),
+                Ok(reach) => check.add_wal_evidence(reach, file, self.is_wal_elsewhere)?,
+                Err(WalError::NoFile(_)) => {
+                    check.findings.push(DataFinding::NoWal(directory.clone()))
+                }
+                Err(error) => check.findings.push(DataFinding::Unreadable(error.to_string())),
             }
-            if testimony.agreement == Agreement::Foreign {
-                testimony.doubts.push(Doubt::ForeignWal(directory.clone()));
+            if check.agreement == Agreement::Foreign {
+                check.findings.push(DataFinding::ForeignWal(directory.clone()));
             }
         }
 
         // A snapshot file may be of another member than the WAL.
         let is_members = file.is_none_or(|file| snap_directory_of(&file.original).is_some());
-        let own = testimony.reach.as_ref().and_then(|reach| reach.member);
-        for id in testimony.corrupt.iter().copied().map(MemberId) {
+        let own = check.reach.as_ref().and_then(|reach| reach.member);
+        for id in check.corrupt.iter().copied().map(MemberId) {
             let is_own = if is_members && id.0 != 0 { own.map(|own| own == id) } else { None };
             let name = self.name_of(id, file);
-            testimony.doubts.push(Doubt::Corrupt(CorruptMember { id, name, is_own }));
+            check.findings.push(DataFinding::Corrupt(CorruptMember { id, name, is_own }));
         }
 
-        Ok(testimony)
+        Ok(check)
     }
 
     fn excludes(&self, member: MemberId) -> bool {
@@ -191,8 +196,8 @@ impl Witnesses {
     }
 }
 
-impl Testimony {
-    /// Compares the database with the WAL, and notes the agreement and the doubts.
+impl ConsistencyCheck {
+    /// Compares the database with the WAL, and notes the agreement and the findings.
     fn add_wal_evidence(
         &mut self,
         reach: LogReach,
@@ -217,7 +222,7 @@ impl Testimony {
             let entry = match entry {
                 Ok(entry) => entry,
                 Err(error) => {
-                    self.doubts.push(Doubt::Unreadable(error.to_string()));
+                    self.findings.push(DataFinding::Unreadable(error.to_string()));
                     return Ok(());
                 }
             };
@@ -262,10 +267,10 @@ impl Testimony {
         }
 
         if let Agreement::Differs(content) = self.agreement {
-            self.doubts.push(Doubt::LostWrite(content));
+            self.findings.push(DataFinding::LostWrite(content));
         }
 
-        self.doubts.extend(reach.doubts());
+        self.findings.extend(reach.findings());
         self.corrupt = corrupt;
         self.later = later;
         self.reach = Some(reach);
@@ -280,20 +285,20 @@ impl Testimony {
         }
     }
 
-    /// Returns the reasons to doubt the database, with or without a replay.
-    pub(crate) fn doubts(&self, replay: Replay) -> Vec<Doubt> {
-        let mut doubts = self.doubts.clone();
+    /// Returns the findings about the database, with or without a replay.
+    pub(crate) fn findings(&self, replay: Replay) -> Vec<DataFinding> {
+        let mut findings = self.findings.clone();
         if self.later > 0 && replay == Replay::No {
-            doubts.push(Doubt::Unreplayed(self.later));
+            findings.push(DataFinding::Unreplayed(self.later));
         }
 
         if let Some((index, file)) = self.latest.clone()
             && index > self.end(Replay::Yes)
-            && !doubts.contains(&Doubt::NoStart)
+            && !findings.contains(&DataFinding::NoStart)
         {
-            doubts.push(Doubt::LaterFile { file, index, last: self.end(replay) });
+            findings.push(DataFinding::LaterFile { file, index, last: self.end(replay) });
         }
-        doubts
+        findings
     }
 }
 

@@ -13,7 +13,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use super::puts::{PutFingerprint, PutMatcher};
 use super::request::{Compare, LoggedRequest, Operation, RequestKind, Txn};
 use crate::backup::data_dir::database::DatabaseError;
-use crate::backup::data_dir::doubt::DoubtedPart;
+use crate::backup::data_dir::finding::DifferingPart;
 use crate::backup::data_dir::leaf::Pair;
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::backup::request::DISARM;
@@ -32,7 +32,7 @@ pub(crate) enum Agreement {
     Unknown,
     /// The WAL has the database's newest put, and nothing that contradicts the database.
     Confirmed,
-    Differs(DoubtedPart),
+    Differs(DifferingPart),
     /// The database and the WAL have different histories.
     Foreign,
 }
@@ -201,14 +201,14 @@ impl<'a> TxnComparison<'a> {
     pub(super) fn finish(mut self) -> Result<Agreement, DatabaseError> {
         if self.puts.lacks_certain_put() || self.lacks_change()? {
             let since = self.puts.oldest_compared();
-            return Ok(Agreement::Differs(DoubtedPart::Keys { since }));
+            return Ok(Agreement::Differs(DifferingPart::Keys { since }));
         }
 
         let has = |bucket, key: &[u8]| self.file.buckets.get(bucket, key).is_some();
         Ok(if self.leases.iter().any(|(id, exists)| has("lease", &id.to_be_bytes()) != *exists) {
-            Agreement::Differs(DoubtedPart::Leases)
+            Agreement::Differs(DifferingPart::Leases)
         } else if self.users.iter().any(|(name, exists)| has("authUsers", name) != *exists) {
-            Agreement::Differs(DoubtedPart::Users)
+            Agreement::Differs(DifferingPart::Users)
         } else if self.is_anchored {
             Agreement::Confirmed
         } else {
