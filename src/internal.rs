@@ -22,7 +22,7 @@ pub mod audit {
 }
 
 pub mod backup {
-    pub use crate::backup::cipher::{NoKey, Opener};
+    pub use crate::backup::cipher::{Opener, ParseKeyError};
     pub use crate::backup::index::RaftIndex;
     pub use crate::backup::note::{Check, Note};
     pub use crate::backup::object::{Object, Part};

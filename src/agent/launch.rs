@@ -16,7 +16,7 @@ use crate::agent::membership::comparison::Comparer;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::join::has_foreign_voter;
 use crate::agent::membership::promotion::PromotionCheck;
-use crate::agent::membership::stall::Stall;
+use crate::agent::membership::stall::StallDetector;
 use crate::agent::membership::{preflight, reach};
 use crate::agent::process::child::Child;
 use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_further};
@@ -151,7 +151,7 @@ impl Agent {
             id,
             copy: Some(copy),
             reported_at: None,
-            stall: Stall::new(self.context.patience + private),
+            stall: StallDetector::new(self.context.patience + private),
         })
     }
 

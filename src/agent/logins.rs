@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use super::report::api::{ApiFault, ApiServer, PasswordError};
+use super::report::api::{ApiError, ApiServer, PasswordError};
 use super::tasks::users::{ExistingNames, KnownRoles};
 use crate::base::member::security::{Logins, ROOT};
-use crate::etcd_client::{Endpoint, Fault, LoginResult, UNKNOWN_AUTH_REVISION};
+use crate::etcd_client::{Endpoint, EtcdError, LoginResult, UNKNOWN_AUTH_REVISION};
 
 /// A rejected password is tried again after this time: the Secret may have been changed back before
 /// the controller noticed. So is every password of a cluster that has no auth revision.
@@ -24,11 +24,11 @@ enum LoginCheckError {
     #[error("the API server doesn't answer")]
     ApiServerTimeout,
     #[error(transparent)]
-    Users(#[from] ApiFault),
+    Users(#[from] ApiError),
     #[error(transparent)]
     Password(#[from] PasswordError),
     #[error(transparent)]
-    Etcd(#[from] Fault),
+    Etcd(#[from] EtcdError),
 }
 
 /// The last check of the passwords. A login costs etcd a bcrypt hash and an entry in the WAL, so

@@ -47,7 +47,7 @@ impl std::fmt::Debug for Key {
 /// Text that is no key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("an encryption key must be 32 bytes in base64, one in each line: openssl rand -base64 32")]
-pub struct NoKey;
+pub struct ParseKeyError;
 
 impl Keys {
     /// Reads the keys in a file.
@@ -58,17 +58,17 @@ impl Keys {
 }
 
 impl FromStr for Keys {
-    type Err = NoKey;
+    type Err = ParseKeyError;
 
-    fn from_str(text: &str) -> Result<Self, NoKey> {
+    fn from_str(text: &str) -> Result<Self, ParseKeyError> {
         let keys: Vec<Key> = text.split_whitespace().map(parse_key).collect::<Result<_, _>>()?;
-        if keys.is_empty() { Err(NoKey) } else { Ok(Self(keys)) }
+        if keys.is_empty() { Err(ParseKeyError) } else { Ok(Self(keys)) }
     }
 }
 
-fn parse_key(text: &str) -> Result<Key, NoKey> {
-    let bytes = Zeroizing::new(STANDARD.decode(text).map_err(|_| NoKey)?);
-    let key = bytes.as_slice().try_into().map_err(|_| NoKey)?;
+fn parse_key(text: &str) -> Result<Key, ParseKeyError> {
+    let bytes = Zeroizing::new(STANDARD.decode(text).map_err(|_| ParseKeyError)?);
+    let key = bytes.as_slice().try_into().map_err(|_| ParseKeyError)?;
     Ok(Key(Zeroizing::new(key)))
 }
 
@@ -363,7 +363,7 @@ mod tests {
             assert_eq!(opened(plain, 99, None, "v2/x").unwrap(), plain);
         }
         for text in ["", "c2hvcnQ=", "no base64"] {
-            assert_eq!(text.parse::<Keys>().unwrap_err(), NoKey, "{text}");
+            assert_eq!(text.parse::<Keys>().unwrap_err(), ParseKeyError, "{text}");
         }
     }
 

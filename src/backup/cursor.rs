@@ -9,7 +9,7 @@ use super::index::RaftIndex;
 use super::marks::revisions_at;
 use super::object::{Full, Part};
 use super::part::PartError;
-use super::plan::Refusal;
+use super::plan::PlanBlocker;
 use super::replay::{Progress, Recovered, Recovery, parse_part};
 use super::replica::Replica;
 use super::request::{is_compaction, is_replayed, is_v2_write};
@@ -194,7 +194,7 @@ impl<'r> Cursor<'r> {
         };
         let (revision, _) = self.advance_to_revision(wanted).await?;
         if revision < wanted {
-            return Err(Refusal::LateRevision { wanted, last: revision }.into());
+            return Err(PlanBlocker::LateRevision { wanted, last: revision }.into());
         }
         Ok(())
     }

@@ -144,13 +144,13 @@ pub(super) fn bypass(mut names: Vec<String>, damaged: &Chain, target: Target) ->
         .changes
         .is_sorted_by(|one, next| one.taken <= next.taken && one.revision < next.revision);
     let leads_there = longer.newest().revision == damaged.newest().revision
-        && find_shortfall(&names, &longer, target).is_none();
+        && find_blocker(&names, &longer, target).is_none();
     (is_one_history && leads_there).then_some(longer)
 }
 
 /// Why a chain doesn't lead to the wanted state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Shortfall {
+pub(super) enum ChainBlocker {
     /// The changes after this revision are missing, and may belong to the state.
     Gap { after: i64 },
     /// The newest backup is older than the wanted time.
@@ -158,12 +158,16 @@ pub(super) enum Shortfall {
 }
 
 /// Checks by the names in a store that a chain leads to its target.
-pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) -> Option<Shortfall> {
+pub(super) fn find_blocker(
+    names: &[String],
+    chain: &Chain,
+    target: Target,
+) -> Option<ChainBlocker> {
     let mut reached = &chain.full;
     for change in &chain.changes {
         let (_, first) = Snapshot::parse_with_first_revision(&change.name)?;
         if first > reached.revision.saturating_add(1) && !reaches_target(reached, target) {
-            return Some(Shortfall::Gap { after: reached.revision });
+            return Some(ChainBlocker::Gap { after: reached.revision });
         }
         reached = change;
     }
@@ -172,7 +176,7 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
         return None;
     }
     if !matches!(target, Target::Time(_)) {
-        return Some(Shortfall::Gap { after: reached.revision });
+        return Some(ChainBlocker::Gap { after: reached.revision });
     }
 
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
@@ -180,8 +184,10 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
     let later = all().filter(|snapshot| reaches_target(snapshot, target));
     match later.min_by_key(|snapshot| snapshot.taken) {
         Some(next) if next.revision == reached.revision => None,
-        Some(_) => Some(Shortfall::Gap { after: reached.revision }),
-        None => all().map(|snapshot| snapshot.taken).max().map(|newest| Shortfall::End { newest }),
+        Some(_) => Some(ChainBlocker::Gap { after: reached.revision }),
+        None => {
+            all().map(|snapshot| snapshot.taken).max().map(|newest| ChainBlocker::End { newest })
+        }
     }
 }
 
@@ -361,15 +367,15 @@ mod tests {
 
         for (second, expected) in [
             (1000, None),
-            (1050, Some(Shortfall::Gap { after: 2 })),
+            (1050, Some(ChainBlocker::Gap { after: 2 })),
             (1110, None),
             (1150, None),
-            (1250, Some(Shortfall::Gap { after: 60 })),
-            (1301, Some(Shortfall::End { newest: at_second(1300) })),
+            (1250, Some(ChainBlocker::Gap { after: 60 })),
+            (1301, Some(ChainBlocker::End { newest: at_second(1300) })),
         ] {
             let target = Target::Time(at_second(second));
             let chain = chain(&names, target).unwrap();
-            assert_eq!(find_shortfall(&names, &chain, target), expected, "{second}");
+            assert_eq!(find_blocker(&names, &chain, target), expected, "{second}");
         }
     }
 

@@ -10,7 +10,7 @@ use super::data_dir::wal::WalError;
 use super::druid::ChangesError;
 use super::index::RaftIndex;
 use super::part::PartError;
-use super::plan::Refusal;
+use super::plan::PlanBlocker;
 use super::store::StoreError;
 use super::tools::ToolsError;
 use crate::base::text::size;
@@ -21,7 +21,7 @@ use crate::etcd::{Minor, Release};
 pub(crate) enum RecoveryError {
     /// The store doesn't have the moment.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] PlanBlocker),
     /// The store can't be read.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -11,7 +11,7 @@ use super::cursor::{Cursor, Harvest, Wal};
 use super::error::RecoveryError;
 use super::index::RaftIndex;
 use super::object::Full;
-use super::plan::Refusal;
+use super::plan::PlanBlocker;
 use super::prepared::{Outcome, Prepared, Source, Start, time_of_state};
 use super::replay::{Progress, Recovery};
 use super::runs::Period;
@@ -163,7 +163,7 @@ impl SharedReplay<'_> {
         };
 
         advanced.map_err(|error| match error {
-            RecoveryError::Refused(Refusal::LateRevision { .. }) if self.ends_early => {
+            RecoveryError::Refused(PlanBlocker::LateRevision { .. }) if self.ends_early => {
                 RecoveryError::Reversed
             }
             other => other.after(cursor.index),

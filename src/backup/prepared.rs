@@ -14,7 +14,7 @@ use super::index::RaftIndex;
 use super::marks::{index_at, time_of};
 use super::object::{Full, Part};
 use super::origin::{RestorePlan, digest_of_moment};
-use super::plan::{RecoveryPlan, Refusal, check_first_use, outside, plan};
+use super::plan::{PlanBlocker, RecoveryPlan, check_first_use, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, read_part};
 use super::runs::{Period, Reach};
 use super::store::{AHEAD, Prefetch, Store};
@@ -36,7 +36,7 @@ pub(crate) struct Prepared {
     /// Whether another timeline has replaced the plan's timeline.
     pub(crate) is_former: bool,
     /// Why a manifest must not restore this moment again.
-    pub(crate) repetition: Option<Refusal>,
+    pub(crate) repetition: Option<PlanBlocker>,
     /// The digest of the moment, for the new cluster's origin.
     moment: u64,
 }
@@ -88,13 +88,13 @@ impl Prepared {
     pub(crate) async fn read_with(
         store: &Store,
         moment: Moment,
-        planner: fn(&Catalog, Moment) -> Result<RecoveryPlan<'_>, Refusal>,
+        planner: fn(&Catalog, Moment) -> Result<RecoveryPlan<'_>, PlanBlocker>,
     ) -> Result<Self, RecoveryError> {
         let catalog = Catalog::read(store).await?;
         let target = moment.target;
         let source = match planner(&catalog, moment)? {
             RecoveryPlan::Wal { timeline, mut fulls } => {
-                let best = fulls.first().ok_or(Refusal::NoSnapshot(timeline.id))?;
+                let best = fulls.first().ok_or(PlanBlocker::NoSnapshot(timeline.id))?;
                 let last = find_index(store, timeline, best, target).await?;
                 fulls.retain(|full| last.is_none_or(|last| last <= timeline.reach(full).last));
                 Source::Wal { timeline: Box::new(timeline.clone()), fulls, last }
@@ -140,11 +140,11 @@ impl Prepared {
         let highest_in = |full: &Full| full.highest_revision_at(full.at_most);
         let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
             let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
-            return Err(Refusal::UncertainRevision { wanted, certain }.into());
+            return Err(PlanBlocker::UncertainRevision { wanted, certain }.into());
         };
 
         let last = read_last_revision(store, timeline, full).await?;
-        if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
+        if wanted > last { Err(PlanBlocker::LateRevision { wanted, last }.into()) } else { Ok(()) }
     }
 
     /// Returns the earliest minor of etcd that can recover the moment, according to the snapshot
@@ -258,13 +258,13 @@ impl Prepared {
             // A snapshot also contains the writes during its request, which its name doesn't show.
             too_new = match self.target {
                 Target::Revision(wanted) if base.revision > wanted => {
-                    Some(Refusal::EarlyRevision { wanted, first: base.revision })
+                    Some(PlanBlocker::EarlyRevision { wanted, first: base.revision })
                 }
                 Target::Before(index) if base.index >= RaftIndex(index) => {
                     let last =
                         self.timeline().map_or(base.index, |timeline| timeline.reach(full).last);
                     let ranges = vec![base.index + 1..=last + 1];
-                    Some(Refusal::Index { index: RaftIndex(index), ranges })
+                    Some(PlanBlocker::Index { index: RaftIndex(index), ranges })
                 }
                 _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
             };
@@ -273,7 +273,7 @@ impl Prepared {
         if let Some(damage) = skipped.into_iter().next() {
             return Err(damage);
         }
-        Err(too_new.unwrap_or(Refusal::Empty(recovery.cluster)).into())
+        Err(too_new.unwrap_or(PlanBlocker::Empty(recovery.cluster)).into())
     }
 }
 
@@ -336,7 +336,7 @@ async fn find_index(
 
     match index_at(&marks, time) {
         Ok(index) => Ok(Some(index.min(timeline.reach(full).last))),
-        Err(Some(gap)) => Err(Refusal::Unmarked { id: timeline.id, time, gap }.into()),
+        Err(Some(gap)) => Err(PlanBlocker::Unmarked { id: timeline.id, time, gap }.into()),
         Err(None) => Err(outside(time, timeline.periods()).into()),
     }
 }

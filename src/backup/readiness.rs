@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use super::catalog::Catalog;
 use super::cipher::CipherError;
 use super::object::Full;
-use super::plan::{DEFAULT, RecoveryPlan, Refusal, plan};
+use super::plan::{DEFAULT, PlanBlocker, RecoveryPlan, plan};
 use super::store::{Store, StoreError};
 use super::timeline::Timeline;
 use crate::base::util::moment::TimelineId;
@@ -28,10 +28,10 @@ pub(crate) enum OtherBackups {
 impl OtherBackups {
     pub(crate) fn find(catalog: &Catalog, own: TimelineId) -> Option<Self> {
         let other = match plan(catalog, DEFAULT) {
-            Ok(RecoveryPlan::Druid(_)) | Err(Refusal::Undescribed { .. }) => {
+            Ok(RecoveryPlan::Druid(_)) | Err(PlanBlocker::Undescribed { .. }) => {
                 return Some(Self::Foreign);
             }
-            Err(Refusal::Heads { choices }) => {
+            Err(PlanBlocker::Heads { choices }) => {
                 choices.into_iter().map(|(id, _)| id).rfind(|id| *id != own)?
             }
             _ => catalog.heads(None).into_iter().map(|head| head.id).find(|id| *id != own)?,

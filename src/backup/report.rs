@@ -136,7 +136,7 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::ship::ExpiryFault;
+    use crate::backup::ship::LastExpiryError;
 
     #[test]
     fn only_changes_that_matter_are_reported() {
@@ -150,7 +150,7 @@ mod tests {
         assert!(matters(&state, &State { verified: at(9), ..state.clone() }));
         assert!(matters(&state, &State { fault: Some("x".to_owned()), ..state.clone() }));
 
-        let fault = ExpiryFault { after: Timestamp::UNIX_EPOCH, message: "locked".to_owned() };
+        let fault = LastExpiryError { after: Timestamp::UNIX_EPOCH, message: "locked".to_owned() };
         assert!(matters(&state, &State { expiry_fault: Some(fault), ..state.clone() }));
         let listed = |listing| State { listing: Some(listing), ..State::default() };
         let failed = |why: &str| listed(StoreListing::Failed(why.to_owned()));

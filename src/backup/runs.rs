@@ -60,7 +60,7 @@ mod tests {
 
     use super::*;
     use crate::backup::object::Object;
-    use crate::backup::plan::Refusal;
+    use crate::backup::plan::PlanBlocker;
     use crate::backup::testing::{at_second, best_full, full_at, part_of, timeline_of};
     use crate::backup::timeline::Timeline;
     use crate::base::member::ClusterId;
@@ -138,7 +138,7 @@ mod tests {
             let ranges = vec![RaftIndex(13)..=RaftIndex(31), RaftIndex(62)..=RaftIndex(71)];
             assert_eq!(
                 found(Target::Before(index)),
-                Err(Refusal::Index { index: RaftIndex(index), ranges })
+                Err(PlanBlocker::Index { index: RaftIndex(index), ranges })
             );
         }
 

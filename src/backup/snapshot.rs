@@ -26,7 +26,7 @@ use crate::base::pb::walpb::Entry;
 use crate::base::text::sha256;
 use crate::base::util::time::next_second;
 use crate::etcd_client::endpoint::Snapshot;
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, EtcdError};
 
 /// The version of a description.
 const VERSION: u32 = 1;
@@ -76,7 +76,7 @@ impl Metadata {
 pub(crate) enum SnapshotError {
     /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
-    Etcd(#[from] Fault),
+    Etcd(#[from] EtcdError),
     /// The store can't be written.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -143,7 +143,7 @@ pub(super) async fn upload(
 
     let before = status_if_intact(endpoint).await?;
     let header =
-        before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
+        before.header.ok_or_else(|| EtcdError::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
 
     // Once the first piece arrives, etcd has chosen the state of the snapshot.
@@ -258,7 +258,7 @@ pub(super) async fn check(
     // hash reads a cold database page by page.
     let read = move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink());
     let cached = spawn_blocking(read).await.map_err(io::Error::from).flatten();
-    cached.map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
+    cached.map_err(|error| EtcdError::of_setup(endpoint.url(), &error))?;
 
     let revision = status_if_intact(endpoint).await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::index::RaftIndex;
 use super::object::{Full, Object, Part};
-use super::plan::{Refusal, choose_fulls};
+use super::plan::{PlanBlocker, choose_fulls};
 use super::timeline::Timeline;
 use crate::base::member::ClusterId;
 use crate::base::util::moment::Target;
@@ -35,6 +35,6 @@ pub(super) fn timeline_of(objects: &[Object]) -> Timeline {
 }
 
 /// Returns the snapshot from which the planner recovers a moment of a timeline.
-pub(super) fn best_full(timeline: &Timeline, target: Target) -> Result<Full, Refusal> {
+pub(super) fn best_full(timeline: &Timeline, target: Target) -> Result<Full, PlanBlocker> {
     choose_fulls(timeline, target).map(|fulls| fulls[0])
 }

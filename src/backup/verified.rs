@@ -13,7 +13,7 @@ use super::index::RaftIndex;
 use super::marks::{Unmarked, find_unmarked};
 use super::note::{Check, Note};
 use super::object::{Full, Part};
-use super::plan::Refusal;
+use super::plan::PlanBlocker;
 use super::replay::{Recovered, Recovery, parse_part};
 use super::runs::Period;
 use super::store::Store;
@@ -55,7 +55,7 @@ impl Verified {
             newest = Some((replayed, timeline.reach(full).until));
         }
 
-        let (newest, until) = newest.ok_or(Refusal::NoSnapshot(timeline.id))?;
+        let (newest, until) = newest.ok_or(PlanBlocker::NoSnapshot(timeline.id))?;
         let is_newest_compared = !newest.compared.is_empty();
         let Replayed { recovered, lacks_v2, .. } = newest;
         let unmarked = find_unlisted(recovery.store, timeline, fulls, marks).await?;

@@ -16,7 +16,7 @@ use tonic::{Code, Request, Response, Status};
 use super::codec::BytesCodec;
 use super::endpoint::{CHANGE_TIMEOUT, Client, request_with_timeout};
 use super::method::{Method, RequiredVersion};
-use super::{Endpoint, Fault, Kind};
+use super::{Endpoint, EtcdError, Kind};
 use crate::base::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
 
 impl Endpoint {
@@ -26,7 +26,7 @@ impl Endpoint {
         method: Method,
         time: Duration,
         message: M,
-    ) -> Result<A, Fault> {
+    ) -> Result<A, EtcdError> {
         let answer = self.unary_encoded(method, time, message.encode_to_vec().into()).await?;
         self.decode(answer)
     }
@@ -36,13 +36,13 @@ impl Endpoint {
         method: Method,
         time: Duration,
         message: Bytes,
-    ) -> Result<Bytes, Fault> {
+    ) -> Result<Bytes, EtcdError> {
         let time = self.patience.max(time);
         self.call(method, time, || request_with_timeout(message.clone(), time), send_unary).await
     }
 
-    fn decode<A: Message + Default>(&self, answer: Bytes) -> Result<A, Fault> {
-        A::decode(answer).map_err(|error| Fault::of_answer(self.url(), &error.to_string()))
+    fn decode<A: Message + Default>(&self, answer: Bytes) -> Result<A, EtcdError> {
+        A::decode(answer).map_err(|error| EtcdError::of_answer(self.url(), &error.to_string()))
     }
 
     /// Sends a request with the current token, if there is one. If etcd wants another token, logs
@@ -53,7 +53,7 @@ impl Endpoint {
         time: Duration,
         request: impl Fn() -> Request<M>,
         send: impl Fn(Client, PathAndQuery, Request<M>) -> F,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, EtcdError> {
         let attempt =
             |token| Box::pin(self.send_once(method, time, with_token(request(), token), &send));
 
@@ -74,7 +74,7 @@ impl Endpoint {
         login.token.store(None);
         let password = (login.user.password)()
             .await
-            .map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
+            .map_err(|why| EtcdError::of_login(self.url(), &why.to_string()))?;
         let token = self.log_in(&login.user.name, &password).await?;
         login.token.store(Some(Arc::new(token.clone())));
         attempt(Some(token)).await
@@ -82,16 +82,16 @@ impl Endpoint {
 
     /// Checks the client's password, if there is one. Ordinary requests skip the password if the
     /// client certificate names a user.
-    pub(crate) async fn check_password(&self) -> Result<(), Fault> {
+    pub(crate) async fn check_password(&self) -> Result<(), EtcdError> {
         let Some(login) = &self.login else { return Ok(()) };
         let password = (login.user.password)()
             .await
-            .map_err(|why| Fault::of_login(self.url(), &why.to_string()))?;
+            .map_err(|why| EtcdError::of_login(self.url(), &why.to_string()))?;
         self.log_in(&login.user.name, &password).await.map(drop)
     }
 
     /// Returns a token for a user.
-    pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, Fault> {
+    pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, EtcdError> {
         let message = AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let request = Request::new(message.encode_to_vec().into());
         let answer =
@@ -101,11 +101,11 @@ impl Endpoint {
     }
 
     /// Fails unless the cluster is known to have the version that a method needs.
-    pub(super) async fn check_version(&self, method: Method) -> Result<(), Fault> {
+    pub(super) async fn check_version(&self, method: Method) -> Result<(), EtcdError> {
         let RequiredVersion::AtLeast(needed) = method.needs() else { return Ok(()) };
         match Box::pin(self.cluster_version()).await {
             Some(found) if found >= needed => Ok(()),
-            found => Err(Fault::withheld(self.url(), method, needed, found)),
+            found => Err(EtcdError::withheld(self.url(), method, needed, found)),
         }
     }
 
@@ -118,7 +118,7 @@ impl Endpoint {
         time: Duration,
         request: Request<M>,
         send: impl Fn(Client, PathAndQuery, Request<M>) -> F,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, EtcdError> {
         self.check_version(method).await?;
         let call = async {
             let mut client = Grpc::new(self.channel.clone()).max_decoding_message_size(usize::MAX);
@@ -134,10 +134,10 @@ impl Endpoint {
             Ok(Err(status)) => {
                 let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
                 let classify =
-                    if was_established { Fault::of_established } else { Fault::of_status };
+                    if was_established { EtcdError::of_established } else { EtcdError::of_status };
                 (classify(self.url(), &status), is_timeout)
             }
-            Err(_) => (Fault::late(self.url(), time), true),
+            Err(_) => (EtcdError::late(self.url(), time), true),
         };
 
         // With a token from before a rewind, etcd doesn't answer before reaching the token's index.
@@ -152,7 +152,7 @@ impl Endpoint {
 
 /// Whether a login may cure a fault. Without a token, an unknown user is that of the client
 /// certificate. With a token, the request itself names the unknown user.
-fn needs_login(fault: &Fault, has_token: bool) -> bool {
+fn needs_login(fault: &EtcdError, has_token: bool) -> bool {
     fault.is(Kind::Authentication) && !(has_token && fault.is(Kind::UnknownUser))
 }
 

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use super::login::{EtcdUser, Login, TokenKey};
 use super::tls::ServerTrust;
-use super::{Endpoint, Fault};
+use super::{Endpoint, EtcdError};
 
 /// Creates clients. Clones of a factory share the logins.
 #[derive(Clone, Debug, Default)]
@@ -36,12 +36,16 @@ impl ClientFactory {
     }
 
     /// Creates a client that connects with the first request.
-    pub(crate) fn connect(&self, url: &str, trust: ServerTrust<'_>) -> Result<Endpoint, Fault> {
+    pub(crate) fn connect(&self, url: &str, trust: ServerTrust<'_>) -> Result<Endpoint, EtcdError> {
         self.connect_with(url, trust, self.known_key.clone())
     }
 
     /// Does the same for a member of this Etcd, which accepts tokens of the key in the file.
-    pub(crate) fn connect_own(&self, url: &str, trust: ServerTrust<'_>) -> Result<Endpoint, Fault> {
+    pub(crate) fn connect_own(
+        &self,
+        url: &str,
+        trust: ServerTrust<'_>,
+    ) -> Result<Endpoint, EtcdError> {
         let Some(path) = &self.token_key else { return self.connect(url, trust) };
         self.connect_with(url, trust, Some(read_token_key(url, path)?))
     }
@@ -51,7 +55,7 @@ impl ClientFactory {
         url: &str,
         trust: ServerTrust<'_>,
         key: Option<TokenKey>,
-    ) -> Result<Endpoint, Fault> {
+    ) -> Result<Endpoint, EtcdError> {
         let login = self.user.as_ref().map(|user| self.shared_login(url, user));
         Endpoint::connect(url, trust, key, login)
     }
@@ -66,9 +70,9 @@ impl ClientFactory {
     }
 }
 
-fn read_token_key(url: &str, path: &Path) -> Result<TokenKey, Fault> {
+fn read_token_key(url: &str, path: &Path) -> Result<TokenKey, EtcdError> {
     match std::fs::read(path).map(Zeroizing::new) {
         Ok(key) => Ok(TokenKey::new(&key)),
-        Err(error) => Err(Fault::of_login(url, &format!("{}: {error}", path.display()))),
+        Err(error) => Err(EtcdError::of_login(url, &format!("{}: {error}", path.display()))),
     }
 }

@@ -28,7 +28,7 @@ use crate::etcd::Release;
 use crate::etcd_client::login::{Login, TokenKey};
 use crate::etcd_client::method::Method;
 use crate::etcd_client::tls::{Files, Trusted};
-use crate::etcd_client::{Fault, Kind, ServerTrust};
+use crate::etcd_client::{EtcdError, Kind, ServerTrust};
 
 /// Timeout for a connection and its handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -113,7 +113,7 @@ pub(crate) struct Snapshot {
 impl Endpoint {
     /// Creates a client that connects with the first request. With `name`, the server's certificate
     /// must be valid for that name instead of the URL's host.
-    pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, Fault> {
+    pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, EtcdError> {
         Self::connect(
             url,
             tls.map_or(ServerTrust::None, |files| ServerTrust::SignedBy(files, name)),
@@ -127,8 +127,8 @@ impl Endpoint {
         trust: ServerTrust<'_>,
         token_key: Option<TokenKey>,
         login: Option<Arc<Login>>,
-    ) -> Result<Self, Fault> {
-        let fault = |error: &dyn std::error::Error| Fault::of_setup(url, error);
+    ) -> Result<Self, EtcdError> {
+        let fault = |error: &dyn std::error::Error| EtcdError::of_setup(url, error);
         let dialled = Dialled::from_shared(url.to_owned()).map_err(|error| fault(&error))?;
         let dialled = dialled.connect_timeout(CONNECT_TIMEOUT);
 
@@ -139,7 +139,7 @@ impl Endpoint {
             ServerTrust::SignedBy(files, name) => {
                 let named = name.into_iter().fold(plain, ClientTlsConfig::domain_name);
                 let verifier =
-                    files.verifier().map_err(|error| Fault::from_tls_error(url, &error))?;
+                    files.verifier().map_err(|error| EtcdError::from_tls_error(url, &error))?;
                 Some((with_identity(named, files), Arc::new(verifier)))
             }
             ServerTrust::Unverified(files) => {
@@ -189,14 +189,14 @@ impl Endpoint {
     }
 
     /// Returns the status of the member behind the endpoint.
-    pub async fn status(&self) -> Result<StatusResponse, Fault> {
+    pub async fn status(&self) -> Result<StatusResponse, EtcdError> {
         self.unary(Method::Status, ANSWER_TIMEOUT, StatusRequest {}).await
     }
 
     /// Returns the member list, confirmed by a quorum. `release` is the release of the member
     /// behind the endpoint: before 3.5, the list is only up to date after a linearizable read on
     /// the same connection.
-    pub async fn list(&self, release: Option<Release>) -> Result<List, Fault> {
+    pub async fn list(&self, release: Option<Release>) -> Result<List, EtcdError> {
         if release.is_none_or(|release| !release.minor.lists_members_linearizably()) {
             self.read().await?;
         }
@@ -207,7 +207,7 @@ impl Endpoint {
     }
 
     /// Does a linearizable read, which succeeds only with a quorum.
-    pub(crate) async fn read(&self) -> Result<(), Fault> {
+    pub(crate) async fn read(&self) -> Result<(), EtcdError> {
         let time = self.patience.max(READ_TIMEOUT);
         let request = || {
             request_with_timeout(
@@ -236,7 +236,7 @@ impl Endpoint {
     /// Waits until the member has applied everything that the cluster has acknowledged. Fails
     /// without a quorum, but not without a user: etcd checks the user only after a quorum has
     /// confirmed the read.
-    pub(crate) async fn confirm_quorum(&self) -> Result<(), Fault> {
+    pub(crate) async fn confirm_quorum(&self) -> Result<(), EtcdError> {
         match self.read().await {
             Err(fault) if fault.is(Kind::Authentication) => Ok(()),
             read => read,
@@ -245,7 +245,7 @@ impl Endpoint {
 
     /// Deletes a key that doesn't exist. That is committed as any write, changes no revision, and
     /// also works in a full database.
-    pub(crate) async fn write_nothing(&self) -> Result<(), Fault> {
+    pub(crate) async fn write_nothing(&self) -> Result<(), EtcdError> {
         let key = b"\0etcd-warden/write-check";
         self.unary(Method::DeleteRange, READ_TIMEOUT, DeleteRangeRequest { key: key.to_vec() })
             .await
@@ -256,13 +256,13 @@ impl Endpoint {
         &self,
         action: DowngradeAction,
         minor: &str,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), EtcdError> {
         let request = DowngradeRequest { action: action.into(), version: minor.to_owned() };
         self.unary(Method::Downgrade, CHANGE_TIMEOUT, request).await
     }
 
     /// Returns the alarms that are raised in the cluster.
-    pub(crate) async fn alarms(&self) -> Result<Vec<Alarm>, Fault> {
+    pub(crate) async fn alarms(&self) -> Result<Vec<Alarm>, EtcdError> {
         let answer: AlarmResponse =
             self.unary(Method::Alarm, READ_TIMEOUT, AlarmRequest::default()).await?;
         let raised = answer.alarms.iter().filter(|alarm| alarm.alarm() != AlarmType::None);
@@ -272,12 +272,12 @@ impl Endpoint {
     }
 
     /// Clears a member's alarm `NOSPACE`.
-    pub(crate) async fn disarm_no_space(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn disarm_no_space(&self, member: MemberId) -> Result<(), EtcdError> {
         self.disarm(AlarmType::Nospace, member).await
     }
 
     /// Clears one alarm of a member.
-    pub(crate) async fn disarm(&self, alarm: AlarmType, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn disarm(&self, alarm: AlarmType, member: MemberId) -> Result<(), EtcdError> {
         let mut request = AlarmRequest { member_id: member.0, ..AlarmRequest::default() };
         request.set_action(AlarmAction::Deactivate);
         request.set_alarm(alarm);
@@ -286,13 +286,13 @@ impl Endpoint {
 
     /// Rewrites the member's database without free pages. The member answers nothing else
     /// meanwhile.
-    pub(crate) async fn defragment(&self, time: Duration) -> Result<(), Fault> {
+    pub(crate) async fn defragment(&self, time: Duration) -> Result<(), EtcdError> {
         self.unary(Method::Defragment, time, DefragmentRequest {}).await
     }
 
     /// Drops the history before a revision, in the whole cluster. Returns once the history is gone
     /// from this member's database.
-    pub(crate) async fn compact(&self, revision: i64, time: Duration) -> Result<(), Fault> {
+    pub(crate) async fn compact(&self, revision: i64, time: Duration) -> Result<(), EtcdError> {
         self.unary(Method::Compact, time, CompactionRequest { revision, physical: true }).await
     }
 
@@ -300,18 +300,18 @@ impl Endpoint {
     pub(crate) async fn add_learner(
         &self,
         peer_urls: Vec<String>,
-    ) -> Result<(MemberId, List), Fault> {
+    ) -> Result<(MemberId, List), EtcdError> {
         let request = MemberAddRequest { peer_urls, is_learner: true };
         let answer: MemberAddResponse =
             self.unary(Method::MemberAdd, CHANGE_TIMEOUT, request).await?;
         let added =
-            answer.member.ok_or_else(|| Fault::odd(&self.url, "an add without a member"))?;
+            answer.member.ok_or_else(|| EtcdError::odd(&self.url, "an add without a member"))?;
         let list = List { cluster: self.cluster(answer.header)?, members: answer.members };
         Ok((MemberId(added.id), list))
     }
 
     /// Promotes a learner to a voter.
-    pub(crate) async fn promote(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn promote(&self, member: MemberId) -> Result<(), EtcdError> {
         self.unary(Method::MemberPromote, CHANGE_TIMEOUT, MemberPromoteRequest { id: member.0 })
             .await
     }
@@ -321,25 +321,25 @@ impl Endpoint {
         &self,
         member: MemberId,
         peer_urls: Vec<String>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), EtcdError> {
         let request = MemberUpdateRequest { id: member.0, peer_urls };
         self.unary(Method::MemberUpdate, CHANGE_TIMEOUT, request).await
     }
 
     /// Removes a member.
-    pub(crate) async fn remove(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn remove(&self, member: MemberId) -> Result<(), EtcdError> {
         self.unary(Method::MemberRemove, CHANGE_TIMEOUT, MemberRemoveRequest { id: member.0 }).await
     }
 
     /// Returns a hash of all keys at a revision. Only voters answer.
-    pub async fn hash(&self, revision: i64) -> Result<KeyHash, Fault> {
+    pub async fn hash(&self, revision: i64) -> Result<KeyHash, EtcdError> {
         let answer: HashKvResponse =
             self.unary(Method::HashKv, HASH_TIMEOUT, HashKvRequest { revision }).await?;
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
 
     /// Like [`Self::hash`], in a form that compares between members.
-    pub(crate) async fn comparable_hash(&self, revision: i64) -> Result<Hashed, Fault> {
+    pub(crate) async fn comparable_hash(&self, revision: i64) -> Result<Hashed, EtcdError> {
         let answer: HashKvResponse =
             self.unary(Method::HashKv, HASH_TIMEOUT, HashKvRequest { revision }).await?;
         let keys = KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision };
@@ -348,7 +348,7 @@ impl Endpoint {
 
     /// Begins to read the member's database. If the cluster has authentication enabled, only root
     /// may do that.
-    pub(crate) async fn snapshot(&self) -> Result<Snapshot, Fault> {
+    pub(crate) async fn snapshot(&self) -> Result<Snapshot, EtcdError> {
         // A snapshot may take long, so only the time between two pieces is limited.
         let send = |mut client: Client, path, request| async move {
             client.server_streaming(request, path, ProstCodec::default()).await
@@ -360,25 +360,25 @@ impl Endpoint {
     }
 
     /// Transfers leadership. Only the leader accepts this request.
-    pub async fn move_leader(&self, to: MemberId) -> Result<(), Fault> {
+    pub async fn move_leader(&self, to: MemberId) -> Result<(), EtcdError> {
         self.unary(Method::MoveLeader, READ_TIMEOUT, MoveLeaderRequest { target_id: to.0 }).await
     }
 
-    fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, Fault> {
+    fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, EtcdError> {
         let id = header.map(|header| header.cluster_id).filter(|id| *id != 0);
         let proxy = "the answer has no cluster id, as from etcd's gRPC proxy: use the client URL \
                      of a member";
-        id.map(ClusterId).ok_or_else(|| Fault::of_answer(&self.url, proxy))
+        id.map(ClusterId).ok_or_else(|| EtcdError::of_answer(&self.url, proxy))
     }
 }
 
 impl Snapshot {
     /// Returns the next piece, or `None` after the last one.
-    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, EtcdError> {
         match timeout(PIECE_TIMEOUT, self.pieces.message()).await {
             Ok(Ok(piece)) => Ok(piece.map(|piece| piece.blob)),
-            Ok(Err(status)) => Err(Fault::of_established(&self.url, &status)),
-            Err(_) => Err(Fault::late(&self.url, PIECE_TIMEOUT)),
+            Ok(Err(status)) => Err(EtcdError::of_established(&self.url, &status)),
+            Err(_) => Err(EtcdError::late(&self.url, PIECE_TIMEOUT)),
         }
     }
 }

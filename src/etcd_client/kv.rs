@@ -5,7 +5,7 @@ use std::time::Duration;
 use prost::Message;
 
 use super::method::Method;
-use super::{Endpoint, Fault, Kind};
+use super::{Endpoint, EtcdError, Kind};
 use crate::base::member::ClusterId;
 use crate::base::pb::etcdserverpb::{RangeRequest, ResponseHeader};
 use crate::base::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
@@ -123,14 +123,14 @@ fn page_request(from: &[u8], prefix: &[u8], revision: i64) -> RangeRequest {
 impl Endpoint {
     /// Returns the id of the member's cluster, if the cluster has a quorum. The request needs no
     /// permission for a key.
-    pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, Fault> {
+    pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, EtcdError> {
         let answer: TxnResponse =
             self.unary(Method::Txn, KV_TIMEOUT, TxnRequest::default()).await?;
         Ok(ClusterId(answer.header.cluster_id))
     }
 
     /// Reads one key.
-    pub(crate) async fn get(&self, key: &[u8]) -> Result<Option<KeyValue>, Fault> {
+    pub(crate) async fn get(&self, key: &[u8]) -> Result<Option<KeyValue>, EtcdError> {
         self.get_at(key, 0).await
     }
 
@@ -139,13 +139,13 @@ impl Endpoint {
         &self,
         key: &[u8],
         revision: i64,
-    ) -> Result<Option<KeyValue>, Fault> {
+    ) -> Result<Option<KeyValue>, EtcdError> {
         let request = RangeRequest { key: key.to_vec(), revision, ..RangeRequest::default() };
         Ok(self.range(request).await?.pairs.pop())
     }
 
     /// Reads the first keys with a prefix, from a key on.
-    pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<RangePage, Fault> {
+    pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<RangePage, EtcdError> {
         self.range(page_request(from, prefix, 0)).await
     }
 
@@ -155,7 +155,7 @@ impl Endpoint {
         &self,
         prefix: &[u8],
         revision: i64,
-    ) -> Result<Option<RangePage>, Fault> {
+    ) -> Result<Option<RangePage>, EtcdError> {
         match self.range(page_request(prefix, prefix, revision)).await {
             Err(fault) if fault.is(Kind::Compacted) => Ok(None),
             page => page.map(Some),
@@ -172,7 +172,7 @@ impl Endpoint {
         &self,
         compare: Vec<TxnCondition>,
         write: WriteOp,
-    ) -> Result<Option<i64>, Fault> {
+    ) -> Result<Option<i64>, EtcdError> {
         let answer: TxnResponse = self
             .unary(Method::Txn, KV_TIMEOUT, TxnRequest { compare, success: vec![write] })
             .await?;
@@ -180,13 +180,13 @@ impl Endpoint {
     }
 
     /// Creates a lease without keys.
-    pub(crate) async fn grant_lease(&self, seconds: i64) -> Result<(), Fault> {
+    pub(crate) async fn grant_lease(&self, seconds: i64) -> Result<(), EtcdError> {
         self.unary(Method::LeaseGrant, KV_TIMEOUT, LeaseGrant { ttl: seconds, id: 0 })
             .await
             .map(|Empty {}| ())
     }
 
-    async fn range(&self, request: RangeRequest) -> Result<RangePage, Fault> {
+    async fn range(&self, request: RangeRequest) -> Result<RangePage, EtcdError> {
         self.unary(Method::Range, KV_TIMEOUT, request).await
     }
 }

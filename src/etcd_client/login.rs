@@ -22,9 +22,9 @@ use crate::base::member::security::ROOT;
 
 /// Reads the current password.
 pub(crate) type ReadPassword =
-    Box<dyn Fn() -> BoxFuture<'static, Result<Zeroizing<String>, NoPassword>> + Send + Sync>;
+    Box<dyn Fn() -> BoxFuture<'static, Result<Zeroizing<String>, ReadPasswordError>> + Send + Sync>;
 /// Why a password can't be read from its source.
-type NoPassword = Box<dyn std::error::Error + Send + Sync>;
+type ReadPasswordError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A user of etcd with a password.
 pub(crate) struct EtcdUser {

@@ -1,11 +1,11 @@
 //! A client of etcd's API: a member's URL, certificates and a login → an [`Endpoint`] → an answer,
-//! or a [`Fault`] that says what is known of the result.
+//! or an [`EtcdError`] that says what is known of the result.
 
 mod call;
 mod clients;
 mod codec;
 pub(crate) mod endpoint;
-pub(crate) mod fault;
+pub(crate) mod error;
 mod http;
 pub(crate) mod http1;
 pub(crate) mod kv;
@@ -20,7 +20,7 @@ pub(crate) mod watch;
 pub(crate) use clients::ClientFactory;
 pub use endpoint::Endpoint;
 pub(crate) use endpoint::List;
-pub(crate) use fault::{Fault, Kind};
+pub(crate) use error::{EtcdError, Kind};
 pub(crate) use http::{V2Keys, Versions};
 pub(crate) use login::EtcdUser;
 pub(crate) use settings::DEFAULT_TXN_OPS;

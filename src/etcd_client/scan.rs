@@ -9,7 +9,7 @@ use tonic_prost::ProstCodec;
 use super::endpoint::{Client, request_with_timeout};
 use super::kv::{KV_TIMEOUT, KeyValue};
 use super::method::Method;
-use super::{Endpoint, Fault};
+use super::{Endpoint, EtcdError};
 use crate::base::member::MemberId;
 use crate::base::pb::etcdserverpb::{RangeRequest, ResponseHeader};
 
@@ -67,7 +67,7 @@ impl Endpoint {
         member: MemberId,
         span: PageRange,
         revision: i64,
-    ) -> Result<PageSummary, Fault> {
+    ) -> Result<PageSummary, EtcdError> {
         let PageRange { key, range_end, limit } = span;
         let request =
             RangeRequest { key, range_end, limit, revision, serializable: true, keys_only: false };
@@ -88,7 +88,7 @@ impl Endpoint {
             )
             .await?;
         if page.header.member_id != member.0 {
-            return Err(Fault::of_answer(self.url(), "another member answers"));
+            return Err(EtcdError::of_answer(self.url(), "another member answers"));
         }
 
         Ok(PageSummary {

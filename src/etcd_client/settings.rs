@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::endpoint::READ_TIMEOUT;
 use super::method::Method;
-use super::{Endpoint, Fault, Kind};
+use super::{Endpoint, EtcdError, Kind};
 use crate::base::pb::etcdserverpb::{DowngradeAction, RangeRequest, StatusRequest};
 use crate::etcd::settings::TXN_OPS_MAX;
 
@@ -55,7 +55,7 @@ fn read_one_key(revision: i64) -> RangeRequest {
 
 impl Endpoint {
     /// Returns the revisions that the member can still read, by a binary search.
-    pub(crate) async fn kept_revisions(&self) -> Result<RangeInclusive<i64>, Fault> {
+    pub(crate) async fn kept_revisions(&self) -> Result<RangeInclusive<i64>, EtcdError> {
         let newest = self.status().await?.header.unwrap_or_default().revision;
 
         // The oldest revision is in `low..=high`.
@@ -88,7 +88,7 @@ impl Endpoint {
     /// Returns how many operations a transaction is proved to take, and at least the default.
     ///
     /// Before 3.6, any transaction raises `NOSPACE` in a member whose file has reached the quota.
-    pub(crate) async fn txn_ops(&self) -> Result<usize, Fault> {
+    pub(crate) async fn txn_ops(&self) -> Result<usize, EtcdError> {
         let mut accepted = DEFAULT_TXN_OPS;
         let mut rejected = TXN_OPS_MAX as usize + 1;
         let mut next = accepted + 1;
@@ -104,7 +104,7 @@ impl Endpoint {
         Ok(accepted)
     }
 
-    async fn accepts_operations(&self, count: usize) -> Result<bool, Fault> {
+    async fn accepts_operations(&self, count: usize) -> Result<bool, EtcdError> {
         let request = UnusedReads { failure: vec![ReadOp { range: Some(read_one_key(0)) }; count] };
         match self.unary(Method::Txn, READ_TIMEOUT, request).await {
             Ok(()) => Ok(true),

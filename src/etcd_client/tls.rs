@@ -36,27 +36,27 @@ impl fmt::Debug for Files {
 /// Files without usable certificates and keys.
 #[derive(Debug, thiserror::Error)]
 #[error("the certificates can't be used: {0}")]
-pub(crate) struct Unusable(String);
+pub(crate) struct ClientTlsError(String);
 
 impl Files {
     /// Returns the TLS configuration of a client that presents this certificate and trusts these
     /// CAs.
-    pub(crate) fn client_config(&self) -> Result<ClientConfig, Unusable> {
-        let key =
-            pem::private_key(&self.key).map_err(|error| Unusable(format!("the key: {error}")))?;
+    pub(crate) fn client_config(&self) -> Result<ClientConfig, ClientTlsError> {
+        let key = pem::private_key(&self.key)
+            .map_err(|error| ClientTlsError(format!("the key: {error}")))?;
         let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()
-            .map_err(|error| Unusable(error.to_string()))?;
+            .map_err(|error| ClientTlsError(error.to_string()))?;
         let builder = builder.with_root_certificates(self.authorities()?);
         builder
             .with_client_auth_cert(self.chain()?, key)
-            .map_err(|error| Unusable(error.to_string()))
+            .map_err(|error| ClientTlsError(error.to_string()))
     }
 
     /// Returns why other members would reject the certificate for a server at these hosts, or
     /// `None` if the certificate is valid for at least one host.
     pub(crate) fn rejected_as_server(&self, hosts: &[String]) -> Option<String> {
-        let faults: Result<Vec<String>, Unusable> =
+        let faults: Result<Vec<String>, ClientTlsError> =
             hosts.iter().filter_map(|host| self.checked_for(host).transpose()).collect();
         match faults {
             Ok(faults) if faults.len() < hosts.len() => None,
@@ -65,13 +65,14 @@ impl Files {
         }
     }
 
-    fn checked_for(&self, host: &str) -> Result<Option<String>, Unusable> {
+    fn checked_for(&self, host: &str) -> Result<Option<String>, ClientTlsError> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-        let name =
-            name.map_err(|_| Unusable(format!("{host} is no name that a certificate can be for")))?;
+        let name = name.map_err(|_| {
+            ClientTlsError(format!("{host} is no name that a certificate can be for"))
+        })?;
         let chain = self.chain()?;
         let [own, rest @ ..] = chain.as_slice() else {
-            return Err(Unusable("no certificate".to_owned()));
+            return Err(ClientTlsError("no certificate".to_owned()));
         };
 
         let chains = chain_verifier(self.authorities()?)?;
@@ -79,26 +80,26 @@ impl Files {
         Ok(checked.err().map(|error| error.to_string()))
     }
 
-    pub(super) fn verifier(&self) -> Result<Trusted, Unusable> {
+    pub(super) fn verifier(&self) -> Result<Trusted, ClientTlsError> {
         Trusted::new(
             self.authorities()?,
             CertificateDer::pem_slice_iter(&self.ca).flatten().collect(),
         )
     }
 
-    fn authorities(&self) -> Result<RootCertStore, Unusable> {
+    fn authorities(&self) -> Result<RootCertStore, ClientTlsError> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&self.ca).flatten());
         if roots.is_empty() {
-            Err(Unusable("ca.crt holds no certificate".to_owned()))
+            Err(ClientTlsError("ca.crt holds no certificate".to_owned()))
         } else {
             Ok(roots)
         }
     }
 
-    fn chain(&self) -> Result<Vec<CertificateDer<'static>>, Unusable> {
+    fn chain(&self) -> Result<Vec<CertificateDer<'static>>, ClientTlsError> {
         pem::certificates(&self.certificate)
-            .map_err(|error| Unusable(format!("the certificate: {error}")))
+            .map_err(|error| ClientTlsError(format!("the certificate: {error}")))
     }
 }
 
@@ -131,15 +132,15 @@ impl Trusted {
     pub(crate) fn new(
         roots: RootCertStore,
         own: Vec<CertificateDer<'static>>,
-    ) -> Result<Self, Unusable> {
+    ) -> Result<Self, ClientTlsError> {
         Ok(Self::Signed { chains: chain_verifier(roots)?, own })
     }
 
     /// Returns the TLS configuration of a client without a client certificate.
-    pub(crate) fn client_config(self) -> Result<ClientConfig, Unusable> {
+    pub(crate) fn client_config(self) -> Result<ClientConfig, ClientTlsError> {
         let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()
-            .map_err(|error| Unusable(error.to_string()))?;
+            .map_err(|error| ClientTlsError(error.to_string()))?;
         Ok(builder
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(self))
@@ -147,10 +148,10 @@ impl Trusted {
     }
 }
 
-fn chain_verifier(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, Unusable> {
+fn chain_verifier(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, ClientTlsError> {
     let builder =
         WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider()));
-    builder.build().map_err(|error| Unusable(error.to_string()))
+    builder.build().map_err(|error| ClientTlsError(error.to_string()))
 }
 
 /// Whether a certificate is within its validity period, and may be used by a server.

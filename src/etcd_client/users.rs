@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::endpoint::{CHANGE_TIMEOUT, READ_TIMEOUT};
 use super::kv::prefix_range;
 use super::method::Method;
-use super::{Endpoint, Fault, Kind};
+use super::{Endpoint, EtcdError, Kind};
 use crate::base::member::security::ROOT;
 use crate::base::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
@@ -57,21 +57,21 @@ struct Names {
 
 impl Endpoint {
     /// Whether authentication is enabled.
-    pub(crate) async fn has_authentication(&self) -> Result<bool, Fault> {
+    pub(crate) async fn has_authentication(&self) -> Result<bool, EtcdError> {
         Ok(self.auth_revision().await?.is_some())
     }
 
-    pub(crate) async fn enable_authentication(&self) -> Result<(), Fault> {
+    pub(crate) async fn enable_authentication(&self) -> Result<(), EtcdError> {
         self.unary(Method::AuthEnable, CHANGE_TIMEOUT, AuthRequest {}).await
     }
 
-    pub(crate) async fn disable_authentication(&self) -> Result<(), Fault> {
+    pub(crate) async fn disable_authentication(&self) -> Result<(), EtcdError> {
         self.unary(Method::AuthDisable, CHANGE_TIMEOUT, AuthRequest {}).await
     }
 
     /// Returns how often users and roles have changed, or `None` if authentication is disabled. A
     /// cluster whose version is below 3.5 or unknown has [`UNKNOWN_AUTH_REVISION`].
-    pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, Fault> {
+    pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, EtcdError> {
         match self.unary(Method::AuthStatus, READ_TIMEOUT, AuthRequest {}).await {
             Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
             Err(fault) if fault.is(Kind::Withheld) => {
@@ -83,7 +83,7 @@ impl Endpoint {
 
     /// Finds out whether authentication is enabled, in a way that every version knows and that
     /// writes nothing.
-    async fn demands_user(&self) -> Result<bool, Fault> {
+    async fn demands_user(&self) -> Result<bool, EtcdError> {
         let anonymous = self.without_tokens();
         match anonymous.read().await {
             Err(fault) if fault.is(Kind::Authentication) => return Ok(true),
@@ -97,7 +97,7 @@ impl Endpoint {
 
     /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on
     /// the cluster version.
-    pub(crate) async fn wait_until_passwords_can_be_set(&self) -> Result<(), Fault> {
+    pub(crate) async fn wait_until_passwords_can_be_set(&self) -> Result<(), EtcdError> {
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
             match self.check_version(Method::UserAdd).await {
@@ -107,31 +107,31 @@ impl Endpoint {
         }
     }
 
-    pub(crate) async fn list_users(&self) -> Result<Vec<String>, Fault> {
+    pub(crate) async fn list_users(&self) -> Result<Vec<String>, EtcdError> {
         self.unary(Method::UserList, READ_TIMEOUT, AuthRequest {})
             .await
             .map(|Names { names }| names)
     }
 
-    pub(crate) async fn list_roles(&self) -> Result<Vec<String>, Fault> {
+    pub(crate) async fn list_roles(&self) -> Result<Vec<String>, EtcdError> {
         self.unary(Method::RoleList, READ_TIMEOUT, AuthRequest {})
             .await
             .map(|Names { names }| names)
     }
 
-    pub(crate) async fn delete_user(&self, name: &str) -> Result<(), Fault> {
+    pub(crate) async fn delete_user(&self, name: &str) -> Result<(), EtcdError> {
         self.unary(Method::UserDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await
     }
 
     /// Deletes a role, which revokes the role from all users.
-    pub(crate) async fn delete_role(&self, name: &str) -> Result<(), Fault> {
+    pub(crate) async fn delete_role(&self, name: &str) -> Result<(), EtcdError> {
         self.unary(Method::RoleDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await
     }
 
     /// Creates a role, unless the role exists.
-    pub(crate) async fn add_role(&self, name: &str) -> Result<(), Fault> {
+    pub(crate) async fn add_role(&self, name: &str) -> Result<(), EtcdError> {
         let added: Result<(), _> = self
             .unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
@@ -144,14 +144,14 @@ impl Endpoint {
         role: &str,
         prefix: &str,
         kind: PermissionType,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), EtcdError> {
         let (key, range_end) = prefix_range(prefix.as_bytes(), prefix.as_bytes());
         let perm = Some(Permission { perm_type: kind.into(), key, range_end });
         let request = AuthRoleGrantPermissionRequest { name: role.to_owned(), perm };
         self.unary(Method::RoleGrantPermission, CHANGE_TIMEOUT, request).await
     }
 
-    pub(crate) async fn grant_role(&self, user: &str, role: &str) -> Result<(), Fault> {
+    pub(crate) async fn grant_role(&self, user: &str, role: &str) -> Result<(), EtcdError> {
         let grant = AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() };
         self.unary(Method::UserGrantRole, CHANGE_TIMEOUT, grant).await
     }
@@ -161,7 +161,7 @@ impl Endpoint {
         &self,
         name: &str,
         password: &str,
-    ) -> Result<PutUserOutcome, Fault> {
+    ) -> Result<PutUserOutcome, EtcdError> {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let found: Result<(), _> = self
             .unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() })
@@ -184,7 +184,11 @@ impl Endpoint {
     }
 
     /// Tries a user's password.
-    pub(crate) async fn try_login(&self, name: &str, password: &str) -> Result<LoginResult, Fault> {
+    pub(crate) async fn try_login(
+        &self,
+        name: &str,
+        password: &str,
+    ) -> Result<LoginResult, EtcdError> {
         match self.log_in(name, password).await {
             Ok(_) => Ok(LoginResult::Accepted),
             Err(fault) if fault.is(Kind::WrongPassword) => Ok(LoginResult::Rejected),
@@ -195,7 +199,7 @@ impl Endpoint {
 
     /// Whether root was created without a password. Only a failed login shows that, at which etcd
     /// logs a warning. A client that logs in as root needn't ask.
-    pub(crate) async fn is_root_passwordless(&self) -> Result<bool, Fault> {
+    pub(crate) async fn is_root_passwordless(&self) -> Result<bool, EtcdError> {
         if self.login.as_ref().is_some_and(|login| login.user.name == ROOT) {
             return Ok(false);
         }
@@ -204,7 +208,7 @@ impl Endpoint {
 }
 
 /// Returns whether a request has succeeded. A fault of this kind is no error.
-fn tolerate<T>(answer: Result<T, Fault>, kind: Kind) -> Result<bool, Fault> {
+fn tolerate<T>(answer: Result<T, EtcdError>, kind: Kind) -> Result<bool, EtcdError> {
     match answer {
         Err(fault) if fault.is(kind) => Ok(false),
         answer => answer.map(|_| true),

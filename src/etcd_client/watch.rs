@@ -9,7 +9,7 @@ use tonic_prost::ProstCodec;
 use super::endpoint::Client;
 use super::kv::{KV_TIMEOUT, KeyValue, prefix_range};
 use super::method::Method;
-use super::{Endpoint, Fault};
+use super::{Endpoint, EtcdError};
 
 #[derive(Clone, Message)]
 struct WatchRequest {
@@ -67,7 +67,7 @@ impl Endpoint {
         &self,
         start_revision: i64,
         prev_kv: bool,
-    ) -> Result<Watch<'_>, Fault> {
+    ) -> Result<Watch<'_>, EtcdError> {
         let (key, range_end) = prefix_range(&[], &[]);
         let first = WatchRequest {
             create_request: CreateRequest { key, range_end, start_revision, prev_kv },
@@ -85,15 +85,15 @@ impl Endpoint {
 }
 
 impl Watch<'_> {
-    pub(crate) async fn next(&mut self) -> Result<WatchEvents, Fault> {
+    pub(crate) async fn next(&mut self) -> Result<WatchEvents, EtcdError> {
         let url = self.endpoint.url();
         let time = self.endpoint.patience.max(KV_TIMEOUT);
 
         match timeout(time, self.answers.message()).await {
             Ok(Ok(Some(events))) => Ok(events),
-            Ok(Ok(None)) => Err(Fault::odd(url, "the end of a watch")),
-            Ok(Err(status)) => Err(Fault::of_established(url, &status)),
-            Err(_) => Err(Fault::late(url, time)),
+            Ok(Ok(None)) => Err(EtcdError::odd(url, "the end of a watch")),
+            Ok(Err(status)) => Err(EtcdError::of_established(url, &status)),
+            Err(_) => Err(EtcdError::late(url, time)),
         }
     }
 }

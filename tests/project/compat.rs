@@ -14,7 +14,9 @@ mod tests {
     use etcd_warden::internal::agent::{
         MembershipState, Record as VolumeRecord, RecordFile, RecordState,
     };
-    use etcd_warden::internal::backup::{Check, Metadata, NoKey, Opener, PartContent, RaftIndex};
+    use etcd_warden::internal::backup::{
+        Check, Metadata, Opener, ParseKeyError, PartContent, RaftIndex,
+    };
     use etcd_warden::internal::etcd_client::KeyHash;
     use etcd_warden::internal::member::{
         Alarm, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, Config, Endpoints,
@@ -342,8 +344,10 @@ mod tests {
             // Each object has a key of its own, and is bound to its name.
             "backup-encrypted.base64" => {
                 let sealed = STANDARD.decode(text).map_err(|error| error.to_string())?;
-                let key =
-                    STANDARD.encode([7; 32]).parse().map_err(|error: NoKey| error.to_string())?;
+                let key = STANDARD
+                    .encode([7; 32])
+                    .parse()
+                    .map_err(|error: ParseKeyError| error.to_string())?;
                 let mut opener = Opener::new(Some(&key), "v2/x");
                 let plain =
                     opener.update(&sealed).and_then(|begin| Ok([begin, opener.finish()?].concat()));

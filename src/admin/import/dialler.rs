@@ -6,7 +6,7 @@ use crate::agent::etcd::contact::Dial;
 use crate::agent::etcd::peer::PeerPort;
 use crate::etcd::is_local_url;
 use crate::etcd_client::tls::{Files, Trusted};
-use crate::etcd_client::{ClientFactory, Endpoint, Fault, ServerTrust};
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdError, ServerTrust};
 
 /// Creates clients with the person's certificates and password.
 pub(crate) struct Dialler {
@@ -17,7 +17,7 @@ pub(crate) struct Dialler {
 }
 
 impl Dialler {
-    pub(crate) fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
+    pub(crate) fn dial(&self, url: &str) -> Result<Endpoint, EtcdError> {
         let trust = if self.skips_verification {
             ServerTrust::Unverified(&self.files)
         } else {
@@ -29,25 +29,25 @@ impl Dialler {
 
 /// Dials the URLs that members advertise.
 impl Dial for Dialler {
-    fn client(&self, url: &str) -> Result<Endpoint, Fault> {
+    fn client(&self, url: &str) -> Result<Endpoint, EtcdError> {
         self.dial(reject_local_url(url)?)
     }
 
-    fn peer(&self, url: &str) -> Result<PeerPort, Fault> {
+    fn peer(&self, url: &str) -> Result<PeerPort, EtcdError> {
         // Many clusters have one CA for clients and peers. Automatic TLS needs no certificate.
         let tls = match self.files.client_config() {
             Ok(tls) if !self.skips_verification => tls,
-            _ => {
-                Trusted::Any.client_config().map_err(|error| Fault::from_tls_error(url, &error))?
-            }
+            _ => Trusted::Any
+                .client_config()
+                .map_err(|error| EtcdError::from_tls_error(url, &error))?,
         };
         Ok(PeerPort::new(reject_local_url(url)?, Some(tls)))
     }
 }
 
-fn reject_local_url(url: &str) -> Result<&str, Fault> {
+fn reject_local_url(url: &str) -> Result<&str, EtcdError> {
     if is_local_url(url) {
-        return Err(Fault::of_answer(url, "only the member's own machine reaches this URL"));
+        return Err(EtcdError::of_answer(url, "only the member's own machine reaches this URL"));
     }
     Ok(url)
 }

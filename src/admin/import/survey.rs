@@ -24,7 +24,7 @@ use crate::base::pki::is_automatic;
 use crate::etcd::{Minor, Release};
 use crate::etcd_client::settings::EnabledDowngrade;
 use crate::etcd_client::tls::Trusted;
-use crate::etcd_client::{Endpoint, Fault, Kind, List, V2Keys};
+use crate::etcd_client::{Endpoint, EtcdError, Kind, List, V2Keys};
 
 /// Every Kubernetes API server writes this key, unless `--etcd-prefix` is changed.
 const KUBERNETES_KEY: &[u8] = b"/registry/namespaces/kube-system";
@@ -108,7 +108,7 @@ pub(super) enum SignOfLife {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SurveyError {
     #[error("{}", explain_faults(.0))]
-    Requests(Vec<Fault>),
+    Requests(Vec<EtcdError>),
     #[error(
         "{url} is of cluster {cluster}, and {other_url} of {other_cluster}: give the endpoints of \
          one"
@@ -116,8 +116,8 @@ pub(crate) enum SurveyError {
     SeveralClusters { url: String, cluster: ClusterId, other_url: String, other_cluster: ClusterId },
 }
 
-impl From<Fault> for SurveyError {
-    fn from(fault: Fault) -> Self {
+impl From<EtcdError> for SurveyError {
+    fn from(fault: EtcdError) -> Self {
         Self::Requests(vec![fault])
     }
 }
@@ -312,7 +312,7 @@ fn describe_alarm(alarm: &Alarm, members: &[Member]) -> String {
     format!("{} ({remedy})", alarm.describe(members))
 }
 
-async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), Fault> {
+async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), EtcdError> {
     let mut answer = AtClientPort::ask(endpoint.clone()).await?;
     answer.status.db_size_quota = answer.quota().await.unwrap_or_default();
     let list = endpoint.list(answer.status.version.parse().ok()).await?;
@@ -327,7 +327,7 @@ async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
         && answers.iter().flatten().all(|peers| !peers.contains(&member))
 }
 
-fn explain_faults(faults: &[Fault]) -> String {
+fn explain_faults(faults: &[EtcdError]) -> String {
     let has = |kind| faults.iter().any(|fault| fault.is(kind));
     let remedy = if has(Kind::PasswordlessUser) {
         "omit --user, and give that user's certificate with --cert and --key"
@@ -338,7 +338,10 @@ fn explain_faults(faults: &[Fault]) -> String {
     } else {
         "check the endpoints, their scheme, the certificates, and that the cluster has a quorum"
     };
-    format!("{}: {remedy}", faults.iter().map(Fault::without_advice).collect::<Vec<_>>().join("; "))
+    format!(
+        "{}: {remedy}",
+        faults.iter().map(EtcdError::without_advice).collect::<Vec<_>>().join("; ")
+    )
 }
 
 /// Whether the server at an `https` URL has a certificate of etcd's automatic TLS. `None` if the

@@ -8,20 +8,20 @@ use crate::base::member::{ClusterId, MemberId};
 use crate::base::pb::etcdserverpb::{Member, StatusResponse};
 use crate::etcd::is_local_url;
 use crate::etcd_client::endpoint::Hashed;
-use crate::etcd_client::{Endpoint, Fault, Kind};
+use crate::etcd_client::{Endpoint, EtcdError, Kind};
 
 /// Creates clients with the credentials of a pod, or of a person.
 pub(crate) trait Dial: Sync {
-    fn client(&self, url: &str) -> Result<Endpoint, Fault>;
-    fn peer(&self, url: &str) -> Result<PeerPort, Fault>;
+    fn client(&self, url: &str) -> Result<Endpoint, EtcdError>;
+    fn peer(&self, url: &str) -> Result<PeerPort, EtcdError>;
 }
 
 impl Dial for Mounted {
-    fn client(&self, url: &str) -> Result<Endpoint, Fault> {
+    fn client(&self, url: &str) -> Result<Endpoint, EtcdError> {
         self.connect(url, None)
     }
 
-    fn peer(&self, url: &str) -> Result<PeerPort, Fault> {
+    fn peer(&self, url: &str) -> Result<PeerPort, EtcdError> {
         PeerPort::from_pod(self, url)
     }
 }
@@ -30,8 +30,8 @@ impl Dial for Mounted {
 #[derive(Clone, Debug)]
 pub(crate) struct Contact {
     pub(crate) member: Member,
-    pub(crate) client: Result<AtClientPort, Fault>,
-    pub(crate) peer: Result<AtPeerPort, Fault>,
+    pub(crate) client: Result<AtClientPort, EtcdError>,
+    pub(crate) peer: Result<AtPeerPort, EtcdError>,
 }
 
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ pub(crate) struct AtPeerPort {
 }
 
 impl AtClientPort {
-    pub(crate) async fn ask(endpoint: Endpoint) -> Result<Self, Fault> {
+    pub(crate) async fn ask(endpoint: Endpoint) -> Result<Self, EtcdError> {
         Ok(Self { status: endpoint.status().await?, endpoint })
     }
 
@@ -58,7 +58,7 @@ impl AtClientPort {
         cluster: ClusterId,
         member: &Member,
         known: &[Self],
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, EtcdError> {
         if let Some(found) = known.iter().find(|known| known.is_of(cluster, member)) {
             return Ok(found.clone());
         }
@@ -86,7 +86,7 @@ impl AtPeerPort {
         dial: &dyn Dial,
         cluster: ClusterId,
         member: &Member,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, EtcdError> {
         first_answer(&member.peer_urls, |url| ask_peer_port(dial, url, cluster)).await
     }
 }
@@ -118,7 +118,7 @@ impl Contact {
 
     /// Returns the hash of the member's keys up to a revision, or `None` if the member offers no
     /// hash to this caller.
-    pub(crate) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
+    pub(crate) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, EtcdError> {
         if let Ok(peer) = &self.peer
             && let Some(hashed) = peer.port.hash(revision).await?
         {
@@ -145,13 +145,13 @@ impl Contact {
 pub(crate) async fn first_answer<T, F>(
     urls: &[String],
     ask: impl Fn(String) -> F,
-) -> Result<T, Fault>
+) -> Result<T, EtcdError>
 where
-    F: Future<Output = Result<T, Fault>>,
+    F: Future<Output = Result<T, EtcdError>>,
 {
     let mut urls = urls.to_vec();
     if urls.is_empty() {
-        return Err(Fault::of_answer("the member list", "the member has no URL"));
+        return Err(EtcdError::of_answer("the member list", "the member has no URL"));
     }
 
     if !urls.iter().all(|url| is_local_url(url)) {
@@ -167,10 +167,10 @@ async fn ask_client_port(
     url: String,
     cluster: ClusterId,
     member: &Member,
-) -> Result<AtClientPort, Fault> {
+) -> Result<AtClientPort, EtcdError> {
     let answer = AtClientPort::ask(dial.client(&url)?).await?;
     if !answer.is_of(cluster, member) {
-        return Err(Fault::of_answer(&url, "another member answers"));
+        return Err(EtcdError::of_answer(&url, "another member answers"));
     }
     Ok(answer)
 }
@@ -179,11 +179,11 @@ async fn ask_peer_port(
     dial: &dyn Dial,
     url: String,
     cluster: ClusterId,
-) -> Result<AtPeerPort, Fault> {
+) -> Result<AtPeerPort, EtcdError> {
     let port = dial.peer(&url)?;
     let answer = port.ask().await?;
     if answer.cluster != cluster {
-        return Err(Fault::of_answer(&url, "another cluster answers"));
+        return Err(EtcdError::of_answer(&url, "another cluster answers"));
     }
     Ok(AtPeerPort { port, answer })
 }

@@ -15,7 +15,7 @@ use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::base::pb::etcdserverpb::{Member, StatusResponse};
 use crate::etcd::METRICS_PORT;
-use crate::etcd_client::{Endpoint, Fault, Kind, List};
+use crate::etcd_client::{Endpoint, EtcdError, Kind, List};
 
 /// How the agent reaches this pod's running etcd.
 #[derive(Debug)]
@@ -44,11 +44,11 @@ struct LocalListener {
 
 /// Why the member in this pod doesn't serve clients.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum NotReady {
+pub(crate) enum ReadinessError {
     #[error("etcd does not run")]
     Stopped,
     #[error(transparent)]
-    Request(#[from] Fault),
+    Request(#[from] EtcdError),
     #[error("it knows no leader")]
     NoLeader,
     #[error("a learner")]
@@ -60,7 +60,7 @@ pub(crate) enum NotReady {
     #[error("it has other data than most voters")]
     Outvoted,
     #[error("the write check fails: {0}")]
-    WriteCheck(Fault),
+    WriteCheck(EtcdError),
 }
 
 impl Local {
@@ -120,7 +120,7 @@ impl Local {
 
     /// Returns a new client, or `None` if etcd doesn't run. A new client for each use sees a
     /// changed certificate at once, and has no dead connection to an etcd that was restarted.
-    pub(crate) fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
+    pub(crate) fn endpoint(&self) -> Option<Result<Endpoint, EtcdError>> {
         let LocalListener { scheme, port, host, .. } = self.running()?;
         let endpoint = self
             .mounted
@@ -129,7 +129,7 @@ impl Local {
     }
 
     /// Returns the member's status, or `None` if etcd doesn't run.
-    pub(crate) async fn status(&self) -> Option<Result<StatusResponse, Fault>> {
+    pub(crate) async fn status(&self) -> Option<Result<StatusResponse, EtcdError>> {
         match self.endpoint()? {
             Ok(endpoint) => Some(endpoint.status().await),
             Err(fault) => Some(Err(fault)),
@@ -141,12 +141,12 @@ impl Local {
         self.check_serving().await.map_err(|why| why.to_string())
     }
 
-    async fn check_serving(&self) -> Result<(), NotReady> {
-        let Some(endpoint) = self.endpoint() else { return Err(NotReady::Stopped) };
+    async fn check_serving(&self) -> Result<(), ReadinessError> {
+        let Some(endpoint) = self.endpoint() else { return Err(ReadinessError::Stopped) };
         let endpoint = endpoint?;
 
         let is_learner = match endpoint.status().await {
-            Ok(status) if status.leader == 0 => return Err(NotReady::NoLeader),
+            Ok(status) if status.leader == 0 => return Err(ReadinessError::NoLeader),
             Ok(status) => status.is_learner,
             Err(fault) if fault.is(Kind::Authentication) => {
                 self.role_without_user().await? == Role::Learner
@@ -154,10 +154,10 @@ impl Local {
             Err(fault) => return Err(fault.into()),
         };
         if is_learner {
-            return Err(NotReady::Learner);
+            return Err(ReadinessError::Learner);
         }
         if self.is_switching.load(Ordering::Relaxed) {
-            return Err(NotReady::SwitchingScheme);
+            return Err(ReadinessError::SwitchingScheme);
         }
 
         Ok(endpoint.confirm_quorum().await?)
@@ -165,12 +165,12 @@ impl Local {
 
     /// Checks that the member serves clients, and commits a write if the health check includes
     /// writes.
-    pub(crate) async fn check_ready(&self) -> Result<(), NotReady> {
+    pub(crate) async fn check_ready(&self) -> Result<(), ReadinessError> {
         if self.is_outvoted.load(Ordering::Relaxed) {
-            return Err(NotReady::Outvoted);
+            return Err(ReadinessError::Outvoted);
         }
         if self.is_withdrawn.load(Ordering::Relaxed) {
-            return Err(NotReady::Withdrawn);
+            return Err(ReadinessError::Withdrawn);
         }
 
         self.check_serving().await?;
@@ -185,7 +185,7 @@ impl Local {
             // An alarm rejects the writes of all members. If no member were ready, the cluster
             // couldn't be repaired.
             Err(fault) if fault.is(Kind::Corrupt) => Ok(()),
-            written => written.map_err(NotReady::WriteCheck),
+            written => written.map_err(ReadinessError::WriteCheck),
         }
     }
 
@@ -193,22 +193,22 @@ impl Local {
         format!("http://{}:{METRICS_PORT}", self.address)
     }
 
-    pub(crate) async fn metrics(&self) -> Result<String, Fault> {
+    pub(crate) async fn metrics(&self) -> Result<String, EtcdError> {
         Ok(String::from_utf8_lossy(&peer::plain(&self.metrics_url(), "/metrics").await?)
             .into_owned())
     }
 
     /// Returns the member's role from its metrics.
-    pub(crate) async fn role_without_user(&self) -> Result<Role, Fault> {
+    pub(crate) async fn role_without_user(&self) -> Result<Role, EtcdError> {
         role_from_metrics(&self.metrics().await?)
-            .map_err(|error| Fault::odd(&self.metrics_url(), &error.to_string()))
+            .map_err(|error| EtcdError::odd(&self.metrics_url(), &error.to_string()))
     }
 
     /// Returns the member list from the peer port. A linearizable read comes first, so that the
     /// list is up to date: after the read, the member has applied all changes that were committed
     /// before.
-    pub(crate) async fn list_without_user(&self) -> Result<List, Fault> {
-        let gone = || Fault::odd("the own member", "etcd does not run");
+    pub(crate) async fn list_without_user(&self) -> Result<List, EtcdError> {
+        let gone = || EtcdError::odd("the own member", "etcd does not run");
         let url = self.running().ok_or_else(gone)?.peer_url;
         let Some(endpoint) = self.endpoint() else { return Err(gone()) };
 
@@ -229,14 +229,14 @@ impl Local {
 /// etcd's metrics lack the gauges that show the member's role.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("its metrics don't say what it is")]
-struct NoRoleGauge;
+struct RoleGaugeError;
 
-fn role_from_metrics(metrics: &str) -> Result<Role, NoRoleGauge> {
-    if read_flag(metrics, "etcd_server_is_learner").ok_or(NoRoleGauge)? {
+fn role_from_metrics(metrics: &str) -> Result<Role, RoleGaugeError> {
+    if read_flag(metrics, "etcd_server_is_learner").ok_or(RoleGaugeError)? {
         return Ok(Role::Learner);
     }
 
-    let is_leader = read_flag(metrics, "etcd_server_is_leader").ok_or(NoRoleGauge)?;
+    let is_leader = read_flag(metrics, "etcd_server_is_leader").ok_or(RoleGaugeError)?;
     Ok(if is_leader { Role::Leader } else { Role::Voter })
 }
 

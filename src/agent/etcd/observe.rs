@@ -20,7 +20,7 @@ use crate::base::member::stamp::OtherMember;
 use crate::base::pb::etcdserverpb;
 use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd::Release;
-use crate::etcd_client::{Endpoint, Fault, Kind, List};
+use crate::etcd_client::{Endpoint, EtcdError, Kind, List};
 
 /// Observes a cluster, and remembers since when each member has been healthy.
 #[derive(Clone, Debug)]
@@ -83,18 +83,18 @@ impl Seen {
     pub(crate) async fn add_learner(
         &self,
         peer_urls: &[String],
-    ) -> Result<(MemberId, List), Fault> {
+    ) -> Result<(MemberId, List), EtcdError> {
         self.ask_in_turn(async |endpoint| endpoint.add_learner(peer_urls.to_vec()).await).await
     }
 
     /// Removes a member.
-    pub(crate) async fn remove(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn remove(&self, member: MemberId) -> Result<(), EtcdError> {
         self.ask_in_turn(async |endpoint| endpoint.remove(member).await).await
     }
 
     /// Whether a member's entry has changed since the cluster was observed. The observation may
     /// have taken seconds.
-    pub(crate) async fn has_changed(&self, id: MemberId) -> Result<bool, Fault> {
+    pub(crate) async fn has_changed(&self, id: MemberId) -> Result<bool, EtcdError> {
         let list = self.list_again().await?;
         let now = list.members.iter().find(|member| member.id == id.0);
         let Some(before) = self.live.member(id) else { return Ok(now.is_some()) };
@@ -103,17 +103,17 @@ impl Seen {
     }
 
     /// Whether a member was added or removed since the cluster was observed.
-    pub(crate) async fn has_other_size(&self) -> Result<bool, Fault> {
+    pub(crate) async fn has_other_size(&self) -> Result<bool, EtcdError> {
         Ok(self.list_again().await?.members.len() != self.live.members.len())
     }
 
-    async fn list_again(&self) -> Result<List, Fault> {
+    async fn list_again(&self) -> Result<List, EtcdError> {
         let oldest = self.live.members.iter().filter_map(|member| member.release).min();
         self.ask_in_turn(async |endpoint| endpoint.list(oldest).await).await
     }
 
     /// Promotes a learner to a voter.
-    pub(crate) async fn promote(&self, member: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn promote(&self, member: MemberId) -> Result<(), EtcdError> {
         self.ask_in_turn(async |endpoint| endpoint.promote(member).await).await
     }
 
@@ -122,9 +122,9 @@ impl Seen {
     /// member that has just joined rejects what an older member accepts.
     async fn ask_in_turn<T>(
         &self,
-        ask: impl AsyncFn(&Endpoint) -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
-        let mut rejected = Fault::odd("the service endpoints", "none of them");
+        ask: impl AsyncFn(&Endpoint) -> Result<T, EtcdError>,
+    ) -> Result<T, EtcdError> {
+        let mut rejected = EtcdError::odd("the service endpoints", "none of them");
         for endpoint in &self.endpoints {
             match ask(endpoint).await {
                 Err(fault) if fault.is(Kind::Unhealthy) => rejected = fault,
@@ -162,7 +162,7 @@ struct EndpointReply {
 }
 
 /// What the endpoints have returned. Only [`Observer::complete`] can read it.
-pub(crate) struct Replies(Vec<Result<ListAnswer<EndpointReply>, Fault>>);
+pub(crate) struct Replies(Vec<Result<ListAnswer<EndpointReply>, EtcdError>>);
 
 /// How a member answered.
 enum Probe {
@@ -287,7 +287,7 @@ impl Observer {
         Replies(join_all(self.endpoints.iter().filter(is_asked).map(|url| self.ask(url))).await)
     }
 
-    async fn ask(&self, url: &str) -> Result<ListAnswer<EndpointReply>, Fault> {
+    async fn ask(&self, url: &str) -> Result<ListAnswer<EndpointReply>, EtcdError> {
         let client = AtClientPort::ask(self.dial(url)?).await?;
         let list = client.endpoint.list(client.status.version.parse().ok()).await?;
         let live = self.describe(&list, &BTreeMap::new(), &[]);
@@ -357,7 +357,7 @@ impl Observer {
         AtClientPort::find(&self.mounted, list.cluster, leader, known).await.ok()
     }
 
-    fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
+    fn dial(&self, url: &str) -> Result<Endpoint, EtcdError> {
         self.mounted.connect(url, None)
     }
 
@@ -368,14 +368,14 @@ impl Observer {
         seen: &Seen,
         leader: MemberId,
         to: MemberId,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), EtcdError> {
         self.ask_leader(seen, leader, async |endpoint| endpoint.move_leader(to).await).await
     }
 
     /// Promotes a learner. A follower forwards the request with the client's token, and waits in
     /// vain if the leader rejects the token. So with authentication, the request goes to the
     /// leader, if the leader can be reached.
-    pub(crate) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), Fault> {
+    pub(crate) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), EtcdError> {
         let Some(leader) = seen.leader() else { return seen.promote(learner).await };
         if self.mounted.token_key().is_none() {
             return seen.promote(learner).await;
@@ -387,7 +387,7 @@ impl Observer {
         }
 
         match seen.promote(learner).await {
-            Err(fault) if fault.is(Kind::Unknown) => Err(Fault::of_answer(
+            Err(fault) if fault.is(Kind::Unknown) => Err(EtcdError::of_answer(
                 &fault.to_string(),
                 "with authentication, the leader itself must be asked for a promotion, and it \
                  answers at no known client URL. Run etcdctl move-leader to a member in \
@@ -401,9 +401,9 @@ impl Observer {
         &self,
         seen: &Seen,
         leader: MemberId,
-        ask: impl AsyncFn(Endpoint) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
-        let mut rejected = Fault::odd("the service endpoints", "no client URL of the leader");
+        ask: impl AsyncFn(Endpoint) -> Result<(), EtcdError>,
+    ) -> Result<(), EtcdError> {
+        let mut rejected = EtcdError::odd("the service endpoints", "no client URL of the leader");
         let Some(endpoint) = seen.endpoints.first() else { return Err(rejected) };
         let list = endpoint.list(None).await?;
 
@@ -550,7 +550,7 @@ pub(crate) fn why_unhealthy(status: &StatusResponse) -> Option<String> {
 /// Service. The message names that fault last, since no person configured the Service as an
 /// endpoint. Before the first join no member can answer there, so the Service's silence is left
 /// out.
-fn explain_no_answer(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
+fn explain_no_answer(mut faults: Vec<EtcdError>, has_past: bool) -> Unseen {
     if faults.len() > 1 {
         let own = faults.remove(0);
         let is_silent = matches!(own.class(), Kind::Unreachable | Kind::Unknown);
@@ -563,13 +563,13 @@ fn explain_no_answer(mut faults: Vec<Fault>, has_past: bool) -> Unseen {
 
 /// Combines the faults of all endpoints: the most telling fault gives the reason, and the message
 /// lists every fault.
-fn combine_faults(faults: &[Fault]) -> Unseen {
+fn combine_faults(faults: &[EtcdError]) -> Unseen {
     const TELLING_KINDS: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
 
     let telling = TELLING_KINDS.iter().find_map(|kind| faults.iter().find(|fault| fault.is(*kind)));
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     Unseen {
-        why: telling.map_or(WaitReason::Unreachable, Fault::why),
+        why: telling.map_or(WaitReason::Unreachable, EtcdError::why),
         message: format!("waits for {}", messages.join("; ")),
     }
 }
@@ -652,7 +652,7 @@ mod tests {
                     let at = endpoint.url().contains("source-2").into();
                     match texts[if endpoint.url().contains("source-3") { 2 } else { at }] {
                         "" => Ok(()),
-                        fault => Err(Fault::of_status(
+                        fault => Err(EtcdError::of_status(
                             endpoint.url(),
                             &tonic::Status::unavailable(fault),
                         )),
@@ -673,8 +673,9 @@ mod tests {
     fn fault_of_own_service_comes_last_or_is_left_out() {
         let (own, source) = ("http://main-client:2379", "http://source-1:2379");
         let rejected =
-            |url| Fault::of_status(url, &tonic::Status::unavailable("Connection refused"));
-        let message = |faults: Vec<Fault>, has_past| explain_no_answer(faults, has_past).message;
+            |url| EtcdError::of_status(url, &tonic::Status::unavailable("Connection refused"));
+        let message =
+            |faults: Vec<EtcdError>, has_past| explain_no_answer(faults, has_past).message;
         let (of_own, of_source) =
             (format!("{own}: Connection refused"), format!("{source}: Connection refused"));
         assert_eq!(
@@ -688,7 +689,7 @@ mod tests {
         assert_eq!(message(vec![rejected(own)], false), format!("waits for {of_own}"));
 
         let distrusted =
-            Fault::of_status(own, &tonic::Status::unavailable("invalid peer certificate"));
+            EtcdError::of_status(own, &tonic::Status::unavailable("invalid peer certificate"));
         assert_eq!(
             explain_no_answer(vec![distrusted, rejected(source)], false).why,
             WaitReason::Certificate

@@ -21,7 +21,7 @@ use crate::etcd::Minor;
 use crate::etcd_client::endpoint::{HASH_TIMEOUT, Hashed, KeyHash};
 use crate::etcd_client::http1::{Http1Client, Http1Error};
 use crate::etcd_client::tls::Trusted;
-use crate::etcd_client::{Fault, Kind, Versions};
+use crate::etcd_client::{EtcdError, Kind, Versions};
 
 /// Timeout for the connection, its handshake and an answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,7 +50,7 @@ struct Header {
 const PLAIN_BYTES_MAX: usize = 8 << 20;
 
 /// Returns the body of an answer of an HTTP port without TLS.
-pub(crate) async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
+pub(crate) async fn plain(url: &str, path: &str) -> Result<Vec<u8>, EtcdError> {
     let answer =
         with_timeout(url, ANSWER_TIMEOUT, PeerPort::new(url, None).get(path, PLAIN_BYTES_MAX))
             .await?;
@@ -58,7 +58,7 @@ pub(crate) async fn plain(url: &str, path: &str) -> Result<Vec<u8>, Fault> {
 }
 
 /// Asks the member at a peer URL for the cluster id, the versions and the member list.
-pub(crate) async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
+pub(crate) async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, EtcdError> {
     PeerPort::from_pod(mounted, url)?.ask().await
 }
 
@@ -74,10 +74,10 @@ pub(super) async fn may_run_at(mounted: &Mounted, url: &str, cluster: ClusterId)
 }
 
 /// Asks the member at a peer URL which minor the member's data is for.
-pub(crate) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
+pub(crate) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, EtcdError> {
     let versions =
         with_timeout(url, ANSWER_TIMEOUT, PeerPort::from_pod(mounted, url)?.versions()).await?;
-    versions.storage_minor().ok_or_else(|| Fault::odd(url, "no version of its data"))
+    versions.storage_minor().ok_or_else(|| EtcdError::odd(url, "no version of its data"))
 }
 
 /// A client of one peer URL.
@@ -95,7 +95,7 @@ impl PeerPort {
     }
 
     /// Creates a client with the pod's peer certificate.
-    pub(crate) fn from_pod(mounted: &Mounted, url: &str) -> Result<Self, Fault> {
+    pub(crate) fn from_pod(mounted: &Mounted, url: &str) -> Result<Self, EtcdError> {
         if !url.starts_with("https:") {
             return Ok(Self::new(url, None));
         }
@@ -105,17 +105,17 @@ impl PeerPort {
         } else {
             mounted
                 .read(&TlsFiles::PEER)
-                .map_err(|error| Fault::from_tls_error(url, &error))?
+                .map_err(|error| EtcdError::from_tls_error(url, &error))?
                 .client_config()
         };
-        Ok(Self::new(url, Some(tls.map_err(|error| Fault::from_tls_error(url, &error))?)))
+        Ok(Self::new(url, Some(tls.map_err(|error| EtcdError::from_tls_error(url, &error))?)))
     }
 
-    pub(super) async fn ask(&self) -> Result<Peer, Fault> {
+    pub(super) async fn ask(&self) -> Result<Peer, EtcdError> {
         let list =
             with_timeout(&self.url, ANSWER_TIMEOUT, self.get("/members", ANSWER_BYTES_MAX)).await?;
         let cluster = cluster_id_from_headers(list.headers())
-            .ok_or_else(|| Fault::odd(&self.url, "a list of members without a cluster's id"))?;
+            .ok_or_else(|| EtcdError::odd(&self.url, "a list of members without a cluster's id"))?;
 
         // Since 3.6, a member tells its versions only after a defragmentation has finished. The
         // member runs all the same.
@@ -131,7 +131,7 @@ impl PeerPort {
 
     /// Returns the hash of the keys up to a revision, or `None` if the port offers none. A learner
     /// answers here, too.
-    pub(super) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, Fault> {
+    pub(super) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, EtcdError> {
         let request = json!({"revision": revision}).to_string();
         let answer = with_timeout(
             &self.url,
@@ -148,24 +148,26 @@ impl PeerPort {
                 )))
             }
             StatusCode::NOT_FOUND | StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ok(None),
-            _ => Err(Fault::of_answer(&self.url, String::from_utf8_lossy(answer.body()).trim())),
+            _ => {
+                Err(EtcdError::of_answer(&self.url, String::from_utf8_lossy(answer.body()).trim()))
+            }
         }
     }
 
-    async fn versions(&self) -> Result<Versions, Fault> {
+    async fn versions(&self) -> Result<Versions, EtcdError> {
         self.parse(self.get("/version", ANSWER_BYTES_MAX).await?.body())
     }
 
-    fn parse<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T, Fault> {
-        serde_json::from_slice(body).map_err(|error| Fault::odd(&self.url, &error.to_string()))
+    fn parse<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T, EtcdError> {
+        serde_json::from_slice(body).map_err(|error| EtcdError::odd(&self.url, &error.to_string()))
     }
 
-    async fn get(&self, path: &str, longest: usize) -> Result<Response<Bytes>, Fault> {
+    async fn get(&self, path: &str, longest: usize) -> Result<Response<Bytes>, EtcdError> {
         let answer = self.send(path, String::new(), longest).await?;
         if !answer.status().is_success() {
             let what =
                 format!("{path} is answered {}, which a peer URL of etcd is not", answer.status());
-            return Err(Fault::odd(&self.url, &what));
+            return Err(EtcdError::odd(&self.url, &what));
         }
         Ok(answer)
     }
@@ -175,16 +177,16 @@ impl PeerPort {
         path: &str,
         body: String,
         longest: usize,
-    ) -> Result<Response<Bytes>, Fault> {
+    ) -> Result<Response<Bytes>, EtcdError> {
         let url = &self.url;
-        let invalid = || Fault::odd(url, "it is no URL of a host and a port");
+        let invalid = || EtcdError::odd(url, "it is no URL of a host and a port");
         let target = Url::parse(url).and_then(|url| url.join(path)).map_err(|_| invalid())?;
 
         let answer = self.client.send(Request::get(target.as_str()), body.into(), longest).await;
         answer.map_err(|error| match error {
             Http1Error::Request(_) => invalid(),
-            Http1Error::Connection(cause) => Fault::of_peer(url, &cause),
-            Http1Error::Body(cause) => Fault::odd(url, &cause.to_string()),
+            Http1Error::Connection(cause) => EtcdError::of_peer(url, &cause),
+            Http1Error::Body(cause) => EtcdError::odd(url, &cause.to_string()),
         })
     }
 }
@@ -192,9 +194,9 @@ impl PeerPort {
 async fn with_timeout<T>(
     url: &str,
     time: Duration,
-    answer: impl Future<Output = Result<T, Fault>>,
-) -> Result<T, Fault> {
-    timeout(time, answer).await.unwrap_or_else(|_| Err(Fault::late(url, time)))
+    answer: impl Future<Output = Result<T, EtcdError>>,
+) -> Result<T, EtcdError> {
+    timeout(time, answer).await.unwrap_or_else(|_| Err(EtcdError::late(url, time)))
 }
 
 fn cluster_id_from_headers(head: &HeaderMap) -> Option<ClusterId> {

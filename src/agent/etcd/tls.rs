@@ -17,12 +17,12 @@ use crate::base::member::{Config, Expiring, Scheme, TlsFiles};
 use crate::base::pki::{Validity, fingerprints, validity};
 use crate::etcd::MemberUrl;
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, Fault, ServerTrust};
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdError, EtcdUser, ServerTrust};
 
 /// A file that can't be read.
 #[derive(Debug, thiserror::Error)]
 #[error("can't read {path}: {cause}: is the Secret there, with this key?", path = .path.display())]
-pub(crate) struct NoFile {
+pub(crate) struct TlsFileError {
     path: PathBuf,
     cause: io::Error,
 }
@@ -110,7 +110,7 @@ impl Mounted {
 
     /// Creates a client of a member. For this pod's member, `own_host` is the name in the
     /// certificate.
-    pub(crate) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, Fault> {
+    pub(crate) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, EtcdError> {
         let Self { etcd: name, namespace, .. } = self;
         let host = MemberUrl::read(url).host();
         let is_of_etcd = own_host.is_some()
@@ -126,7 +126,7 @@ impl Mounted {
             Scheme::Https => {
                 let files = self
                     .read(&TlsFiles::CLIENT)
-                    .map_err(|error| Fault::from_tls_error(url, &error))?;
+                    .map_err(|error| EtcdError::from_tls_error(url, &error))?;
                 connect(&self.clients, url, ServerTrust::SignedBy(&files, own_host))
             }
         }
@@ -207,7 +207,7 @@ impl Mounted {
     }
 
     /// Reads the files that a client needs.
-    pub(crate) fn read(&self, files: &TlsFiles) -> Result<Files, NoFile> {
+    pub(crate) fn read(&self, files: &TlsFiles) -> Result<Files, TlsFileError> {
         let paths = self.paths(files);
         Ok(Files {
             ca: read(&paths.ca)?,
@@ -237,8 +237,8 @@ fn is_due_for_renewal(validity: &Validity, now: Timestamp) -> bool {
     now.as_second() > not_after - (not_after - not_before) / 3
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, NoFile> {
-    fs::read(path).map_err(|cause| NoFile { path: path.to_owned(), cause })
+fn read(path: &Path) -> Result<Vec<u8>, TlsFileError> {
+    fs::read(path).map_err(|cause| TlsFileError { path: path.to_owned(), cause })
 }
 
 #[cfg(test)]

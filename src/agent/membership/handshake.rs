@@ -14,7 +14,7 @@ use crate::agent::etcd::tls::Mounted;
 use crate::agent::membership::promotion::not_reached;
 use crate::agent::process::child::Child;
 use crate::base::member::MemberId;
-use crate::etcd_client::{Fault, Kind, List};
+use crate::etcd_client::{EtcdError, Kind, List};
 
 /// The voters with which both directions have worked since etcd has started.
 #[derive(Debug, Default)]
@@ -65,7 +65,7 @@ pub(crate) async fn find_unreached(
 }
 
 /// Connects to a member as etcd does. One of the URLs must answer, since the others may be private.
-pub(super) async fn dial(mounted: &Mounted, urls: &[String]) -> Result<(), Fault> {
+pub(super) async fn dial(mounted: &Mounted, urls: &[String]) -> Result<(), EtcdError> {
     if urls.is_empty() {
         return Ok(());
     }

@@ -6,7 +6,7 @@ pub(crate) use crate::agent::decide::running::removal::blocker_of_leave;
 use crate::agent::decide::{Blocked, entry};
 use crate::agent::etcd::observe::Seen;
 use crate::base::member::{Config, Identity, MemberId, WaitReason};
-use crate::etcd_client::{Fault, Kind};
+use crate::etcd_client::{EtcdError, Kind};
 
 /// Returns the id by which a member leaves. Fails if the list is another cluster's.
 pub(crate) fn id_to_remove(live: &Live, own: Identity) -> Result<MemberId, Blocked> {
@@ -56,7 +56,7 @@ pub(crate) fn awaits_list() -> Blocked {
     Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it")
 }
 
-fn blocked_by(fault: &Fault) -> Blocked {
+fn blocked_by(fault: &EtcdError) -> Blocked {
     Blocked::new(fault.why(), format!("is to leave, and can't yet: {fault}"))
 }
 

@@ -12,7 +12,7 @@ use crate::agent::etcd::peer::PeerMember;
 use crate::agent::membership::handshake::dial;
 use crate::agent::state::Agent;
 use crate::base::member::{Config, MemberId, Scheme};
-use crate::etcd_client::{Endpoint, Fault, Kind, List};
+use crate::etcd_client::{Endpoint, EtcdError, Kind, List};
 
 /// Returns the scheme of the pod's own URL among these peer URLs.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
@@ -70,7 +70,7 @@ impl Agent {
         own: MemberId,
         endpoint: &Endpoint,
         list: &List,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), EtcdError> {
         let wanted = self.wanted_peer_scheme;
         let entry = list.members.iter().find(|member| member.id == own.0);
         if let Some(entry) = entry
@@ -91,7 +91,7 @@ impl Agent {
     /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted pod
     /// gets the new template without the controller, and must not follow a peer that rejects the
     /// pod's certificate.
-    async fn check_switched_peers(&self, list: &List) -> Result<(), Fault> {
+    async fn check_switched_peers(&self, list: &List) -> Result<(), EtcdError> {
         for other in &list.members {
             let has_switched =
                 other.peer_urls.iter().all(|url| Scheme::from_url(url) == Scheme::Https);

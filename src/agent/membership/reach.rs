@@ -15,10 +15,10 @@ use crate::agent::etcd::peer::Peer;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::membership::preflight::fits_cluster;
 use crate::etcd::Release;
-use crate::etcd_client::{Fault, Kind};
+use crate::etcd_client::{EtcdError, Kind};
 
 /// The answers at one voter's peer URLs.
-type PeerAnswers = Vec<Result<Peer, Fault>>;
+type PeerAnswers = Vec<Result<Peer, EtcdError>>;
 
 /// Returns why this member must not be added yet, or `None`: this member and a voter couldn't
 /// connect to each other.
@@ -144,7 +144,7 @@ fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
 fn check_voter_answers(
     voter: &Member,
     cluster: ClusterId,
-    answers: &[Result<Peer, Fault>],
+    answers: &[Result<Peer, EtcdError>],
 ) -> Option<Blocked> {
     let answered = answers.iter().flatten();
     if let Some(other) = answered.clone().find(|peer| peer.cluster != cluster) {
@@ -161,7 +161,8 @@ fn check_voter_answers(
         return None;
     }
 
-    let faults: Vec<&Fault> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
+    let faults: Vec<&EtcdError> =
+        answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
     let telling =
         faults.iter().find(|fault| fault.is(Kind::Certificate)).or_else(|| faults.first())?;
     if !telling.is(Kind::Certificate) && voter.healthy_for.is_none() {
@@ -201,19 +202,22 @@ mod tests {
         }
     }
 
-    fn refused() -> Result<Peer, Fault> {
-        Err(Fault::of_peer("https://source-1:2380", &std::io::Error::other("Connection refused")))
+    fn refused() -> Result<Peer, EtcdError> {
+        Err(EtcdError::of_peer(
+            "https://source-1:2380",
+            &std::io::Error::other("Connection refused"),
+        ))
     }
 
-    fn distrusted() -> Result<Peer, Fault> {
+    fn distrusted() -> Result<Peer, EtcdError> {
         let error = std::io::Error::other("invalid peer certificate: UnknownIssuer");
-        Err(Fault::of_peer("https://source-1:2380", &error))
+        Err(EtcdError::of_peer("https://source-1:2380", &error))
     }
 
     #[track_caller]
     fn assert_blocked(
         voter: &Member,
-        answers: &[Result<Peer, Fault>],
+        answers: &[Result<Peer, EtcdError>],
         why: WaitReason,
         words: &[&str],
     ) {

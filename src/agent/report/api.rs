@@ -52,15 +52,15 @@ pub(crate) struct Configuration {
     pub(crate) empty_voters: EmptyVoters,
 }
 
-impl From<ApiFault> for Blocked {
-    fn from(fault: ApiFault) -> Self {
+impl From<ApiError> for Blocked {
+    fn from(fault: ApiError) -> Self {
         Self::new(WaitReason::ApiServer, fault.to_string())
     }
 }
 
 /// Why the API server returned nothing usable.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ApiFault {
+pub(crate) enum ApiError {
     /// A request failed.
     #[error("{0}")]
     Call(#[from] CallError),
@@ -124,12 +124,12 @@ impl ApiServer {
     }
 
     /// Reads the member's configuration, and how often the controller has seen each member start.
-    pub(crate) async fn config(&self) -> Result<(Config, Starts), ApiFault> {
+    pub(crate) async fn config(&self) -> Result<(Config, Starts), ApiError> {
         self.configuration().await.map(|read| (read.config, read.starts))
     }
 
     /// Reads what a decision needs from the members' ConfigMap.
-    pub(crate) async fn configuration(&self) -> Result<Configuration, ApiFault> {
+    pub(crate) async fn configuration(&self) -> Result<Configuration, ApiError> {
         let (name, map) = self.config_map().await?;
         let text = map.data.as_ref().and_then(|data| data.get(Config::KEY));
         let unusable = |fault: String| unusable_content("configmap", &name, fault);
@@ -154,7 +154,7 @@ impl ApiServer {
     }
 
     /// Reads the recorded cluster, or returns `None` if there is none.
-    pub(crate) async fn formed(&self) -> Result<Option<ClusterRecord>, ApiFault> {
+    pub(crate) async fn formed(&self) -> Result<Option<ClusterRecord>, ApiError> {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         let read = |map: ConfigMap| ClusterRecord::read(map.data.as_ref());
@@ -162,7 +162,7 @@ impl ApiServer {
     }
 
     /// Reads the clusters that the recorded cluster has succeeded.
-    pub(crate) async fn former_clusters(&self) -> Result<Vec<ClusterId>, ApiFault> {
+    pub(crate) async fn former_clusters(&self) -> Result<Vec<ClusterId>, ApiError> {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         Ok(read_former(map.as_ref().and_then(|map| map.data.as_ref())))
@@ -178,7 +178,7 @@ impl ApiServer {
     }
 
     /// Reads the wanted users, if the controller has listed any.
-    pub(crate) async fn users(&self) -> Result<Option<Users>, ApiFault> {
+    pub(crate) async fn users(&self) -> Result<Option<Users>, ApiError> {
         let (name, map) = self.config_map().await?;
         let users = map
             .data
@@ -198,7 +198,7 @@ impl ApiServer {
 
     /// Reads the UID of this pod's PVC. Returns `None` if the PVC is gone, or the controller hasn't
     /// granted access.
-    pub(crate) async fn claim_uid(&self) -> Result<Option<String>, ApiFault> {
+    pub(crate) async fn claim_uid(&self) -> Result<Option<String>, ApiError> {
         let (_, map) = self.config_map().await?;
         let data = map.data.unwrap_or_default();
         let Some(template) = data.get(CLAIM_TEMPLATE_KEY) else { return Ok(None) };
@@ -216,14 +216,14 @@ impl ApiServer {
     }
 
     /// Reads the members' ConfigMap. Also returns the ConfigMap's name.
-    async fn config_map(&self) -> Result<(String, ConfigMap), ApiFault> {
+    async fn config_map(&self) -> Result<(String, ConfigMap), ApiError> {
         let name = Config::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get(&name)).await?;
         Ok((name, map))
     }
 
     /// Reads whether Kubernetes considers this pod ready.
-    pub(crate) async fn is_ready(&self) -> Result<bool, ApiFault> {
+    pub(crate) async fn is_ready(&self) -> Result<bool, ApiError> {
         let name = &self.identity.pod;
         let status = self.target("get", "pods", name).call(self.pods.get(name)).await?.status;
         let conditions = status.and_then(|status| status.conditions).unwrap_or_default();
@@ -257,12 +257,12 @@ impl ApiServer {
     }
 
     /// Reads this agent's own pod.
-    pub(crate) async fn own_pod(&self) -> Result<OwnPod, ApiFault> {
+    pub(crate) async fn own_pod(&self) -> Result<OwnPod, ApiError> {
         let name = &self.identity.pod;
         let metadata =
             self.target("get", "pods", name).call(self.pods.get_metadata(name)).await?.metadata;
         if metadata.uid.as_ref() != Some(&self.identity.uid) {
-            return Err(ApiFault::AnotherPod(name.clone()));
+            return Err(ApiError::AnotherPod(name.clone()));
         }
 
         let unusable = |error: AnnotationError| unusable_content("pod", name, error.to_string());
@@ -284,7 +284,7 @@ impl ApiServer {
         config: &Config,
         starts: &Starts,
         ordinal: u32,
-    ) -> Result<ControllerView, ApiFault> {
+    ) -> Result<ControllerView, ApiError> {
         let formed = self.formed().await?.map(|formed| formed.cluster);
         let own = self.own_pod().await?;
         let used_permit = own.report.as_ref().and_then(|report| report.used_permit.clone());
@@ -308,7 +308,7 @@ impl ApiServer {
         &self,
         config: &Config,
         ordinal: u32,
-    ) -> Result<Vec<(Sibling, Stamp)>, ApiFault> {
+    ) -> Result<Vec<(Sibling, Stamp)>, ApiError> {
         let mut siblings = Vec::new();
         for other in (0..config.replicas).filter(|other| *other != ordinal) {
             siblings.push(self.sibling(&config.pod(other), &config.owner.uid).await?);
@@ -316,7 +316,7 @@ impl ApiServer {
         Ok(siblings)
     }
 
-    async fn sibling(&self, pod: &str, etcd: &str) -> Result<(Sibling, Stamp), ApiFault> {
+    async fn sibling(&self, pod: &str, etcd: &str) -> Result<(Sibling, Stamp), ApiError> {
         let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await;
         let metadata = match metadata {
             Ok(found) => found.metadata,
@@ -335,7 +335,7 @@ impl ApiServer {
         &self,
         annotation: &str,
         unchanged: Option<&OwnPod>,
-    ) -> Result<(), ApiFault> {
+    ) -> Result<(), ApiError> {
         let name = &self.identity.pod;
         let version = unchanged.and_then(|pod| pod.version.as_ref());
         let metadata = match version {
@@ -408,6 +408,6 @@ fn decode_annotation<T: serde::de::DeserializeOwned>(
     format::decode(text).map(Some).map_err(|cause| AnnotationError::Malformed { name, cause })
 }
 
-fn unusable_content(kind: &str, name: &str, fault: String) -> ApiFault {
-    ApiFault::Content { object: format!("{kind} {name:?}"), fault }
+fn unusable_content(kind: &str, name: &str, fault: String) -> ApiError {
+    ApiError::Content { object: format!("{kind} {name:?}"), fault }
 }

@@ -13,7 +13,7 @@ use crate::base::member::{
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Member};
-use crate::agent::report::api::{ApiFault, ApiServer, OwnPod};
+use crate::agent::report::api::{ApiError, ApiServer, OwnPod};
 use crate::agent::volume::record::{MembershipState, RecordState};
 use crate::base::member::stamp::{RENEWED, Stamp};
 use crate::base::pb::etcdserverpb;
@@ -195,7 +195,7 @@ impl Reporter {
     }
 
     /// Writes the report after a change, or when a renewal is due.
-    pub(crate) async fn write(&mut self) -> Result<(), ApiFault> {
+    pub(crate) async fn write(&mut self) -> Result<(), ApiError> {
         let Some((written, at)) = &self.written else { return self.write_at_once().await };
         if is_news(written, &self.report, at.elapsed()) {
             return self.write_at_once().await;
@@ -211,14 +211,14 @@ impl Reporter {
 
     /// Writes the report in any case, even if only the message of a wait has changed: that message
     /// would soon be replaced.
-    pub(crate) async fn write_at_once(&mut self) -> Result<(), ApiFault> {
+    pub(crate) async fn write_at_once(&mut self) -> Result<(), ApiError> {
         self.write_if(Precondition::None).await
     }
 
     /// Marks the bootstrap permit with this token as used. The write fails if the pod has changed
     /// since `pod` was read. The report no longer shows a wait, since the member waited for this
     /// permit.
-    pub(crate) async fn take(&mut self, pod: &OwnPod, token: &str) -> Result<(), ApiFault> {
+    pub(crate) async fn take(&mut self, pod: &OwnPod, token: &str) -> Result<(), ApiError> {
         let new =
             Report { used_permit: Some(token.to_owned()), waiting: None, ..self.report.clone() };
         let before = std::mem::replace(&mut self.report, new);
@@ -229,10 +229,10 @@ impl Reporter {
         written
     }
 
-    async fn send(&self, report: &Report, precondition: Precondition<'_>) -> Result<(), ApiFault> {
+    async fn send(&self, report: &Report, precondition: Precondition<'_>) -> Result<(), ApiError> {
         let mut stamped = report.clone();
         stamped.stamp.written = Some(now());
-        let annotation = stamped.annotation().map_err(ApiFault::TooLong)?;
+        let annotation = stamped.annotation().map_err(ApiError::TooLong)?;
         let pod = match precondition {
             Precondition::None => None,
             Precondition::Unchanged(pod) => Some(pod),
@@ -240,7 +240,7 @@ impl Reporter {
         self.api.report(&annotation, pod).await
     }
 
-    async fn write_if(&mut self, precondition: Precondition<'_>) -> Result<(), ApiFault> {
+    async fn write_if(&mut self, precondition: Precondition<'_>) -> Result<(), ApiError> {
         // A write without an answer may have been stored.
         self.written = None;
         self.send(&self.report, precondition).await?;

@@ -11,7 +11,7 @@ use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::source::with_port_hint;
 use crate::agent::etcd::observe::{Replies, Seen};
 use crate::agent::membership::reach;
-use crate::agent::report::api::{ApiFault, Configuration};
+use crate::agent::report::api::{ApiError, Configuration};
 use crate::agent::report::reporter::Reporter;
 use crate::agent::state::{Agent, Observation};
 use crate::agent::volume::access::Denied;
@@ -142,7 +142,7 @@ impl Agent {
     /// configuration has shown that it hasn't left.
     async fn read_config_and_lists(
         &mut self,
-    ) -> ((Result<Configuration, ApiFault>, Duration), Replies) {
+    ) -> ((Result<Configuration, ApiError>, Duration), Replies) {
         let read = timed(self.context.api.configuration());
         if !self.observer.has_source() {
             return tokio::join!(read, self.observer.ask_all());
@@ -200,7 +200,7 @@ impl Agent {
         config: &Config,
         starts: &Starts,
         ordinal: u32,
-    ) -> Result<ControllerView, ApiFault> {
+    ) -> Result<ControllerView, ApiError> {
         let view = self.context.api.controller_view(config, starts, ordinal).await?;
         if self.claim.get().is_none() {
             self.claim = self.context.api.claim_uid().await?.into();

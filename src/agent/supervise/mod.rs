@@ -27,7 +27,7 @@ use crate::agent::logins::LoginCheck;
 use crate::agent::membership::comparison::Comparer;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::promotion::PromotionCheck;
-use crate::agent::membership::stall::Stall;
+use crate::agent::membership::stall::StallDetector;
 use crate::agent::process::child::Child;
 use crate::agent::report::meter::Meter;
 use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome};
@@ -86,7 +86,7 @@ pub(super) struct EtcdRun {
 /// The join of a member that was a learner when etcd started.
 pub(super) struct PendingJoin {
     pub(super) id: MemberId,
-    pub(super) stall: Stall,
+    pub(super) stall: StallDetector,
     /// `None` once the member may vote.
     pub(super) copy: Option<CopyWatch>,
     /// When the copy's progress was last reported.

@@ -12,7 +12,7 @@ use crate::agent::report::api::OwnPod;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::base::member::{Alarm, Config, MemberId, Role, Scheme, WaitReason};
 use crate::base::pb::etcdserverpb::StatusResponse;
-use crate::etcd_client::{Fault, Kind, List};
+use crate::etcd_client::{EtcdError, Kind, List};
 
 /// A new cluster is open to all clients until authentication is enabled, which normally happens
 /// this soon after the start.
@@ -184,7 +184,7 @@ impl Agent {
         &mut self,
         config: &Config,
         role: Role,
-        list: Result<List, Fault>,
+        list: Result<List, EtcdError>,
         departure: Option<&Blocked>,
     ) -> CheckOutcome {
         let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 
-use super::{DetachedWork, NoMemberList, TaskFailure, TaskOutcome};
+use super::{DetachedWork, MemberListError, TaskFailure, TaskOutcome};
 use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::state::Agent;
 use crate::base::member::MemberId;
@@ -38,7 +38,7 @@ impl Agent {
     async fn voters_to_compare(
         &mut self,
         without: Option<MemberId>,
-    ) -> Result<ComparedMembers, NoMemberList> {
+    ) -> Result<ComparedMembers, MemberListError> {
         let seen = self.observe_for_task().await?;
         let voters = seen.live.voters().map(|voter| voter.id).filter(|id| Some(*id) != without);
         // The alarm has stopped all writes already, and etcd would raise the alarm again if the

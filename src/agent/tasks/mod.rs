@@ -29,7 +29,7 @@ const RESULT_CHARS_MAX: usize = 300;
 /// A task needs the member list, and no endpoint has returned one.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", .0.message)]
-struct NoMemberList(Unseen);
+struct MemberListError(Unseen);
 
 impl Agent {
     /// Begins a task. Returns `None` if the task was done for this request already, or runs apart
@@ -121,8 +121,8 @@ impl Agent {
         self.prober.update(reporter.report(), &facts.config, &context.volume, &context.mounted);
     }
 
-    async fn observe_for_task(&mut self) -> Result<CheckedLists<Seen>, NoMemberList> {
-        self.observe_cluster().await.map_err(NoMemberList)
+    async fn observe_for_task(&mut self) -> Result<CheckedLists<Seen>, MemberListError> {
+        self.observe_cluster().await.map_err(MemberListError)
     }
 
     fn own_etcd(&self) -> Result<Endpoint, TaskFailure> {

@@ -134,12 +134,12 @@ fn blocking(
 /// The volume has no WAL of a cluster, neither as its present data nor as former data.
 #[derive(Debug, thiserror::Error)]
 #[error("has no readable data of cluster {0}")]
-struct NoClusterData(ClusterId);
+struct ClusterDataError(ClusterId);
 
 /// Returns where a volume has the data of a cluster.
-fn find_cluster_data(volume: &Volume, cluster: ClusterId) -> Result<Volume, NoClusterData> {
+fn find_cluster_data(volume: &Volume, cluster: ClusterId) -> Result<Volume, ClusterDataError> {
     let places = [volume.clone(), volume.former(cluster)];
-    places.into_iter().find(|place| has_wal_of(place, cluster)).ok_or(NoClusterData(cluster))
+    places.into_iter().find(|place| has_wal_of(place, cluster)).ok_or(ClusterDataError(cluster))
 }
 
 fn has_wal_of(volume: &Volume, wanted: ClusterId) -> bool {

@@ -35,7 +35,7 @@ pub(crate) struct Position {
 #[error("{path} is no database of etcd's, or a damaged one: {fault}", path = .path.display())]
 pub(crate) struct DatabaseError {
     path: PathBuf,
-    fault: DatabaseFault,
+    fault: BoltError,
 }
 
 impl DatabaseError {
@@ -50,7 +50,7 @@ impl DatabaseError {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum DatabaseFault {
+enum BoltError {
     #[error("{0}")]
     Unreadable(#[from] io::Error),
     #[error("{0}")]
@@ -61,7 +61,7 @@ enum DatabaseFault {
     Hole(i64),
 }
 
-impl DatabaseFault {
+impl BoltError {
     fn in_page(page: &[u8], what: &'static str) -> Self {
         Self::Page(page::number(page).unwrap_or_default(), what)
     }
@@ -78,7 +78,7 @@ pub(super) fn is_behind_older_root(path: &Path) -> bool {
     read(path, |newer| has_later_writes_in_older_root(newer, path)).unwrap_or(false)
 }
 
-fn has_later_writes_in_older_root(newer: &Database, path: &Path) -> Result<bool, DatabaseFault> {
+fn has_later_writes_in_older_root(newer: &Database, path: &Path) -> Result<bool, BoltError> {
     let Some(&root) = MetaPage::read(&newer.file).get(1) else { return Ok(false) };
     let older = Database { file: newer.file.try_clone()?, length: newer.length, root };
     let position = newer.position()?;
@@ -221,10 +221,10 @@ pub(super) fn visit_changes(
 
 fn read<T>(
     path: &Path,
-    read: impl FnOnce(&Database) -> Result<T, DatabaseFault>,
+    read: impl FnOnce(&Database) -> Result<T, BoltError>,
 ) -> Result<T, DatabaseError> {
     let found =
-        File::open(path).map_err(DatabaseFault::from).and_then(|file| read(&Database::open(file)?));
+        File::open(path).map_err(BoltError::from).and_then(|file| read(&Database::open(file)?));
     found.map_err(|fault| DatabaseError { path: path.to_owned(), fault })
 }
 
@@ -250,15 +250,15 @@ struct Bucket<'a> {
 }
 
 impl Database {
-    fn open(file: File) -> Result<Self, DatabaseFault> {
+    fn open(file: File) -> Result<Self, BoltError> {
         // Of the two meta pages, one may be half written.
         let root = *MetaPage::read(&file)
             .first()
-            .ok_or(DatabaseFault::Damaged("both meta pages are damaged"))?;
+            .ok_or(BoltError::Damaged("both meta pages are damaged"))?;
         Ok(Self { length: file.metadata()?.len(), file, root })
     }
 
-    fn position(&self) -> Result<Position, DatabaseFault> {
+    fn position(&self) -> Result<Position, BoltError> {
         // The first key of an empty store gets revision 2. A compaction can remove the last change,
         // if that change was a deletion.
         Ok(Position {
@@ -267,31 +267,31 @@ impl Database {
         })
     }
 
-    fn index(&self) -> Result<u64, DatabaseFault> {
+    fn index(&self) -> Result<u64, BoltError> {
         let index = self.bucket(b"meta")?.get(b"consistent_index")?;
         // etcd 3.4 begins without an index.
         Ok(index.and_then(|value| bytes(&value, 0)).map_or_default(u64::from_be_bytes))
     }
 
-    fn compacted(&self) -> Result<i64, DatabaseFault> {
+    fn compacted(&self) -> Result<i64, BoltError> {
         let revision = self.bucket(b"meta")?.get(b"scheduledCompactRev")?;
         Ok(revision.and_then(|value| bytes(&value, 0)).map_or_default(i64::from_be_bytes))
     }
 
-    fn last_change(&self) -> Result<Option<i64>, DatabaseFault> {
+    fn last_change(&self) -> Result<Option<i64>, BoltError> {
         Ok(self.bucket(b"key")?.last()?.and_then(|key| bytes(&key, 0)).map(i64::from_be_bytes))
     }
 
-    fn page(&self, number: u64) -> Result<Vec<u8>, DatabaseFault> {
+    fn page(&self, number: u64) -> Result<Vec<u8>, BoltError> {
         let mut page = PageBuffer::default();
         self.read_page(number, &mut page).map(|()| page.to_vec())
     }
 
     /// Reads a page into a buffer that may have been used before.
-    fn read_page(&self, number: u64, page: &mut PageBuffer) -> Result<(), DatabaseFault> {
+    fn read_page(&self, number: u64, page: &mut PageBuffer) -> Result<(), BoltError> {
         let size = self.root.page_size;
         let at = number.checked_mul(size as u64).filter(|at| *at < self.length);
-        let at = at.ok_or(DatabaseFault::Page(number, "is beyond its end"))?;
+        let at = at.ok_or(BoltError::Page(number, "is beyond its end"))?;
 
         // Neighbours mostly have the same length, so one read is enough.
         let expected = (page.len() as u64).min(self.length - at).min(READ_AHEAD_MAX);
@@ -300,12 +300,12 @@ impl Database {
         self.file.read_exact_at(page, at)?;
 
         if page::number(page) != Some(number) || !matches!(page::flags(page), BRANCH | LEAF) {
-            return Err(DatabaseFault::Page(number, "is overwritten"));
+            return Err(BoltError::Page(number, "is overwritten"));
         }
 
         let length = page::length(page, size);
         if length > PAGE_MAX.min(self.length - at) {
-            return Err(DatabaseFault::Page(number, "has an impossible length"));
+            return Err(BoltError::Page(number, "has an impossible length"));
         }
 
         page.resize(usize::try_from(length).unwrap_or_default());
@@ -313,11 +313,10 @@ impl Database {
         Ok(())
     }
 
-    fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, DatabaseFault> {
+    fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, BoltError> {
         let value = Bucket { database: self, tree: BucketRoot::Page(self.root.page) }.get(name)?;
-        let value = value.ok_or(DatabaseFault::Damaged("a bucket is missing"))?;
-        let tree =
-            BucketRoot::parse(&value).ok_or(DatabaseFault::Damaged("a bucket is cut off"))?;
+        let value = value.ok_or(BoltError::Damaged("a bucket is missing"))?;
+        let tree = BucketRoot::parse(&value).ok_or(BoltError::Damaged("a bucket is cut off"))?;
         Ok(Bucket { database: self, tree })
     }
 }
@@ -334,7 +333,7 @@ struct ChangeWalker<'a, V> {
 }
 
 impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
-    fn run(mut self) -> Result<(), DatabaseFault> {
+    fn run(mut self) -> Result<(), BoltError> {
         let has_seen_all =
             self.enter(&self.database.bucket(b"key")?.first_page()?, None, DEPTH_MAX)?;
         if has_seen_all { self.check_follows(Revision::MIN) } else { Ok(()) }
@@ -347,17 +346,16 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
         page: &[u8],
         first: Option<&[u8]>,
         depth: usize,
-    ) -> Result<bool, DatabaseFault> {
-        let below =
-            depth.checked_sub(1).ok_or(DatabaseFault::Damaged("its pages lead in a circle"))?;
+    ) -> Result<bool, BoltError> {
+        let below = depth.checked_sub(1).ok_or(BoltError::Damaged("its pages lead in a circle"))?;
         let entries = entries(page)?;
 
         // bbolt removes empty pages. If many paths led to an empty page, the visit would never end.
         if entries.is_empty() && depth < DEPTH_MAX {
-            return Err(DatabaseFault::Damaged("a page is empty"));
+            return Err(BoltError::Damaged("a page is empty"));
         }
         if self.checks == Checks::Strict && !is_well_formed(page, &entries, first) {
-            return Err(DatabaseFault::in_page(page, "is damaged or outdated"));
+            return Err(BoltError::in_page(page, "is damaged or outdated"));
         }
 
         let mut buffer = PageBuffer::default();
@@ -382,15 +380,15 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
         &mut self,
         place @ EntryInPage { entry, .. }: EntryInPage<'_>,
         ends_leaf: bool,
-    ) -> Result<bool, DatabaseFault> {
+    ) -> Result<bool, BoltError> {
         let revision = Revision::parse(entry.key);
         let Some(revision) =
             revision.filter(|revision| *revision >= Revision::MIN && !entry.is_bucket)
         else {
-            return Err(DatabaseFault::Damaged("a revision is impossible"));
+            return Err(BoltError::Damaged("a revision is impossible"));
         };
         if self.oldest.is_some_and(|oldest| oldest <= revision) {
-            return Err(DatabaseFault::Damaged("its revisions are out of order"));
+            return Err(BoltError::Damaged("its revisions are out of order"));
         }
 
         if ends_leaf {
@@ -413,10 +411,10 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
     }
 
     /// Fails if changes are missing between `due` and the leaf that was visited last.
-    fn check_follows(&self, due: Revision) -> Result<(), DatabaseFault> {
+    fn check_follows(&self, due: Revision) -> Result<(), BoltError> {
         match self.oldest.and_then(|oldest| leaf::find_hole(due, oldest, self.compacted)) {
             Some(hole) if self.checks == Checks::Strict && !self.database.root.is_salvaged() => {
-                Err(DatabaseFault::Hole(hole.end.main))
+                Err(BoltError::Hole(hole.end.main))
             }
             _ => Ok(()),
         }
@@ -434,7 +432,7 @@ fn is_well_formed(page: &[u8], entries: &[Entry<'_>], first: Option<&[u8]>) -> b
 
 impl Bucket<'_> {
     /// Returns the value of a key.
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DatabaseFault> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, BoltError> {
         // In a branch, only the last child that doesn't begin after the key can contain the key.
         let page = self.leaf(|entries| {
             let after = entries.iter().position(|entry| entry.key > key);
@@ -445,12 +443,12 @@ impl Bucket<'_> {
     }
 
     /// Returns the last key.
-    fn last(&self) -> Result<Option<Vec<u8>>, DatabaseFault> {
+    fn last(&self) -> Result<Option<Vec<u8>>, BoltError> {
         let page = self.leaf(|entries| entries.len().saturating_sub(1))?;
         Ok(entries(&page)?.last().map(|entry| entry.key.to_vec()))
     }
 
-    fn first_page(&self) -> Result<Vec<u8>, DatabaseFault> {
+    fn first_page(&self) -> Result<Vec<u8>, BoltError> {
         match &self.tree {
             BucketRoot::Page(number) => self.database.page(*number),
             BucketRoot::Inline(page) => Ok(page.clone()),
@@ -458,7 +456,7 @@ impl Bucket<'_> {
     }
 
     /// Goes down the tree, to the child with the number that `choose` returns.
-    fn leaf(&self, choose: impl Fn(&[Entry<'_>]) -> usize) -> Result<Vec<u8>, DatabaseFault> {
+    fn leaf(&self, choose: impl Fn(&[Entry<'_>]) -> usize) -> Result<Vec<u8>, BoltError> {
         let mut page = self.first_page()?;
         for _ in 0..DEPTH_MAX {
             if page::flags(&page) != BRANCH {
@@ -466,15 +464,15 @@ impl Bucket<'_> {
             }
             let children = entries(&page)?;
             let child = children.get(choose(&children)).and_then(|entry| entry.child);
-            page = self.database.page(child.ok_or(DatabaseFault::Damaged("a branch is empty"))?)?;
+            page = self.database.page(child.ok_or(BoltError::Damaged("a branch is empty"))?)?;
         }
 
-        Err(DatabaseFault::Damaged("its pages lead in a circle"))
+        Err(BoltError::Damaged("its pages lead in a circle"))
     }
 }
 
-fn entries(page: &[u8]) -> Result<Vec<Entry<'_>>, DatabaseFault> {
-    page::entries(page).ok_or_else(|| DatabaseFault::in_page(page, "is cut off"))
+fn entries(page: &[u8]) -> Result<Vec<Entry<'_>>, BoltError> {
+    page::entries(page).ok_or_else(|| BoltError::in_page(page, "is cut off"))
 }
 
 #[cfg(test)]

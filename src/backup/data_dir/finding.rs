@@ -110,12 +110,12 @@ impl DifferingPart {
 #[error("the WAL file {} {fault}", .file.display())]
 pub(crate) struct WalBreak {
     pub(super) file: PathBuf,
-    pub(super) fault: WalFault,
+    pub(super) fault: WalFileError,
 }
 
 /// What is wrong with a WAL file. The numbers are offsets in bytes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum WalFault {
+pub(super) enum WalFileError {
     #[error("can't be read: {0}")]
     Unreadable(String),
     #[error("is empty")]

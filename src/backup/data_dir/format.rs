@@ -24,7 +24,7 @@ pub(super) enum SnapshotFormat {
 
 /// What a file is, if not a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NonSnapshot {
+pub(super) enum FormatError {
     /// ASCII text.
     Text,
     /// A file of a data directory that has no keys, with a description.
@@ -43,25 +43,25 @@ pub(super) fn read_start(reader: impl Read) -> io::Result<Vec<u8>> {
     }
 }
 
-pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, NonSnapshot> {
+pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, FormatError> {
     match start {
-        [] => Err(NonSnapshot::Empty),
+        [] => Err(FormatError::Empty),
         _ if page::has_magic(start) => Ok(SnapshotFormat::Plain),
         _ if let Some(length) = measure_text(start) => Ok(SnapshotFormat::BehindText(length)),
         [0x1f, 0x8b, ..] => Ok(SnapshotFormat::Gzip),
         [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(SnapshotFormat::Zlib),
         [b'P', b'K', ..] => Ok(SnapshotFormat::Zip),
         // The length of a record, and the type of the first one.
-        [1..=255, 0, 0, 0, 0, 0, 0, _, 0x08, 0x04, 0x10, ..] => Err(NonSnapshot::OfMember(
+        [1..=255, 0, 0, 0, 0, 0, 0, _, 0x08, 0x04, 0x10, ..] => Err(FormatError::OfMember(
             "is a file of a member's WAL, which has requests and no keys",
         )),
         _ if page::guess_size(start).is_some() => Ok(SnapshotFormat::Plain),
-        _ if is_raft_snapshot(start) => Err(NonSnapshot::OfMember(
+        _ if is_raft_snapshot(start) => Err(FormatError::OfMember(
             "is a member's .snap file, which has the list of members and no keys",
         )),
-        _ if start.is_ascii() && !start.contains(&0) => Err(NonSnapshot::Text),
-        _ if start.get(..512).is_some_and(page::is_zero) => Err(NonSnapshot::Zeros),
-        _ => Err(NonSnapshot::Unknown),
+        _ if start.is_ascii() && !start.contains(&0) => Err(FormatError::Text),
+        _ if start.get(..512).is_some_and(page::is_zero) => Err(FormatError::Zeros),
+        _ => Err(FormatError::Unknown),
     }
 }
 

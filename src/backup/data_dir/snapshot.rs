@@ -13,7 +13,7 @@ use rustix::fs::{FlockOperation, flock};
 
 use super::database::{self, Change, Checks, DatabaseError, Position, Revisions};
 use super::finding::DataFinding;
-use super::format::{BUFFER_BYTES, NonSnapshot, SnapshotFormat, read_start, recognize, unpack};
+use super::format::{BUFFER_BYTES, FormatError, SnapshotFormat, read_start, recognize, unpack};
 use super::page::MetaPage;
 use super::salvage::{Buckets, Loss, Salvage, Suspects, read_buckets};
 use super::search::{data_directory_of, snap_directory_of};
@@ -356,7 +356,7 @@ pub(crate) fn hash(reader: impl Read) -> io::Result<Digest> {
 fn identify_format(path: &Path, file: &File, damage: Damage) -> Result<SnapshotFormat, FileError> {
     let start = read_start(file).map_err(|cause| unreadable(path, &cause))?;
     match recognize(&start) {
-        Err(NonSnapshot::Zeros | NonSnapshot::Unknown) if damage == Damage::Accepted => {
+        Err(FormatError::Zeros | FormatError::Unknown) if damage == Damage::Accepted => {
             Ok(SnapshotFormat::Plain)
         }
         found => found.map_err(|other| describe_other(path, other)),
@@ -387,21 +387,21 @@ fn describe_length(length: u64, roots: &[MetaPage]) -> Option<String> {
     }
 }
 
-fn describe_other(path: &Path, other: NonSnapshot) -> FileError {
+fn describe_other(path: &Path, other: FormatError) -> FileError {
     let why = match other {
-        NonSnapshot::Empty if snap_directory_of(path).is_some() => "is empty",
-        NonSnapshot::Empty => "is empty: the snapshot was never written",
-        NonSnapshot::Text => {
+        FormatError::Empty if snap_directory_of(path).is_some() => "is empty",
+        FormatError::Empty => "is empty: the snapshot was never written",
+        FormatError::Text => {
             "contains text, and no snapshot: look at it, since it may be the error of a download"
         }
-        NonSnapshot::OfMember(what) if let Some(data) = data_directory_of(path) => {
+        FormatError::OfMember(what) if let Some(data) = data_directory_of(path) => {
             &format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy()))
         }
-        NonSnapshot::OfMember(what) => {
+        FormatError::OfMember(what) => {
             &format!("{what}: give the member's data directory, or its file member/snap/db")
         }
-        NonSnapshot::Zeros => return damaged(path, "begins with zeros"),
-        NonSnapshot::Unknown => {
+        FormatError::Zeros => return damaged(path, "begins with zeros"),
+        FormatError::Unknown => {
             "is no snapshot of etcd: give what etcdctl snapshot save writes, a data directory, or \
              a store. If it is packed, unpack it first, and if it is encrypted, decrypt it. If its \
              beginning is overwritten, try backup salvage"

@@ -11,7 +11,7 @@ use crate::base::member::ClusterId;
 use crate::base::pb::etcdserverpb::AlarmType;
 use crate::base::text::tail;
 use crate::etcd_client::watch::{WatchEvent, WatchEvents};
-use crate::etcd_client::{Endpoint, Fault, Kind};
+use crate::etcd_client::{Endpoint, EtcdError, Kind};
 
 /// Maximum number of revisions that a watch goes back. etcd reads all these revisions again for
 /// each thousand that it sends, and blocks writes meanwhile.
@@ -37,7 +37,7 @@ pub(crate) struct Running {
 
 impl Running {
     /// Returns the first endpoint that has a quorum, or the faults of all endpoints.
-    pub(crate) async fn find(endpoints: Vec<Endpoint>) -> Result<Self, Vec<Fault>> {
+    pub(crate) async fn find(endpoints: Vec<Endpoint>) -> Result<Self, Vec<EtcdError>> {
         let mut faults = Vec::new();
         for endpoint in endpoints {
             match endpoint.cluster_with_quorum().await {
@@ -157,6 +157,6 @@ impl Running {
     }
 }
 
-fn explain_denial(fault: Fault) -> KeysError {
+fn explain_denial(fault: EtcdError) -> KeysError {
     if fault.is(Kind::PermissionDenied) { KeysError::NoSnapshot } else { fault.into() }
 }

@@ -17,7 +17,7 @@ use super::object::Object;
 use crate::backup::data_dir::database::{Change, DatabaseError, Pair, Revisions};
 use crate::backup::data_dir::salvage::Loss;
 use crate::backup::data_dir::snapshot::{Changes, FileError};
-use crate::etcd_client::Fault;
+use crate::etcd_client::EtcdError;
 use crate::etcd_client::kv::KeyValue;
 
 /// Hashes values with a random key, so that no client can choose two values with one hash.
@@ -159,7 +159,7 @@ pub(crate) enum KeysError {
     #[error(transparent)]
     Snapshot(#[from] FileError),
     #[error("{}", .0.to_person())]
-    Etcd(#[from] Fault),
+    Etcd(#[from] EtcdError),
     #[error(transparent)]
     File(#[from] io::Error),
     #[error("can't keep the values: {0}; give another --scratch-dir")]

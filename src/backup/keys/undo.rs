@@ -5,7 +5,7 @@ use std::path::Path;
 use super::continuity::complete;
 use super::filter::Filter;
 use super::live::{Progress, Running, WATCHED_REVISIONS_MAX};
-use super::plan::{Options, RestoredValues, States, TooLate, UndoPlan, choose_values, plan};
+use super::plan::{Options, RestoredValues, States, UndoBlocker, UndoPlan, choose_values, plan};
 use super::state::{Keys, KeysError, Reader, State};
 use super::trail::{Moments, Trail};
 
@@ -74,7 +74,7 @@ impl Undo<'_> {
         Moments { from, to, trail }: &'k mut Moments,
         live: &'k Keys,
         filter: &Filter,
-    ) -> Result<UndoPlan<'k>, TooLate> {
+    ) -> Result<UndoPlan<'k>, UndoBlocker> {
         choose_values(&mut from.keys, &trail.deleted, self.options);
         let to = to.as_ref().map_or(live, |to| &to.keys);
         plan(States { from: &from.keys, to, live, trail }, filter, self.options)

@@ -1,17 +1,17 @@
-//! Turns the listing of a store and a moment into the plan for a recovery, or into a refusal.
+//! Turns the listing of a store and a moment into the plan for a recovery, or into a blocker.
 //! Planning reads no object.
 //!
 //! Every command, the retention and the reports use this planner.
 
-mod refusal;
+mod blocker;
 #[cfg(test)]
 mod tests;
 
 use jiff::{SignedDuration, Timestamp};
 
-pub(crate) use self::refusal::Refusal;
+pub(crate) use self::blocker::PlanBlocker;
 use super::catalog::Catalog;
-use super::druid::{self, Shortfall};
+use super::druid::{self, ChainBlocker};
 use super::index::RaftIndex;
 use super::note::Note;
 use super::object::Full;
@@ -23,7 +23,7 @@ use crate::base::util::time::shown;
 
 /// The names of snapshots have whole seconds.
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
-/// How many periods a refusal lists on each side of the wanted time.
+/// How many periods a blocker lists on each side of the wanted time.
 const NEAREST_PERIODS: usize = 2;
 
 /// What a recovery starts from.
@@ -40,7 +40,7 @@ pub(crate) enum RecoveryPlan<'c> {
 pub(crate) const DEFAULT: Moment = Moment { target: Target::Latest, cluster: None };
 
 /// Plans the recovery of a moment.
-pub(crate) fn plan(catalog: &Catalog, moment: Moment) -> Result<RecoveryPlan<'_>, Refusal> {
+pub(crate) fn plan(catalog: &Catalog, moment: Moment) -> Result<RecoveryPlan<'_>, PlanBlocker> {
     let Moment { target, cluster } = moment;
     let mut timelines = catalog.select(cluster);
     timelines.retain(|timeline| {
@@ -52,8 +52,8 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment) -> Result<RecoveryPlan<'_>
 
     let head = match catalog.heads(cluster).as_slice() {
         [head] => *head,
-        [] => return Err(Refusal::Heads { choices: list_choices(&timelines) }),
-        several => return Err(Refusal::Heads { choices: list_choices(several) }),
+        [] => return Err(PlanBlocker::Heads { choices: list_choices(&timelines) }),
+        several => return Err(PlanBlocker::Heads { choices: list_choices(several) }),
     };
 
     let chosen = match target {
@@ -75,8 +75,8 @@ fn prefer_druid<'c>(
     catalog: &'c Catalog,
     head: &Timeline,
     moment: Moment,
-    own: Result<RecoveryPlan<'c>, Refusal>,
-) -> Result<RecoveryPlan<'c>, Refusal> {
+    own: Result<RecoveryPlan<'c>, PlanBlocker>,
+) -> Result<RecoveryPlan<'c>, PlanBlocker> {
     let Some(foreign) = newest_foreign(catalog) else { return own };
     let is_later = |it: &druid::Snapshot| it.taken.duration_since(head.extent().time) > SECOND;
     // Only etcd-druid writes deltas. A lone snapshot can also be ours, from a deleted directory.
@@ -88,14 +88,14 @@ fn prefer_druid<'c>(
     match (moment.target, own) {
         (Target::Latest, _) if has_later_deltas => plan_druid(catalog, moment),
         (Target::Latest, _) if is_later(&foreign) || is_ahead => {
-            Err(Refusal::Undescribed { snapshot: foreign.name, head: head.id })
+            Err(PlanBlocker::Undescribed { snapshot: foreign.name, head: head.id })
         }
-        (_, Err(refusal @ Refusal::Ambiguous { .. })) => Err(refusal),
+        (_, Err(blocker @ PlanBlocker::Ambiguous { .. })) => Err(blocker),
         (Target::Revision(_), Ok(own)) if has_later_deltas => {
             Ok(plan_druid(catalog, moment).unwrap_or(own))
         }
-        (Target::Time(_) | Target::Revision(_), Err(refusal)) if has_deltas(catalog) => {
-            plan_druid(catalog, moment).map_err(|_| refusal)
+        (Target::Time(_) | Target::Revision(_), Err(blocker)) if has_deltas(catalog) => {
+            plan_druid(catalog, moment).map_err(|_| blocker)
         }
         (_, own) => own,
     }
@@ -107,7 +107,7 @@ pub(crate) fn check_first_use(
     catalog: &Catalog,
     timeline: &Timeline,
     moment: Moment,
-) -> Result<(), Refusal> {
+) -> Result<(), PlanBlocker> {
     if moment == DEFAULT {
         return Ok(());
     }
@@ -124,7 +124,7 @@ pub(crate) fn check_first_use(
             .any(|note| matches!(note, Note::Replaces(it) if it.directory == timeline.directory())),
     };
     let mut children = catalog.timelines.iter().filter(|child| catalog.had_backups(child));
-    children.rfind(began_there).map_or(Ok(()), |child| Err(Refusal::Used { child: child.id }))
+    children.rfind(began_there).map_or(Ok(()), |child| Err(PlanBlocker::Used { child: child.id }))
 }
 
 /// Returns the newest backup that no timeline describes.
@@ -143,8 +143,8 @@ pub(crate) fn has_deltas(catalog: &Catalog) -> bool {
     deltas(catalog).next().is_some()
 }
 
-fn no_backup(catalog: &Catalog, which: String) -> Refusal {
-    Refusal::NoBackup { store: catalog.store.clone(), which }
+fn no_backup(catalog: &Catalog, which: String) -> PlanBlocker {
+    PlanBlocker::NoBackup { store: catalog.store.clone(), which }
 }
 
 /// Returns the one timeline that has a time, among the head and its ancestors.
@@ -153,7 +153,7 @@ fn find_timeline_at<'c>(
     timelines: &[&'c Timeline],
     head: &'c Timeline,
     time: Timestamp,
-) -> Result<&'c Timeline, Refusal> {
+) -> Result<&'c Timeline, PlanBlocker> {
     let ancestors = catalog.with_ancestors(vec![head]);
     let (related, mut retired): (Vec<&Timeline>, Vec<&Timeline>) =
         timelines.iter().partition(|timeline| ancestors.iter().any(|it| it.id == timeline.id));
@@ -175,7 +175,7 @@ fn find_timeline_at<'c>(
         [] => [retired, vec![head]].concat(),
         _ => found,
     };
-    Err(Refusal::Ambiguous { wanted: format!("{time:.0}"), choices: list_choices(&choices) })
+    Err(PlanBlocker::Ambiguous { wanted: format!("{time:.0}"), choices: list_choices(&choices) })
 }
 
 /// Fails if an index or a revision, which means the head, may have been taken from another
@@ -185,7 +185,7 @@ fn check_number(
     timelines: &[&Timeline],
     head: &Timeline,
     moment: Moment,
-) -> Result<(), Refusal> {
+) -> Result<(), PlanBlocker> {
     let mut choices = timelines.to_vec();
     choices.retain(|timeline| timeline.id != head.id);
     let wanted = match moment.target {
@@ -217,7 +217,7 @@ fn check_number(
     }
 
     choices.push(head);
-    Err(Refusal::Ambiguous { wanted, choices: list_choices(&choices) })
+    Err(PlanBlocker::Ambiguous { wanted, choices: list_choices(&choices) })
 }
 
 fn list_choices(timelines: &[&Timeline]) -> Vec<(TimelineId, Option<Period>)> {
@@ -228,8 +228,8 @@ fn span(periods: &[Period]) -> Option<Period> {
     Some(Period { from: periods.first()?.from, until: periods.last()?.until })
 }
 
-/// Returns the refusal for a time that is in none of these periods.
-pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
+/// Returns the blocker for a time that is in none of these periods.
+pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> PlanBlocker {
     periods.sort_by_key(|period| period.from);
     let next = periods.partition_point(|period| period.from <= time);
     let periods = periods
@@ -237,14 +237,14 @@ pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
         .take(next + NEAREST_PERIODS)
         .skip(next.saturating_sub(NEAREST_PERIODS))
         .collect();
-    Refusal::Outside { wanted: format!("{time:.0}"), periods }
+    PlanBlocker::Outside { wanted: format!("{time:.0}"), periods }
 }
 
 /// Returns the snapshots from which a timeline's WAL leads to a moment. The result has at least one
 /// snapshot. The newest snapshot comes first, since it needs the shortest WAL.
-pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Full>, Refusal> {
+pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Full>, PlanBlocker> {
     let fulls = &timeline.fulls;
-    let Some(oldest) = fulls.first() else { return Err(Refusal::NoSnapshot(timeline.id)) };
+    let Some(oldest) = fulls.first() else { return Err(PlanBlocker::NoSnapshot(timeline.id)) };
     let matching = |leads: &dyn Fn(&Full) -> bool| {
         let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
         (!found.is_empty()).then_some(found)
@@ -259,7 +259,7 @@ pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Fu
             let is_its_time =
                 |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
             if let Some(gap) = timeline.unmarked().find(|gap| gap.contains(time)) {
-                return matching(&is_its_time).ok_or(Refusal::Unmarked {
+                return matching(&is_its_time).ok_or(PlanBlocker::Unmarked {
                     id: timeline.id,
                     time,
                     gap,
@@ -277,26 +277,26 @@ pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Fu
                 let mut ranges: Vec<_> =
                     fulls.iter().map(range).filter(|it| !it.is_empty()).collect();
                 ranges.dedup_by_key(|range| *range.end());
-                Refusal::Index { index, ranges }
+                PlanBlocker::Index { index, ranges }
             })
         }
         // The names of parts don't say which revisions the parts lead to.
         Target::Revision(wanted) => matching(&|full| full.revision <= wanted)
-            .ok_or(Refusal::EarlyRevision { wanted, first: oldest.revision }),
+            .ok_or(PlanBlocker::EarlyRevision { wanted, first: oldest.revision }),
     }
 }
 
 /// Returns the last entry of a timeline, if a snapshot and the WAL lead to that entry.
-fn find_end(timeline: &Timeline) -> Result<RaftIndex, Refusal> {
+fn find_end(timeline: &Timeline) -> Result<RaftIndex, PlanBlocker> {
     let reached = timeline.fulls.iter().map(|full| timeline.reach(full)).max();
-    let Reach { last, until } = reached.ok_or(Refusal::NoSnapshot(timeline.id))?;
+    let Reach { last, until } = reached.ok_or(PlanBlocker::NoSnapshot(timeline.id))?;
     if timeline.indices().is_some_and(|(_, highest)| highest > last) {
-        return Err(Refusal::Gap { missing: last + 1, until });
+        return Err(PlanBlocker::Gap { missing: last + 1, until });
     }
 
     match timeline.unusable.iter().find(|full| full.taken > until && full.at_most < last) {
         Some(full) if timeline.is_behind(full) => {
-            Err(Refusal::Behind { snapshot: full.snapshot_name(), until, before: last + 1 })
+            Err(PlanBlocker::Behind { snapshot: full.snapshot_name(), until, before: last + 1 })
         }
         _ => Ok(last),
     }
@@ -304,7 +304,10 @@ fn find_end(timeline: &Timeline) -> Result<RaftIndex, Refusal> {
 
 /// Plans a recovery from the backups of etcd-backup-restore.
 /// Plans the recovery of a moment from etcd-druid's backups alone.
-pub(crate) fn plan_druid(catalog: &Catalog, moment: Moment) -> Result<RecoveryPlan<'_>, Refusal> {
+pub(crate) fn plan_druid(
+    catalog: &Catalog,
+    moment: Moment,
+) -> Result<RecoveryPlan<'_>, PlanBlocker> {
     let Moment { target, cluster } = moment;
     if let Some(cluster) = cluster {
         return Err(no_backup(catalog, format!(" of cluster {cluster}")));
@@ -316,7 +319,7 @@ pub(crate) fn plan_druid(catalog: &Catalog, moment: Moment) -> Result<RecoveryPl
         Target::Latest => String::new(),
         Target::Time(time) => format!(" from before {time:.0}"),
         Target::Revision(revision) => format!(" from before revision {revision}"),
-        Target::Before(_) => return Err(Refusal::NoRequests),
+        Target::Before(_) => return Err(PlanBlocker::NoRequests),
     };
 
     let chain = druid::chain(&names, target).ok_or_else(|| no_backup(catalog, which))?;
@@ -326,14 +329,14 @@ pub(crate) fn plan_druid(catalog: &Catalog, moment: Moment) -> Result<RecoveryPl
         return Err(no_backup(catalog, which));
     }
 
-    let which = match druid::find_shortfall(&names, &chain, target) {
+    let which = match druid::find_blocker(&names, &chain, target) {
         None => return Ok(RecoveryPlan::Druid(chain)),
-        Some(Shortfall::Gap { after }) => format!(
+        Some(ChainBlocker::Gap { after }) => format!(
             " of revision {}, so the wanted state is unknown: to accept the loss of all later \
              writes, recover with --revision {after}",
             after + 1
         ),
-        Some(Shortfall::End { newest }) => {
+        Some(ChainBlocker::End { newest }) => {
             format!(" from after {newest}: choose an earlier time, or none for the newest state")
         }
     };
@@ -351,7 +354,7 @@ pub(crate) fn describe_losses(timeline: &Timeline) -> Vec<String> {
         format!("{} {why}", full.snapshot_name())
     });
     let gap = match choose_fulls(timeline, Target::Latest) {
-        Err(Refusal::Gap { missing, until }) if timeline.undecryptable.is_empty() => {
+        Err(PlanBlocker::Gap { missing, until }) if timeline.undecryptable.is_empty() => {
             Some(format!("entry {missing} is missing, so the WAL after {} is lost", shown(until)))
         }
         _ => None,

@@ -57,7 +57,7 @@ fn planned(names: &[Vec<String>], target: Target, cluster: Option<ClusterId>) ->
             Ok((Some(timeline.id), fulls.iter().map(|full| full.at_least.0).collect()))
         }
         Ok(RecoveryPlan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
-        Err(refusal) => Err(refusal.to_string()),
+        Err(blocker) => Err(blocker.to_string()),
     }
 }
 
@@ -67,8 +67,8 @@ fn latest_of(names: &[Vec<String>], id: TimelineId) -> Planned {
 
 #[track_caller]
 fn refuses(names: &[Vec<String>], target: Target, text: &str) {
-    let refusal = planned(names, target, None).unwrap_err();
-    assert!(refusal.contains(text), "{refusal}");
+    let blocker = planned(names, target, None).unwrap_err();
+    assert!(blocker.contains(text), "{blocker}");
 }
 
 #[test]
@@ -168,9 +168,9 @@ fn number_in_several_timelines_must_be_chosen() {
     assert_eq!(chosen(Target::Before(20), Some(FIRST.selector())), Ok(FIRST));
     assert_eq!(chosen(Target::Before(20), Some(RECOVERED.cluster)), Ok(RECOVERED));
 
-    let refusal = chosen(Target::Before(20), Some(FIRST.cluster)).unwrap_err();
-    assert!(refusal.contains(&FIRST.flags()), "{refusal}");
-    assert!(refusal.contains(&REWOUND.flags()), "{refusal}");
+    let blocker = chosen(Target::Before(20), Some(FIRST.cluster)).unwrap_err();
+    assert!(blocker.contains(&FIRST.flags()), "{blocker}");
+    assert!(blocker.contains(&REWOUND.flags()), "{blocker}");
 
     refuses(&names, Target::Before(20), &RECOVERED.flags());
     refuses(&names, Target::Revision(20), "several timelines");
@@ -187,9 +187,9 @@ fn number_never_means_an_abandoned_timeline() {
     keep(&mut names, REWOUND);
     for cluster in [None, Some(FIRST.cluster)] {
         for target in [Target::Revision(4), Target::Before(4), Target::Revision(8)] {
-            let refusal = planned(&names, target, cluster).unwrap_err();
-            assert!(refusal.contains(&FIRST.flags()), "{refusal}");
-            assert!(refusal.contains(&REWOUND.flags()), "{refusal}");
+            let blocker = planned(&names, target, cluster).unwrap_err();
+            assert!(blocker.contains(&FIRST.flags()), "{blocker}");
+            assert!(blocker.contains(&REWOUND.flags()), "{blocker}");
         }
         for target in [Target::Revision(20), Target::Before(20)] {
             assert_eq!(planned(&names, target, cluster), Ok((Some(REWOUND), vec![6])));
@@ -266,11 +266,11 @@ fn named_moment_works_once() {
 
     let parent =
         Note::Parent(Parent { replacement, index: RaftIndex(11), moment: digest_of_moment(used) });
-    let refusal = Err(Refusal::Used { child: RECOVERED });
-    assert_eq!(check(parent, used), refusal);
-    assert_eq!(check(parent, before(12, FIRST.selector())), refusal);
+    let blocker = Err(PlanBlocker::Used { child: RECOVERED });
+    assert_eq!(check(parent, used), blocker);
+    assert_eq!(check(parent, before(12, FIRST.selector())), blocker);
     assert_eq!(check(parent, before(11, FIRST.cluster)), Ok(()));
-    assert_eq!(check(Note::Replaces(replacement), used), refusal, "its moment is unknown");
+    assert_eq!(check(Note::Replaces(replacement), used), blocker, "its moment is unknown");
     assert_eq!(check(Note::Replaces(replacement), DEFAULT), Ok(()));
 }
 

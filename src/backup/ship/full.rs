@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::{ExpiryFault, Link, ShipError, UploadPlace};
+use super::{LastExpiryError, Link, ShipError, UploadPlace};
 use crate::backup::catalog::Catalog;
 use crate::backup::data_dir::follower::FollowError;
 use crate::backup::expiry::delete_expired;
@@ -48,7 +48,7 @@ impl Link {
         if let Some(expired) = stop.run_until_cancelled(self.expire(timeline)).await {
             let fault = expired.err().map(|error| {
                 tracing::warn!(%error, "expired backups stay");
-                ExpiryFault { after: full.taken, message: error.to_string() }
+                LastExpiryError { after: full.taken, message: error.to_string() }
             });
             self.backup.state.send_modify(|state| state.expiry_fault = fault);
         }

@@ -48,7 +48,7 @@ use crate::base::kubernetes::Backoff;
 use crate::base::member::{ClusterId, StoreListing, TaskResult};
 use crate::base::util::moment::{Target, TimelineId};
 use crate::etcd::checks::Schedule;
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, EtcdError};
 
 /// Maximum length of a fault, in characters.
 pub(super) const FAULT_MAX: usize = 500;
@@ -92,7 +92,7 @@ pub(crate) struct State {
     /// Why the present keys don't decrypt all of this cluster's backups.
     pub key_fault: Option<String>,
     /// Why expired backups stay in the store.
-    pub expiry_fault: Option<ExpiryFault>,
+    pub expiry_fault: Option<LastExpiryError>,
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
     /// Whether this member was the last to upload. Such a member continues after an interruption.
@@ -103,7 +103,7 @@ pub(crate) struct State {
 
 /// Why expired backups have stayed after a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ExpiryFault {
+pub(crate) struct LastExpiryError {
     /// When that snapshot was taken. The member that takes a later one reports its own result.
     pub after: Timestamp,
     /// The error.
@@ -155,7 +155,7 @@ pub(crate) struct Backup {
 pub(crate) enum ShipError {
     /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
-    Etcd(#[from] Fault),
+    Etcd(#[from] EtcdError),
     /// The store can't be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -16,7 +16,7 @@ use crate::backup::index::RaftIndex;
 use crate::backup::marks::LATENCY;
 use crate::base::pb::backuppb::Mark;
 use crate::base::pb::etcdserverpb::{ResponseHeader, StatusResponse};
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, EtcdError};
 
 /// Time between two marks.
 pub(super) const EVERY: Duration = Duration::from_secs(1);
@@ -27,9 +27,9 @@ const MARKS_MAX: usize = 86_400;
 #[derive(Clone, Debug)]
 pub(super) struct Look {
     pub(super) began: Instant,
-    pub(super) status: Result<StatusResponse, Fault>,
+    pub(super) status: Result<StatusResponse, EtcdError>,
     /// Whether the status contains everything that the cluster had acknowledged at `began`.
-    pub(super) quorum: Result<(), Fault>,
+    pub(super) quorum: Result<(), EtcdError>,
     /// Grows whenever the member is found to have another history than before.
     pub(super) era: u64,
 }
@@ -46,7 +46,7 @@ impl Look {
 
     /// Returns the last entry that the member has applied. Fails without a quorum, since the
     /// cluster may then have later entries.
-    pub(super) fn confirmed(&self) -> Result<RaftIndex, Fault> {
+    pub(super) fn confirmed(&self) -> Result<RaftIndex, EtcdError> {
         self.status.as_ref().map_err(Clone::clone)?;
         self.quorum.clone().map(|()| self.applied())
     }

@@ -96,8 +96,8 @@ impl Snapshots {
     /// Finds the snapshot from which a restore would start.
     pub(super) fn read_listing(&mut self, timeline: Option<&Timeline>) {
         let fulls = timeline.map(|timeline| choose_fulls(timeline, Target::Latest));
-        if let Some(Err(refusal)) = &fulls {
-            tracing::warn!(%refusal, "the store has lost an object, so a full snapshot is due");
+        if let Some(Err(blocker)) = &fulls {
+            tracing::warn!(refusal = %blocker, "the store has lost an object, so a full snapshot is due");
         }
 
         let mut newest = fulls.and_then(|fulls| Some(fulls.ok()?.first()?.taken));

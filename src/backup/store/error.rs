@@ -35,7 +35,7 @@ pub(crate) enum StoreError {
     )]
     Gone(String),
     #[error("{}: {cause}: can't {action}{}", shortened(.location, LOCATION_MAX), .cause.hint())]
-    Request { location: String, action: String, cause: Cause },
+    Request { location: String, action: String, cause: RequestError },
 }
 
 impl StoreError {
@@ -51,13 +51,13 @@ impl StoreError {
 
     /// Whether the store has rejected a request, and will do so again.
     pub(crate) fn is_rejection(&self) -> bool {
-        matches!(self, Self::Request { cause: Cause::Answer(answer), .. } if !answer.is_transient())
+        matches!(self, Self::Request { cause: RequestError::Answer(answer), .. } if !answer.is_transient())
     }
 }
 
 /// Why a request has failed. Has nothing of a response but an [`Answer`].
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Cause {
+pub(crate) enum RequestError {
     /// The store has answered with an error.
     #[error("{0}")]
     Answer(Answer),
@@ -72,7 +72,7 @@ pub(crate) enum Cause {
     Other(String),
 }
 
-impl Cause {
+impl RequestError {
     /// Returns the response's status, or what a file system's error corresponds to.
     pub(super) const fn status(&self) -> Option<StatusCode> {
         match self {
@@ -89,7 +89,7 @@ impl Cause {
     }
 }
 
-impl From<object_store::Error> for Cause {
+impl From<object_store::Error> for RequestError {
     fn from(error: object_store::Error) -> Self {
         if let Some(answer) = find::<Answer>(&error) {
             return Self::Answer(answer.clone());

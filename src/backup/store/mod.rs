@@ -37,7 +37,7 @@ use object_store::{ObjectStore, RetryConfig};
 
 pub(crate) use self::delete::Remaining;
 pub(crate) use self::download::{AHEAD, Prefetch};
-use self::error::Cause;
+use self::error::RequestError;
 pub(crate) use self::error::StoreError;
 use self::http::AnswerConnector;
 use self::pace::{PATIENCE, Pace};
@@ -45,7 +45,7 @@ use self::prefix::Prefix;
 use self::providers::{azure, google, s3};
 use self::trust::Connector;
 pub(crate) use self::upload::Upload;
-use super::cipher::{CipherError, Keys, NoKey};
+use super::cipher::{CipherError, Keys, ParseKeyError};
 use super::object::Object;
 use crate::base::text::file::FileText;
 use crate::base::text::sha256;
@@ -82,14 +82,14 @@ pub(crate) struct Location {
     "write the URL of a bucket, such as s3://bucket/path, azure://container/path or \
      gs://bucket/path, or a directory"
 )]
-pub(crate) struct NoLocation;
+pub(crate) struct LocationError;
 
 impl FromStr for Location {
-    type Err = NoLocation;
+    type Err = LocationError;
 
-    fn from_str(text: &str) -> Result<Self, NoLocation> {
+    fn from_str(text: &str) -> Result<Self, LocationError> {
         let Some((scheme, rest)) = text.split_once("://") else {
-            return if text.is_empty() { Err(NoLocation) } else { Ok(Self::directory(text)) };
+            return if text.is_empty() { Err(LocationError) } else { Ok(Self::directory(text)) };
         };
 
         let provider = match scheme {
@@ -97,7 +97,7 @@ impl FromStr for Location {
             "azure" | "az" | "abs" => Provider::Azure,
             "gs" | "gcs" => Provider::Google,
             "file" if rest.len() > 1 && rest.starts_with('/') => return Ok(Self::directory(rest)),
-            _ => return Err(NoLocation),
+            _ => return Err(LocationError),
         };
 
         let (container, prefix) = rest.split_once('/').unwrap_or((rest, ""));
@@ -110,7 +110,7 @@ impl FromStr for Location {
             || rest.contains('?')
             || has_password
         {
-            return Err(NoLocation);
+            return Err(LocationError);
         }
 
         Ok(Self {
@@ -219,7 +219,7 @@ impl Credentials {
         }
 
         let encryption_keys = found.remove(ENCRYPTION_KEY).map(|keys| keys.parse()).transpose();
-        let encryption_keys = encryption_keys.map_err(|error: NoKey| {
+        let encryption_keys = encryption_keys.map_err(|error: ParseKeyError| {
             StoreError::Credentials(format!("{ENCRYPTION_KEY} of {origin}: {error}"))
         })?;
         if found.is_empty() && encryption_keys.is_none() {
@@ -429,7 +429,7 @@ impl Store {
     }
 
     /// Names the request in which a cause has occurred, such as `read` of an object.
-    fn failed(&self, verb: &str, object: &str) -> impl FnOnce(Cause) -> StoreError {
+    fn failed(&self, verb: &str, object: &str) -> impl FnOnce(RequestError) -> StoreError {
         move |cause| {
             let action = format!("{verb} {object}");
             StoreError::Request { location: self.location.to_string(), action, cause }
@@ -449,9 +449,9 @@ impl Store {
 async fn within<T>(
     time: Duration,
     request: impl Future<Output = object_store::Result<T>>,
-) -> Result<T, Cause> {
+) -> Result<T, RequestError> {
     let done = tokio::time::timeout(time, request).await;
-    Ok(done.map_err(|_| Cause::Silence(time))??)
+    Ok(done.map_err(|_| RequestError::Silence(time))??)
 }
 
 #[cfg(test)]
@@ -528,7 +528,7 @@ mod tests {
             "s3://user:pass/word@b/x",
             "s3://b/x?region=y",
         ] {
-            assert_eq!(text.parse::<Location>(), Err(NoLocation), "{text}");
+            assert_eq!(text.parse::<Location>(), Err(LocationError), "{text}");
         }
     }
 

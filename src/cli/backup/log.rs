@@ -13,7 +13,7 @@ use crate::backup::catalog::Catalog;
 use crate::backup::error::RecoveryError;
 use crate::backup::index::RaftIndex;
 use crate::backup::object::Part;
-use crate::backup::plan::Refusal;
+use crate::backup::plan::PlanBlocker;
 use crate::backup::runs::Period;
 use crate::backup::search::{Applied, find_requests, parts_of};
 use crate::base::text::{printable, quoted};
@@ -75,7 +75,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
         .cluster
         .cluster
         .map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
-    let none = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
+    let none = || failed(PlanBlocker::NoBackup { store: store.location().to_string(), which });
     let end = timelines.last().and_then(|newest| newest.end()).ok_or_else(none)?;
 
     let mut sections = Vec::new();

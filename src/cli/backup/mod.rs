@@ -37,7 +37,7 @@ use crate::backup::cipher::Keys;
 use crate::backup::data_dir::search::locate;
 use crate::backup::data_dir::snapshot::is_recognized;
 use crate::backup::druid;
-use crate::backup::store::{Credentials, Location, NoLocation, Provider, Store, StoreError};
+use crate::backup::store::{Credentials, Location, LocationError, Provider, Store, StoreError};
 use crate::base::telemetry::warn;
 use crate::base::util::moment::TimelineId;
 use crate::base::util::time::shown;
@@ -149,9 +149,9 @@ pub(super) enum StoreName {
 }
 
 impl FromStr for StoreName {
-    type Err = NoLocation;
+    type Err = LocationError;
 
-    fn from_str(text: &str) -> Result<Self, NoLocation> {
+    fn from_str(text: &str) -> Result<Self, LocationError> {
         if text == "-" {
             source::STDIN.parse().map(Self::At)
         } else if text.contains('/') || text.starts_with('.') || text.is_empty() {
@@ -330,7 +330,7 @@ mod tests {
         for text in ["./main", "/mnt/backups", "s3://backups/main", "."] {
             assert_eq!(text.parse(), Ok(StoreName::At(text.parse().unwrap())), "{text}");
         }
-        assert_eq!("".parse::<StoreName>(), Err(NoLocation));
+        assert_eq!("".parse::<StoreName>(), Err(LocationError));
     }
 
     #[test]

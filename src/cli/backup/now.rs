@@ -3,7 +3,7 @@
 use super::{StoreArgs, TimelineArgs, failed, shown, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::on_demand::{NO_ANSWER, SnapshotRequest};
-use crate::backup::plan::Refusal;
+use crate::backup::plan::PlanBlocker;
 use crate::backup::timeline::Timeline;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
@@ -29,7 +29,7 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let catalog = Catalog::read(&store).await.map_err(failed)?;
 
     let which = args.cluster.cluster.map_or_default(|cluster| format!(" of cluster {cluster}"));
-    let no_backup = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
+    let no_backup = || failed(PlanBlocker::NoBackup { store: store.location().to_string(), which });
     let timeline = catalog.heads(args.cluster.id()).pop().ok_or_else(no_backup)?;
 
     let request = SnapshotRequest::send(&store, timeline).await.map_err(failed)?;

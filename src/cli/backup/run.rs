@@ -30,7 +30,7 @@ use crate::cli::{Failure, run_until_done, usage};
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{ClientFactory, Endpoint, EtcdUser, Fault, Kind, ServerTrust};
+use crate::etcd_client::{ClientFactory, Endpoint, EtcdError, EtcdUser, Kind, ServerTrust};
 
 /// Help heading of the flags about what is kept.
 const KEPT: &str = "When, and what to keep";
@@ -383,7 +383,7 @@ async fn check_store(store: &Store) -> Result<(), Failure> {
 
 /// Fails if the flags don't fit the member. Returns the fault of a member that doesn't answer, and
 /// so may still be starting.
-async fn check_member(backup: &Backup) -> Result<Option<Fault>, Failure> {
+async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, Failure> {
     let endpoint = &backup.endpoint;
     let mut rejections = 0;
     let status = loop {
@@ -436,7 +436,7 @@ fn is_final(error: &ShipError) -> bool {
     matches!(error, ShipError::Store(error) if error.is_rejection())
 }
 
-fn is_rejected(fault: &Fault) -> bool {
+fn is_rejected(fault: &EtcdError) -> bool {
     fault.is(Kind::Certificate) || fault.is(Kind::Authentication)
 }
 

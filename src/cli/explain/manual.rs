@@ -39,7 +39,7 @@ pub(super) struct Excerpt {
 
 /// A reference that names nothing in the program.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum UnknownReference {
+pub(super) enum ReferenceError {
     #[error(
         "the program contains no page {page:?}; try {nearest}, or docs/README.md for an overview"
     )]
@@ -72,7 +72,7 @@ impl<'a> Reference<'a> {
     }
 
     /// Returns the text that the reference names.
-    pub(super) fn excerpt(self) -> Result<Excerpt, UnknownReference> {
+    pub(super) fn excerpt(self) -> Result<Excerpt, ReferenceError> {
         let Self { page: name, anchor } = self;
         let found = PAGES.iter().find(|(page, _)| *page == name);
         let &(page, text) = found.ok_or_else(|| unknown_page(name))?;
@@ -85,7 +85,7 @@ impl<'a> Reference<'a> {
         let mut rest = headings.iter().skip_while(|heading| heading.anchor != anchor);
         let Some(first) = rest.next() else {
             let anchors = headings.into_iter().map(|heading| heading.anchor).collect();
-            return Err(UnknownReference::Section { page, anchor: anchor.to_owned(), anchors });
+            return Err(ReferenceError::Section { page, anchor: anchor.to_owned(), anchors });
         };
 
         let end =
@@ -112,9 +112,9 @@ pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
     reference.rule().map(str::to_owned)
 }
 
-fn unknown_page(name: &str) -> UnknownReference {
+fn unknown_page(name: &str) -> ReferenceError {
     let nearest = nearest_with_score(name, PAGES.iter().map(|(page, _)| *page));
-    UnknownReference::Page {
+    ReferenceError::Page {
         page: name.to_owned(),
         nearest: nearest.map_or("README.md", |(page, _)| page),
     }
@@ -163,7 +163,7 @@ pub(super) fn pages() -> impl Iterator<Item = Excerpt> {
 mod tests {
     use super::*;
 
-    fn excerpt(word: &str) -> Result<Excerpt, UnknownReference> {
+    fn excerpt(word: &str) -> Result<Excerpt, ReferenceError> {
         Reference::parse(word).unwrap().excerpt()
     }
 

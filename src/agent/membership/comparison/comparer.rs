@@ -21,7 +21,7 @@ use crate::agent::etcd::tls::Mounted;
 use crate::base::member::comparison::{Comparison, Verdict};
 use crate::base::member::{Listed, MemberId};
 use crate::base::text::shortened;
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, EtcdError};
 
 /// Longest message, in characters. A report may contain the message twice.
 const MESSAGE_CHARS_MAX: usize = 600;
@@ -194,7 +194,7 @@ impl ComparedMembers {
         comparison
     }
 
-    async fn find_contacts(&self) -> Result<Vec<Contact>, Fault> {
+    async fn find_contacts(&self) -> Result<Vec<Contact>, EtcdError> {
         let Some(voter) = self.endpoints.first() else { return Ok(Vec::new()) };
         let list = voter.list(None).await?;
         let answers = join_all(self.endpoints.clone().into_iter().map(AtClientPort::ask)).await;

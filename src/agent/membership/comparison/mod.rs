@@ -24,7 +24,7 @@ use tokio::time::sleep;
 use crate::agent::etcd::contact::Contact;
 use crate::base::member::MemberId;
 use crate::base::member::comparison::{Comparison, Scope, Verdict};
-use crate::etcd_client::Fault;
+use crate::etcd_client::EtcdError;
 pub(crate) use comparer::{ComparedMembers, Comparer};
 use ranges::OnError;
 pub(crate) use ranges::find_differing_key;
@@ -125,7 +125,7 @@ impl<'a> Round<'a> {
         Comparison::undecided(format!("a second round didn't confirm that {}", first.message))
     }
 
-    fn decide(&self, samples: Result<Vec<MemberSample>, Fault>) -> Comparison {
+    fn decide(&self, samples: Result<Vec<MemberSample>, EtcdError>) -> Comparison {
         let mut samples = match samples {
             Ok(samples) => samples,
             Err(fault) => return Comparison::undecided(fault.to_string()),
@@ -143,7 +143,7 @@ impl<'a> Round<'a> {
         let names: Vec<&str> = unread.clone().map(|contact| contact.member.name.as_str()).collect();
         let fault = unread
             .filter_map(|contact| contact.client.as_ref().err())
-            .map(Fault::without_advice)
+            .map(EtcdError::without_advice)
             .next();
 
         format!(

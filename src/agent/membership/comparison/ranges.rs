@@ -16,7 +16,7 @@ use super::verdict::MemberSample;
 use crate::agent::etcd::contact::Contact;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
 use crate::etcd_client::scan::{PageRange, PageSummary, checksum};
-use crate::etcd_client::{Endpoint, Fault, Kind};
+use crate::etcd_client::{Endpoint, EtcdError, Kind};
 
 /// How often one page may fail. The pauses in between add up to a minute, for a defragmentation.
 const PAGE_ATTEMPTS_MAX: u32 = 8;
@@ -44,7 +44,7 @@ pub(super) async fn checksum_keys(
     members: &[Contact],
     on_error: OnError,
     progress: &(dyn Fn(u64, u64) + Sync),
-) -> Result<Vec<MemberSample>, Fault> {
+) -> Result<Vec<MemberSample>, EtcdError> {
     let mut samples: Vec<MemberSample> =
         members.iter().map(|contact| MemberSample::new(contact, Ok(None))).collect();
     let first = highest_revision(members).await?;
@@ -88,7 +88,7 @@ pub(super) async fn checksum_keys(
 
 /// Returns the first key that not all members have with the same value and revisions. The key
 /// belongs in no report.
-pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec<u8>>, Fault> {
+pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec<u8>>, EtcdError> {
     let (mut readers, _) = find_readers(members).await?;
     let behind = find_behind(members, highest_revision(members).await?).await?;
     for reader in &mut readers {
@@ -116,7 +116,7 @@ pub(crate) async fn find_differing_key(members: &[Contact]) -> Result<Option<Vec
 }
 
 /// Returns the members whose keys can be read, and the number of keys.
-async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64), Fault> {
+async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64), EtcdError> {
     let mut readers = Vec::new();
     let mut all = 0;
     for contact in members {
@@ -142,7 +142,7 @@ async fn read_with_retries(
     readers: &[MemberReader<'_>],
     cursor: &mut KeyCursor,
     on_error: OnError,
-) -> Result<(Vec<PageSummary>, Duration), Fault> {
+) -> Result<(Vec<PageSummary>, Duration), EtcdError> {
     for attempt in 0..PAGE_ATTEMPTS_MAX {
         match read_from_each(readers, &cursor.span()).await {
             Err(fault) if fault.is(Kind::Compacted) || fault.is(Kind::ResponseTooLarge) => {}
@@ -159,7 +159,7 @@ async fn read_with_retries(
 async fn read_from_each(
     readers: &[MemberReader<'_>],
     span: &PageRange,
-) -> Result<(Vec<PageSummary>, Duration), Fault> {
+) -> Result<(Vec<PageSummary>, Duration), EtcdError> {
     let mut pages: Vec<PageSummary> = Vec::new();
     let mut slowest = Duration::ZERO;
     for reader in readers {

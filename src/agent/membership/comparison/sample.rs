@@ -12,7 +12,7 @@ use crate::base::member::MemberId;
 use crate::base::member::comparison::Verdict;
 use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, EtcdError};
 
 /// Time for a member to apply what the cluster has committed. If a member takes longer, the round
 /// decides nothing.
@@ -22,7 +22,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The revisions of the members that answer at a client port.
 type MemberRevisions = BTreeMap<MemberId, i64>;
 
-pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<MemberSample>, Fault> {
+pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<MemberSample>, EtcdError> {
     let target = highest_revision(members).await?;
     let behind = find_behind(members, target).await?;
     let mut samples = match hash_if_idle(members, target, &behind).await? {
@@ -59,7 +59,7 @@ async fn hash_if_idle(
     members: &[Contact],
     target: i64,
     behind: &MemberRevisions,
-) -> Result<Option<Vec<MemberSample>>, Fault> {
+) -> Result<Option<Vec<MemberSample>>, EtcdError> {
     if highest_revision(members).await? != target {
         return Ok(None);
     }
@@ -83,7 +83,7 @@ const fn is_of_revision_zero(keys: KeyHash, latest: i64) -> bool {
     keys.hash == HASH_OF_NO_KEYS && keys.compacted <= 0 && latest > 1
 }
 
-pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, Fault> {
+pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, EtcdError> {
     Ok(revisions(members).await?.into_values().max().unwrap_or(Hashed::LATEST))
 }
 
@@ -92,7 +92,7 @@ pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, Fault> 
 pub(super) async fn find_behind(
     members: &[Contact],
     revision: i64,
-) -> Result<MemberRevisions, Fault> {
+) -> Result<MemberRevisions, EtcdError> {
     let voter = members.iter().filter(|contact| !contact.member.is_learner).find_map(endpoint);
     let Some(voter) = voter else { return Ok(MemberRevisions::new()) };
     voter.confirm_quorum().await?;
@@ -108,18 +108,18 @@ pub(super) async fn find_behind(
     Ok(behind)
 }
 
-async fn wait_until_applied(endpoint: &Endpoint, index: u64) -> Result<(), Fault> {
+async fn wait_until_applied(endpoint: &Endpoint, index: u64) -> Result<(), EtcdError> {
     let deadline = Instant::now() + APPLY_TIMEOUT;
     while endpoint.status().await?.raft_applied_index < index {
         if Instant::now() > deadline {
-            return Err(Fault::of_answer(endpoint.url(), "the member lags behind the others"));
+            return Err(EtcdError::of_answer(endpoint.url(), "the member lags behind the others"));
         }
         sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
-async fn revisions(members: &[Contact]) -> Result<MemberRevisions, Fault> {
+async fn revisions(members: &[Contact]) -> Result<MemberRevisions, EtcdError> {
     let asked: Vec<_> = endpoints(members).into_iter().map(Endpoint::status).collect();
     let statuses: Vec<StatusResponse> = try_join_all(asked).await?;
     let headers = statuses.into_iter().filter_map(|status| status.header);

@@ -4,7 +4,7 @@ use crate::agent::etcd::contact::Contact;
 use crate::base::member::MemberId;
 use crate::base::member::comparison::{Comparison, Verdict};
 use crate::base::text::{counted, shortened};
-use crate::etcd_client::Fault;
+use crate::etcd_client::EtcdError;
 use crate::etcd_client::endpoint::{Hashed, KeyHash};
 
 /// Longest list of names in a message, in characters. Each group must fit into a report.
@@ -18,11 +18,11 @@ pub(super) struct MemberSample {
     /// The member's revision, if the same Raft entries have given another member a higher revision.
     pub(super) stuck_at: Option<i64>,
     /// `None` if the member offers no hash.
-    pub(super) hash: Result<Option<Hashed>, Fault>,
+    pub(super) hash: Result<Option<Hashed>, EtcdError>,
 }
 
 impl MemberSample {
-    pub(super) fn new(contact: &Contact, hash: Result<Option<Hashed>, Fault>) -> Self {
+    pub(super) fn new(contact: &Contact, hash: Result<Option<Hashed>, EtcdError>) -> Self {
         Self { id: contact.id(), name: contact.member.name.clone(), stuck_at: None, hash }
     }
 
@@ -207,7 +207,7 @@ mod tests {
         check(sample(3, 8, 40, 56), Verdict::Undecided, "revision 56, compacted at 40");
         check(sample(3, 8, -1, 55), Verdict::Undecided, "m3 at revision 55");
         let future =
-            Err(Fault::of_answer("http://m3", "mvcc: required revision is a future revision"));
+            Err(EtcdError::of_answer("http://m3", "mvcc: required revision is a future revision"));
         check(MemberSample { hash: future, ..sample(3, 0, 0, 0) }, Verdict::Undecided, "future");
     }
 

@@ -5,7 +5,7 @@ use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Take};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::backup::data_dir::finding::{WalBreak, WalFault};
+use crate::backup::data_dir::finding::{WalBreak, WalFileError};
 use crate::backup::data_dir::page::is_zero;
 use crate::backup::data_dir::wal::{self, CHECKSUM, ENTRY_MAX};
 use crate::base::pb::walpb::Record;
@@ -49,23 +49,23 @@ impl<'a> Records<'a> {
 
     /// Reads the next record of a file, and keeps the file open if more can follow. Returns `None`
     /// for the file's initial checksum record, and at a proper end.
-    fn read(&mut self, mut segment: Segment<'a>) -> Result<Option<Record>, WalFault> {
+    fn read(&mut self, mut segment: Segment<'a>) -> Result<Option<Record>, WalFileError> {
         let offset = segment.offset();
         let before = self.checksum.take();
         let (checksum, found) = match segment.read() {
             Some(record) if offset == 0 && record.r#type == CHECKSUM => {
                 let continues = before.is_none_or(|before| before == record.crc);
-                (record.crc, if continues { Ok(None) } else { Err(WalFault::Detached) })
+                (record.crc, if continues { Ok(None) } else { Err(WalFileError::Detached) })
             }
             Some(record) if before.is_some_and(|before| continues(before, &record)) => {
                 (record.crc, Ok(Some(record)))
             }
             _ => match segment.search(offset) {
-                SegmentTail::Records(checksum) => (checksum, Err(WalFault::Hole(offset))),
-                SegmentTail::Garbage => return Err(WalFault::Torn(offset)),
-                SegmentTail::Zeros if offset == 0 => return Err(WalFault::Empty),
+                SegmentTail::Records(checksum) => (checksum, Err(WalFileError::Hole(offset))),
+                SegmentTail::Garbage => return Err(WalFileError::Torn(offset)),
+                SegmentTail::Zeros if offset == 0 => return Err(WalFileError::Empty),
                 SegmentTail::Zeros if self.files.is_empty() && segment.is_cut_at(offset) => {
-                    return Err(WalFault::Cut(offset));
+                    return Err(WalFileError::Cut(offset));
                 }
                 SegmentTail::Zeros => {
                     self.checksum = before;
@@ -89,7 +89,11 @@ impl Iterator for Records<'_> {
                 (segment.path, Ok(segment))
             } else {
                 let path = self.files.split_off_first()?.as_path();
-                (path, Segment::open(path).map_err(|error| WalFault::Unreadable(error.to_string())))
+                (
+                    path,
+                    Segment::open(path)
+                        .map_err(|error| WalFileError::Unreadable(error.to_string())),
+                )
             };
             if let Some(found) = segment.and_then(|segment| self.read(segment)).transpose() {
                 return Some(found.map_err(|fault| WalBreak { file: path.to_owned(), fault }));

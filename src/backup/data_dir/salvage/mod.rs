@@ -22,7 +22,7 @@ pub(crate) use self::loss::Loss;
 pub(crate) use self::pages::Suspects;
 use self::pages::{Pages, Run};
 pub(crate) use self::tree::Buckets;
-use self::tree::{BUCKETS, DamagedPage, TreeSurvey};
+use self::tree::{BUCKETS, PageError, TreeSurvey};
 pub(crate) use self::write::{Alarms, LEASE_SECONDS, Repairs, mark_as_salvaged, write_empty};
 use super::database::{self, Change, Position, Revisions};
 use super::format::read_start;
@@ -209,9 +209,9 @@ impl Salvage {
 pub(super) fn read_buckets(
     path: &Path,
     suspects: Suspects,
-) -> io::Result<Result<Buckets, DamagedPage>> {
+) -> io::Result<Result<Buckets, PageError>> {
     let (pages, roots) = open(path, suspects)?;
-    Ok(roots.first().map_or(Err(DamagedPage(0)), |root| Buckets::read(&pages, *root)))
+    Ok(roots.first().map_or(Err(PageError(0)), |root| Buckets::read(&pages, *root)))
 }
 
 fn open(path: &Path, suspects: Suspects) -> io::Result<(Pages, Vec<MetaPage>)> {

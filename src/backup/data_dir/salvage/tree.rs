@@ -34,14 +34,14 @@ pub(crate) struct Buckets {
 /// The number of a page that is damaged.
 #[derive(Debug, thiserror::Error)]
 #[error("is damaged at page {0}")]
-pub(crate) struct DamagedPage(pub(super) u64);
+pub(crate) struct PageError(pub(super) u64);
 
 impl Buckets {
     /// Reads the small buckets, without walking the bucket `key`.
-    pub(super) fn read(pages: &Pages, root: MetaPage) -> Result<Self, DamagedPage> {
+    pub(super) fn read(pages: &Pages, root: MetaPage) -> Result<Self, PageError> {
         let (mut walker, directory) = TreeWalker::begin(pages, Some(root));
         let buckets = walker.read_buckets(&directory);
-        walker.lost.first().map_or(Ok(buckets), |page| Err(DamagedPage(*page)))
+        walker.lost.first().map_or(Ok(buckets), |page| Err(PageError(*page)))
     }
 
     pub(crate) fn get(&self, bucket: &str, key: &[u8]) -> Option<&[u8]> {

@@ -32,14 +32,14 @@ const RESTART_ADVICE: &str = "restart kube-controller-manager, and add --control
     Some(revision) => format!("use --from revision:{}", revision - 1),
     None => "choose an earlier --from".to_owned(),
 })]
-pub(crate) struct TooLate {
+pub(crate) struct UndoBlocker {
     what: &'static str,
     name: String,
     /// The revision at which the deletion began. `None` if that revision is compacted.
     began: Option<i64>,
 }
 
-impl TooLate {
+impl UndoBlocker {
     fn from_version(version: &Version) -> Option<Self> {
         let object = version.object.as_deref().filter(|object| object.is_terminating)?;
         let (what, name) = match object.resource.as_str() {
@@ -56,10 +56,10 @@ impl TooLate {
 
 /// Fails if a selected namespace was already being deleted at the earlier moment. The objects that
 /// were gone by then would be missing from the plan unnoticed.
-pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), TooLate> {
+pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), UndoBlocker> {
     from.values()
         .filter(|version| filter.takes_plane_of(version.object.as_deref()))
-        .filter_map(TooLate::from_version)
+        .filter_map(UndoBlocker::from_version)
         .find(|late| filter.namespaces.contains(&late.name))
         .map_or(Ok(()), Err)
 }
@@ -114,7 +114,7 @@ impl Cluster<'_> {
             .into_iter()
             .chain(object.definition())
             .chain(object.plane.as_ref().and_then(ControlPlane::logical_cluster))
-            .find_map(|key| TooLate::from_version(self.states.from.get(&key)?));
+            .find_map(|key| UndoBlocker::from_version(self.states.from.get(&key)?));
         late.map(|late| late.to_string())
     }
 

@@ -12,10 +12,10 @@ mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use self::harm::TooLate;
+pub(crate) use self::harm::UndoBlocker;
 use self::needs::{Cluster, DERIVED, companions, is_replaceable};
 pub(super) use self::needs::{Prerequisite, Role};
-pub(crate) use self::values::{Later, RestoredValues, Shortfall, choose_values};
+pub(crate) use self::values::{Later, RestoredValues, UndoFinding, choose_values};
 use super::details::Details;
 use super::filter::{ChangedKey, Filter};
 use super::names::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, SERVICES, VOLUMES};
@@ -110,7 +110,7 @@ pub(crate) fn plan<'k>(
     states: States<'k>,
     filter: &Filter,
     options: &Options,
-) -> Result<UndoPlan<'k>, TooLate> {
+) -> Result<UndoPlan<'k>, UndoBlocker> {
     let States { from, to, live, trail: Trail { deleted, replaced, loss, start, .. } } = states;
     harm::check_moment(from, filter)?;
 

@@ -33,19 +33,19 @@ impl<'k> UndoPlan<'k> {
     }
 
     /// Returns why the plan may not restore all selected keys as the options ask.
-    pub(crate) fn shortfall(&self, options: &Options) -> Option<Shortfall<'k>> {
+    pub(crate) fn finding(&self, options: &Options) -> Option<UndoFinding<'k>> {
         match (options.values, self.unknown_values()) {
             (RestoredValues::Earlier, _) => None,
-            (RestoredValues::Last, keys) if !keys.is_empty() => Some(Shortfall::Values(keys)),
-            _ if !self.omitted.is_empty() => Some(Shortfall::Omitted),
-            _ => (self.trail.complete_since > self.trail.start).then_some(Shortfall::Gap),
+            (RestoredValues::Last, keys) if !keys.is_empty() => Some(UndoFinding::Values(keys)),
+            _ if !self.omitted.is_empty() => Some(UndoFinding::Omitted),
+            _ => (self.trail.complete_since > self.trail.start).then_some(UndoFinding::Gap),
         }
     }
 }
 
 /// What an undo can't restore.
 #[derive(Debug)]
-pub(crate) enum Shortfall<'k> {
+pub(crate) enum UndoFinding<'k> {
     /// The last values of these keys are unknown, so nothing may be written.
     Values(Vec<&'k [u8]>),
     /// The omitted keys have neither a known last value nor an earlier one.

@@ -24,7 +24,7 @@ use crate::base::util::moment::Target;
 use crate::cli::etcd_access::EtcdAccess;
 use crate::cli::format::Output;
 use crate::cli::{Failure, etcdctl, usage};
-use crate::etcd_client::Fault;
+use crate::etcd_client::EtcdError;
 
 const WHICH: &str = "Which keys";
 const OUTPUT: &str = "Output";
@@ -157,7 +157,7 @@ impl RunningArgs {
             } else {
                 "Check --endpoints, the certificates and --user"
             };
-            let faults = faults.iter().map(Fault::to_person).collect::<Vec<_>>().join("; ");
+            let faults = faults.iter().map(EtcdError::to_person).collect::<Vec<_>>().join("; ");
             Failure::Failed(escaped(&format!(
                 "{faults}: this needs the running cluster, with a quorum. {remedy}"
             )))

@@ -13,12 +13,12 @@ use super::{KeyArgs, OpenedSource, RunningArgs};
 use crate::backup::error::RecoveryError;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::live::Running;
-use crate::backup::keys::plan::{KeyVerdict, Options, RestoredValues, Shortfall, UndoPlan};
+use crate::backup::keys::plan::{KeyVerdict, Options, RestoredValues, UndoFinding, UndoPlan};
 use crate::backup::keys::state::{Keys, KeysError, Reader, State};
 use crate::backup::keys::trail::Moments;
 use crate::backup::keys::undo::Undo;
 use crate::backup::keys::write::Writer;
-use crate::backup::plan::Refusal;
+use crate::backup::plan::PlanBlocker;
 use crate::backup::prepared::Prepared;
 use crate::backup::replay::create_private;
 use crate::backup::store::Store;
@@ -166,7 +166,7 @@ impl UndoCommand<'_> {
         let mut plan = undo.plan(&mut backup.moments, &live.keys, &selection).map_err(failed)?;
         // The writes replace the verdicts in the plan, and the output shows both.
         let planned: Vec<KeyVerdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
-        let shortfall = plan.shortfall(undo.options);
+        let finding = plan.finding(undo.options);
         check_values(&plan, input)?;
 
         let interval = (&backup.earlier, backup.later.as_ref());
@@ -177,7 +177,7 @@ impl UndoCommand<'_> {
             self.explain_empty_plan(&in_all_planes)?;
         }
 
-        let lacks_values = matches!(shortfall, Some(Shortfall::Values(_)));
+        let lacks_values = matches!(finding, Some(UndoFinding::Values(_)));
         let writes = !args.dry_run && !lacks_values && planned.contains(&KeyVerdict::Write);
         let mut write_error = None;
         if writes {
@@ -198,7 +198,7 @@ impl UndoCommand<'_> {
             let history = uses_history.then_some(plan.trail.complete_since);
             return Err(args.describe_stop(&error, live.revision, history));
         }
-        conclude_undo(&plan, shortfall, input, &backup.earlier)
+        conclude_undo(&plan, finding, input, &backup.earlier)
     }
 
     /// Returns the present keys. Fails unless the cluster continues the backup.
@@ -263,7 +263,7 @@ impl UndoCommand<'_> {
 /// Fails with all reasons why a selected key may not be as it should be.
 fn conclude_undo(
     plan: &UndoPlan<'_>,
-    shortfall: Option<Shortfall<'_>>,
+    finding: Option<UndoFinding<'_>>,
     input: &OpenedSource,
     earlier: &MomentName,
 ) -> Result<(), Failure> {
@@ -273,15 +273,15 @@ fn conclude_undo(
         let count = count_keys(failures);
         reasons.push(format!("{count} can't be undone. backup get --raw prints an earlier value"));
     }
-    reasons.extend(shortfall.map(|shortfall| describe_shortfall(&shortfall, plan, earlier)));
+    reasons.extend(finding.map(|finding| describe_finding(&finding, plan, earlier)));
     reasons.extend(conclude(input.source.file()).err().map(|damage| damage.to_string()));
 
     if reasons.is_empty() { Ok(()) } else { Err(Failure::Failed(reasons.join(". Also, "))) }
 }
 
 /// Says what the undo can't restore, and what to do.
-fn describe_shortfall(
-    shortfall: &Shortfall<'_>,
+fn describe_finding(
+    finding: &UndoFinding<'_>,
     plan: &UndoPlan<'_>,
     earlier: &MomentName,
 ) -> String {
@@ -290,19 +290,19 @@ fn describe_shortfall(
         format!("{}, such as {first}", count_keys(keys.len()))
     };
 
-    match shortfall {
-        Shortfall::Values(keys) => format!(
+    match finding {
+        UndoFinding::Values(keys) => format!(
             "the last value is compacted, lost or encrypted for {}. Nothing was written. Use a \
              later backup, or add --earlier-if-unknown: a key whose last value is unknown then \
              gets an earlier one, such as that of {earlier}",
             name(keys)
         ),
-        Shortfall::Omitted => format!(
+        UndoFinding::Omitted => format!(
             "neither a last value nor an earlier one is known for {}: use a later backup, or \
              create such keys again",
             name(&plan.omitted)
         ),
-        Shortfall::Gap => format!(
+        UndoFinding::Gap => format!(
             "revisions between {} and {} are compacted or out of reach, so undo may have missed \
              keys that were created and deleted in them. Check that the plan has all your keys. \
              If it lacks one, run undo again with a backup store, or with a snapshot that has the \
@@ -457,9 +457,9 @@ impl Args {
         let moment = Moment { target, cluster: self.interval.cluster()? };
         let prepared = match Prepared::read(store, moment).await {
             Ok(prepared) => prepared,
-            Err(RecoveryError::Refused(Refusal::Ambiguous { .. } | Refusal::Heads { .. }))
-                if moment.cluster.is_none() =>
-            {
+            Err(RecoveryError::Refused(
+                PlanBlocker::Ambiguous { .. } | PlanBlocker::Heads { .. },
+            )) if moment.cluster.is_none() => {
                 prepare(store, Moment { target, cluster: Some(running.cluster) }).await?
             }
             Err(error) => return Err(unprepared(error, target)),

@@ -14,11 +14,11 @@ use crate::etcd::Minor;
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}{}", .advice.text())]
-pub struct Fault {
+pub struct EtcdError {
     kind: Kind,
     /// The endpoint, and the error there.
     message: String,
-    advice: FaultAdvice,
+    advice: Advice,
 }
 
 /// Kinds of faults. The kinds up to [`Kind::Unknown`] are classes, and each later kind is a special
@@ -162,10 +162,10 @@ fn may_reject_certificate(text: &str) -> bool {
     REJECTED_CERTIFICATE_WORDS.iter().any(|word| lower.contains(word))
 }
 
-impl Fault {
+impl EtcdError {
     /// Creates a fault without advice.
     const fn new(kind: Kind, message: String) -> Self {
-        Self { kind, message, advice: FaultAdvice::None }
+        Self { kind, message, advice: Advice::None }
     }
 
     /// Creates the fault for an error status, which comes from etcd or from the connection.
@@ -199,7 +199,7 @@ impl Fault {
                  {own_certificate}, mostly"
             );
             return Self {
-                advice: FaultAdvice::CompareCertificates,
+                advice: Advice::CompareCertificates,
                 ..Self::new(Kind::Certificate, message)
             };
         }
@@ -207,11 +207,11 @@ impl Fault {
         let known = KIND_BY_WORDS.iter().find(|(words, _)| text.contains(words));
         let kind = known.map_or(otherwise, |(_, kind)| *kind);
         let advice = match kind.class() {
-            Kind::Certificate => FaultAdvice::CompareCertificates,
-            Kind::Authentication if kind == Kind::WrongPassword => FaultAdvice::CorrectPassword,
-            Kind::Authentication if kind == Kind::PasswordlessUser => FaultAdvice::UseCertificate,
-            Kind::Authentication => FaultAdvice::GiveUser,
-            _ => FaultAdvice::None,
+            Kind::Certificate => Advice::CompareCertificates,
+            Kind::Authentication if kind == Kind::WrongPassword => Advice::CorrectPassword,
+            Kind::Authentication if kind == Kind::PasswordlessUser => Advice::UseCertificate,
+            Kind::Authentication => Advice::GiveUser,
+            _ => Advice::None,
         };
         Self { kind, message: format!("{url}: {}", tail(text)), advice }
     }
@@ -279,12 +279,12 @@ impl Fault {
 
     /// Returns the message for a caller that gives its own advice about users.
     pub(crate) fn without_advice(&self) -> String {
-        if self.advice == FaultAdvice::GiveUser { self.message.clone() } else { self.to_string() }
+        if self.advice == Advice::GiveUser { self.message.clone() } else { self.to_string() }
     }
 
     /// Returns the message for a command that takes etcdctl's flags.
     pub(crate) fn to_person(&self) -> String {
-        if self.advice != FaultAdvice::GiveUser {
+        if self.advice != Advice::GiveUser {
             return self.to_string();
         }
         format!(
@@ -337,7 +337,7 @@ fn innermost(error: &(dyn Error + 'static)) -> String {
 
 /// What a person can do about a fault. The advice follows the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum FaultAdvice {
+enum Advice {
     None,
     CompareCertificates,
     CorrectPassword,
@@ -345,7 +345,7 @@ enum FaultAdvice {
     GiveUser,
 }
 
-impl FaultAdvice {
+impl Advice {
     const fn text(self) -> &'static str {
         match self {
             Self::None => "",
@@ -398,7 +398,7 @@ mod tests {
             (Code::DeadlineExceeded, "context deadline exceeded", Kind::Unknown),
             (Code::Unavailable, "invalid peer certificate: UnknownIssuer", Kind::Certificate),
         ] {
-            let fault = Fault::of_status("http://source:2379", &Status::new(code, message));
+            let fault = EtcdError::of_status("http://source:2379", &Status::new(code, message));
             assert_eq!(fault.kind, kind, "{message}");
             assert!(fault.to_string().starts_with("http://source:2379: "), "{fault}");
         }
@@ -418,7 +418,7 @@ mod tests {
             ("etcdserver: role name already exists", Kind::AlreadyExists, Kind::Unknown),
             ("etcdserver: Peer URLs already exists", Kind::Exists, Kind::Exists),
         ] {
-            let fault = Fault::of_status("http://source:2379", &Status::unknown(message));
+            let fault = EtcdError::of_status("http://source:2379", &Status::unknown(message));
             assert!(fault.is(kind) && fault.is(class), "{message}");
             assert!(!fault.is(Kind::WrongPassword), "{message}");
             assert_eq!(fault.class(), class, "{message}");
@@ -428,7 +428,7 @@ mod tests {
     #[test]
     fn lost_connection_is_not_blamed_on_a_certificate() {
         let lost = Status::unavailable("Connection reset by peer (os error 104)");
-        let fault = Fault::of_established("https://source:2379", &lost);
+        let fault = EtcdError::of_established("https://source:2379", &lost);
         assert_eq!(fault.kind, Kind::Unreachable);
         assert!(fault.message.contains("Connection reset"), "{fault}");
     }
@@ -436,7 +436,7 @@ mod tests {
     #[test]
     fn rejected_client_certificates_share_one_message() {
         let fault = |url: &str, message: &str| {
-            Fault::of_status(url, &Status::new(Code::Unavailable, message))
+            EtcdError::of_status(url, &Status::new(Code::Unavailable, message))
         };
         let rejected =
             fault("https://source:2379", "transport error: received fatal alert: UnknownCA");

@@ -12,7 +12,7 @@ use crate::base::util::moment::TimelineId;
 
 /// Why there is no plan.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Refusal {
+pub(crate) enum PlanBlocker {
     /// The store has nothing that could contain the moment. `which` begins with a space.
     #[error("{store} has no backup{which}")]
     NoBackup { store: String, which: String },
