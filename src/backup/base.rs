@@ -32,7 +32,7 @@ pub(super) async fn read_description(
 ) -> Result<Metadata, RecoveryError> {
     let name = full.name(directory);
     let parsed = serde_json::from_slice(&store.read(&name).await?);
-    parsed.map_err(|error| RecoveryError::Part { name, fault: io::Error::from(error).into() })
+    parsed.map_err(|error| RecoveryError::Part { name, error: io::Error::from(error).into() })
 }
 
 impl Recovery<'_> {

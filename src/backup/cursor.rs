@@ -271,8 +271,8 @@ impl<'r> Cursor<'r> {
                  histories",
                 entry.index
             );
-            let fault = PartError::Damaged(io::Error::other(cause));
-            return Err(RecoveryError::Part { name: part.name(recovery.cluster), fault });
+            let error = PartError::Damaged(io::Error::other(cause));
+            return Err(RecoveryError::Part { name: part.name(recovery.cluster), error });
         }
 
         let next = self.wal.parts.front().map_or(RaftIndex::MAX, |next| next.first);

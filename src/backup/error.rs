@@ -26,8 +26,8 @@ pub(crate) enum RecoveryError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// An object is damaged.
-    #[error("{name}: {fault}")]
-    Part { name: String, fault: PartError },
+    #[error("{name}: {error}")]
+    Part { name: String, error: PartError },
     #[error("{0} is damaged: its SHA-256 is wrong")]
     Snapshot(String),
     #[error("can't write {path}: {cause}", path = .path.display())]
@@ -64,9 +64,9 @@ pub(crate) enum RecoveryError {
     Wal { cause: Box<Self>, before: RaftIndex },
     /// A delta of etcd-backup-restore is damaged.
     #[error(
-        "{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}"
+        "{name}: {error}. To accept the loss of all later writes, recover with --revision {after}"
     )]
-    Changes { name: String, fault: ChangesError, after: i64 },
+    Changes { name: String, error: ChangesError, after: i64 },
     /// A full snapshot of etcd-backup-restore is damaged, and no deltas lead past that snapshot.
     #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an \
              earlier one", .revision - 1)]

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::catalog::Catalog;
 use super::plan::newest_foreign;
-use super::ship::{FAULT_MAX, State};
+use super::ship::{ERROR_MAX, State};
 use super::store::{Store, StoreError};
 use super::timeline::Timeline;
 use crate::base::kubernetes::Backoff;
@@ -42,7 +42,7 @@ pub(crate) async fn list_while_without_data(
 async fn list(store: Result<Store, StoreError>) -> StoreListing {
     match async { Catalog::read(&store?).await }.await {
         Ok(catalog) => summarize(&catalog),
-        Err(error) => StoreListing::Failed(escaped(&shortened(&error.to_string(), FAULT_MAX))),
+        Err(error) => StoreListing::Failed(escaped(&shortened(&error.to_string(), ERROR_MAX))),
     }
 }
 

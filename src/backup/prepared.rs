@@ -384,9 +384,9 @@ async fn recover_of_druid(
             break;
         }
 
-        let damaged = |fault, after| RecoveryError::Changes { name: name.clone(), fault, after };
+        let damaged = |error, after| RecoveryError::Changes { name: name.clone(), error, after };
         let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
-        let delta = delta.map_err(|fault| damaged(fault, expected))?;
+        let delta = delta.map_err(|error| damaged(error, expected))?;
         if target == Target::Latest && delta.revision < *revision {
             return Err(damaged(ChangesError::Missing(delta.revision + 1), delta.revision));
         }

@@ -101,7 +101,7 @@ pub(crate) fn parse_part(
         let foreign = || io::Error::other(format!("it has the WAL of cluster {cluster}")).into();
         TimelineId::for_directory(cluster, directory).map(|_| content).ok_or_else(foreign)
     });
-    content.map_err(|fault| RecoveryError::Part { name: part.name(directory), fault })
+    content.map_err(|error| RecoveryError::Part { name: part.name(directory), error })
 }
 
 /// Creates a file that only its owner can read: a database contains every Secret.

@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::ship::{FAULT_MAX, State};
+use super::ship::{ERROR_MAX, State};
 use crate::base::kubernetes::{Cluster, Target};
 use crate::base::member::{BACKUP_REPORT, BackupReport, StoreListing, format};
 use crate::base::text::{escaped, shortened};
@@ -19,8 +19,8 @@ use crate::base::text::{escaped, shortened};
 const REPORT_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 /// Time between two attempts to write a report.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
-/// How long a fault must last to be reported. The backup starts before its member does.
-const FAULT_DELAY: Duration = Duration::from_secs(15);
+/// How long an error must last to be reported. The backup starts before its member does.
+const ERROR_DELAY: Duration = Duration::from_secs(15);
 
 /// The pod that a backup runs in.
 #[derive(Clone, Debug)]
@@ -36,25 +36,25 @@ pub(crate) struct OwnPod {
 /// Reports every change that matters, for ever. A failed report is only logged: a backup continues
 /// without its report.
 pub(crate) async fn report_changes(pod: OwnPod, mut states: watch::Receiver<State>) {
-    // A fault that is there from the start comes from the previous process.
-    let mut lasts_at = states.borrow().fault.as_ref().map(|_| Instant::now());
+    // An error that is there from the start comes from the previous process.
+    let mut lasts_at = states.borrow().error.as_ref().map(|_| Instant::now());
     let mut reported = State::default();
 
     loop {
         let mut state = states.borrow_and_update().clone();
 
         lasts_at =
-            state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + FAULT_DELAY));
+            state.error.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + ERROR_DELAY));
         let early = lasts_at.filter(|at| Instant::now() < *at);
         if early.is_some() {
-            state.fault = None;
+            state.error = None;
         }
 
         if matters(&reported, &state) {
             match write(&pod, &state).await {
                 Ok(()) => reported = state,
-                Err(fault) => {
-                    tracing::warn!(%fault, "the state of the backup can't be reported");
+                Err(error) => {
+                    tracing::warn!(fault = %error, "the state of the backup can't be reported");
                     sleep(RETRY_DELAY).await;
                     continue;
                 }
@@ -80,14 +80,14 @@ fn matters(reported: &State, state: &State) -> bool {
         before.map(without_digits) != now.map(without_digits)
     };
     let expiry =
-        |state: &State| state.expiry_fault.as_ref().map(|fault| without_digits(&fault.message));
+        |state: &State| state.expiry_error.as_ref().map(|error| without_digits(&error.message));
 
     is_newer
         || reported.from != state.from
         || reported.verified != state.verified
-        || differs(reported.fault.as_deref(), state.fault.as_deref())
+        || differs(reported.error.as_deref(), state.error.as_deref())
         || differs(reported.notice.as_deref(), state.notice.as_deref())
-        || differs(reported.key_fault.as_deref(), state.key_fault.as_deref())
+        || differs(reported.key_error.as_deref(), state.key_error.as_deref())
         || expiry(reported) != expiry(state)
         || reported.requested != state.requested
         || match (&reported.listing, &state.listing) {
@@ -98,7 +98,7 @@ fn matters(reported: &State, state: &State) -> bool {
         }
 }
 
-/// Removes the digits from a fault, whose times and object names differ at each attempt.
+/// Removes the digits from an error, whose times and object names differ at each attempt.
 fn without_digits(text: &str) -> String {
     text.replace(|character: char| character.is_ascii_digit(), "")
 }
@@ -109,15 +109,15 @@ pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
     let client = cluster.ok_or("the pod has no service account token")?.client;
 
     let text = |time: Option<Timestamp>| time.map(|time| format!("{time:.0}"));
-    let shown = |fault: &str| escaped(&shortened(fault, FAULT_MAX));
+    let shown = |error: &str| escaped(&shortened(error, ERROR_MAX));
     let report = BackupReport {
         from: text(state.from),
         until: text(state.until),
         verified: text(state.verified),
-        fault: state.fault.as_deref().or(state.notice.as_deref()).map(shown),
-        fault_is_notice: state.fault.is_none() && state.notice.is_some(),
-        key_fault: state.key_fault.as_deref().map(shown),
-        expiry_fault: state.expiry_fault.as_ref().map(|fault| shown(&fault.message)),
+        fault: state.error.as_deref().or(state.notice.as_deref()).map(shown),
+        fault_is_notice: state.error.is_none() && state.notice.is_some(),
+        key_fault: state.key_error.as_deref().map(shown),
+        expiry_fault: state.expiry_error.as_ref().map(|error| shown(&error.message)),
         requested: state.requested.clone(),
         listing: state.listing.clone(),
     };
@@ -148,10 +148,10 @@ mod tests {
         assert!(matters(&state, &State { until: at(15), ..state.clone() }));
         assert!(matters(&state, &State { from: at(1), ..state.clone() }));
         assert!(matters(&state, &State { verified: at(9), ..state.clone() }));
-        assert!(matters(&state, &State { fault: Some("x".to_owned()), ..state.clone() }));
+        assert!(matters(&state, &State { error: Some("x".to_owned()), ..state.clone() }));
 
-        let fault = LastExpiryError { after: Timestamp::UNIX_EPOCH, message: "locked".to_owned() };
-        assert!(matters(&state, &State { expiry_fault: Some(fault), ..state.clone() }));
+        let error = LastExpiryError { after: Timestamp::UNIX_EPOCH, message: "locked".to_owned() };
+        assert!(matters(&state, &State { expiry_error: Some(error), ..state.clone() }));
         let listed = |listing| State { listing: Some(listing), ..State::default() };
         let failed = |why: &str| listed(StoreListing::Failed(why.to_owned()));
         assert!(matters(&State::default(), &listed(StoreListing::Empty)));

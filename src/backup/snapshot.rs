@@ -185,7 +185,7 @@ pub(super) async fn upload(
     }
 
     let hash = hash.inspect_err(
-        |fault| tracing::info!(%fault, "this snapshot has no hash to be compared with"),
+        |error| tracing::info!(fault = %error, "this snapshot has no hash to be compared with"),
     );
     let check = hash.ok().map(|hash| Check { index: at_least, hash });
     let member = MemberId(header.member_id);

@@ -47,8 +47,8 @@ pub(crate) fn confine() {
 }
 
 /// Returns why the previous backup process has exited, or `None` for the first process.
-pub(crate) fn earlier_fault() -> Option<String> {
-    std::env::var(SUPERVISED_VARIABLE).ok().filter(|fault| !fault.is_empty())
+pub(crate) fn earlier_error() -> Option<String> {
+    std::env::var(SUPERVISED_VARIABLE).ok().filter(|error| !error.is_empty())
 }
 
 fn exit_with_parent() {
@@ -62,11 +62,11 @@ fn exit_with_parent() {
 pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
     let mut signals = Signals::listen()?;
     let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));
-    let mut fault = String::new();
+    let mut last_error = String::new();
     loop {
         let began = Instant::now();
         let mut is_stopping = false;
-        fault = match run_child(arguments, &fault, &mut signals, &mut is_stopping).await {
+        last_error = match run_child(arguments, &last_error, &mut signals, &mut is_stopping).await {
             Ok((status, _)) if status.success() => return Ok(()),
             Ok((_, Some(cause))) => cause,
             Ok((status, None)) => format!("the backup process has exited ({status})"),
@@ -74,18 +74,18 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
         };
 
         if is_stopping {
-            return Err(io::Error::other(fault));
+            return Err(io::Error::other(last_error));
         }
 
-        telemetry::write(format!("error: {fault}\n").as_bytes());
+        telemetry::write(format!("error: {last_error}\n").as_bytes());
         if began.elapsed() > Duration::from_mins(10) {
             backoff.succeeded();
         }
 
         let pause = async {
             if let Some(pod) = pod_of_environment() {
-                let state = State { fault: Some(fault.clone()), ..State::default() };
-                // If this report fails, the next process reports the fault.
+                let state = State { error: Some(last_error.clone()), ..State::default() };
+                // If this report fails, the next process reports the error.
                 let _ = report::write(&pod, &state).await;
             }
             sleep(backoff.failed()).await;
@@ -102,12 +102,12 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
 /// exit that the process has printed.
 async fn run_child(
     arguments: &[OsString],
-    fault: &str,
+    error: &str,
     signals: &mut Signals,
     is_stopping: &mut bool,
 ) -> io::Result<(ExitStatus, Option<String>)> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.args(arguments).env(SUPERVISED_VARIABLE, fault).stderr(Stdio::piped()).process_group(0);
+    command.args(arguments).env(SUPERVISED_VARIABLE, error).stderr(Stdio::piped()).process_group(0);
 
     // The stack and the arena of each thread count towards the child's memory limit.
     let mut child =

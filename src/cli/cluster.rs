@@ -598,7 +598,7 @@ impl BackgroundTasks {
     }
 
     fn report_lease(&mut self, name: &'static str, elector: &Elector<KubernetesLease>) {
-        let access = readiness::lease_access(name, elector.watch_fault(), self.answers_reviews);
+        let access = readiness::lease_access(name, elector.watch_error(), self.answers_reviews);
         self.attached.conditions.push(Arc::new(access));
     }
 

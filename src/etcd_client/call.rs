@@ -64,10 +64,10 @@ impl Endpoint {
         let has_token = token.is_some();
 
         let login = match (attempt(token).await, &self.login) {
-            (Err(fault), Some(_)) if is_logged_in && fault.is(Kind::PermissionDenied) => {
-                return Err(fault);
+            (Err(error), Some(_)) if is_logged_in && error.is(Kind::PermissionDenied) => {
+                return Err(error);
             }
-            (Err(fault), Some(login)) if needs_login(&fault, has_token) => login,
+            (Err(error), Some(login)) if needs_login(&error, has_token) => login,
             (answer, _) => return answer,
         };
 
@@ -129,7 +129,7 @@ impl Endpoint {
         let result = timeout(time, call).await;
         let was_established =
             self.is_established.swap(matches!(result, Ok(Ok(_))), Ordering::Relaxed);
-        let (fault, is_timeout) = match result {
+        let (error, is_timeout) = match result {
             Ok(Ok(answer)) => return Ok(answer.into_inner()),
             Ok(Err(status)) => {
                 let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
@@ -146,14 +146,14 @@ impl Endpoint {
         {
             login.token.store(None);
         }
-        Err(fault)
+        Err(error)
     }
 }
 
-/// Whether a login may cure a fault. Without a token, an unknown user is that of the client
+/// Whether a login may cure an error. Without a token, an unknown user is that of the client
 /// certificate. With a token, the request itself names the unknown user.
-fn needs_login(fault: &EtcdError, has_token: bool) -> bool {
-    fault.is(Kind::Authentication) && !(has_token && fault.is(Kind::UnknownUser))
+fn needs_login(error: &EtcdError, has_token: bool) -> bool {
+    error.is(Kind::Authentication) && !(has_token && error.is(Kind::UnknownUser))
 }
 
 async fn send_unary(

@@ -128,8 +128,8 @@ impl Endpoint {
         token_key: Option<TokenKey>,
         login: Option<Arc<Login>>,
     ) -> Result<Self, EtcdError> {
-        let fault = |error: &dyn std::error::Error| EtcdError::of_setup(url, error);
-        let dialled = Dialled::from_shared(url.to_owned()).map_err(|error| fault(&error))?;
+        let unusable = |error: &dyn std::error::Error| EtcdError::of_setup(url, error);
+        let dialled = Dialled::from_shared(url.to_owned()).map_err(|error| unusable(&error))?;
         let dialled = dialled.connect_timeout(CONNECT_TIMEOUT);
 
         let plain = ClientTlsConfig::new();
@@ -154,7 +154,7 @@ impl Endpoint {
             }),
             None => Ok(dialled),
         };
-        let channel = dialled.map_err(|error| fault(&error))?.connect_lazy();
+        let channel = dialled.map_err(|error| unusable(&error))?.connect_lazy();
         Ok(Self {
             url: url.to_owned(),
             channel,
@@ -238,7 +238,7 @@ impl Endpoint {
     /// confirmed the read.
     pub(crate) async fn confirm_quorum(&self) -> Result<(), EtcdError> {
         match self.read().await {
-            Err(fault) if fault.is(Kind::Authentication) => Ok(()),
+            Err(error) if error.is(Kind::Authentication) => Ok(()),
             read => read,
         }
     }
@@ -423,7 +423,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
         let endpoint = Endpoint::new(&url, Some(&files()), None).unwrap();
-        let fault = timeout(Duration::from_secs(90), endpoint.status()).await.unwrap().unwrap_err();
-        assert_eq!(fault.class(), Kind::Unknown);
+        let error = timeout(Duration::from_secs(90), endpoint.status()).await.unwrap().unwrap_err();
+        assert_eq!(error.class(), Kind::Unknown);
     }
 }

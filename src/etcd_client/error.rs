@@ -1,4 +1,4 @@
-//! Why a request to etcd failed. Faults are recognised by etcd's messages, since etcd's status
+//! Why a request to etcd failed. Errors are recognised by etcd's messages, since etcd's status
 //! codes changed between releases.
 
 use std::error::Error;
@@ -21,7 +21,7 @@ pub struct EtcdError {
     advice: Advice,
 }
 
-/// Kinds of faults. The kinds up to [`Kind::Unknown`] are classes, and each later kind is a special
+/// Kinds of errors. The kinds up to [`Kind::Unknown`] are classes, and each later kind is a special
 /// case of one class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -109,7 +109,7 @@ impl Kind {
     }
 }
 
-/// Parts of error messages from etcd, tonic and TLS, and the kind of fault that each part shows.
+/// Parts of error messages from etcd, tonic and TLS, and the kind of error that each part shows.
 /// The first match counts.
 const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("too many learner members", Kind::OtherLearner),
@@ -163,12 +163,12 @@ fn may_reject_certificate(text: &str) -> bool {
 }
 
 impl EtcdError {
-    /// Creates a fault without advice.
+    /// Creates an error without advice.
     const fn new(kind: Kind, message: String) -> Self {
         Self { kind, message, advice: Advice::None }
     }
 
-    /// Creates the fault for an error status, which comes from etcd or from the connection.
+    /// Creates the error for an error status, which comes from etcd or from the connection.
     pub(crate) fn of_status(url: &str, status: &Status) -> Self {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
         let unanswered = status.source().is_some() || status.code() == Code::Unavailable;
@@ -185,7 +185,7 @@ impl EtcdError {
         Self::of_status(url, status)
     }
 
-    /// Creates the fault for an error at a peer URL.
+    /// Creates the error for an error at a peer URL.
     pub(crate) fn of_peer(url: &str, error: &(dyn Error + 'static)) -> Self {
         Self::classify(url, &innermost(error), Kind::Unreachable, "peer certificate")
     }
@@ -216,7 +216,7 @@ impl EtcdError {
         Self { kind, message: format!("{url}: {}", tail(text)), advice }
     }
 
-    /// Creates the fault for an endpoint that can't even be connected to, because the URL or the
+    /// Creates the error for an endpoint that can't even be connected to, because the URL or the
     /// certificates are unusable.
     pub(crate) fn of_setup(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
@@ -229,7 +229,7 @@ impl EtcdError {
         Self::new(Kind::Unreachable, format!("{url}: {}", tail(&text)))
     }
 
-    /// Creates the fault for certificates or keys that can't be read or used.
+    /// Creates the error for certificates or keys that can't be read or used.
     pub(crate) fn from_tls_error(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
         let why = if text.contains("UnsupportedCertVersion") {
@@ -242,12 +242,12 @@ impl EtcdError {
         Self::new(Kind::Certificate, format!("{url}: {why}"))
     }
 
-    /// Creates the fault for credentials that can't be read.
+    /// Creates the error for credentials that can't be read.
     pub(super) fn of_login(url: &str, why: &str) -> Self {
         Self::new(Kind::Authentication, format!("{url}: can't log in: {why}"))
     }
 
-    /// Creates the fault for a request that the cluster's version doesn't allow.
+    /// Creates the error for a request that the cluster's version doesn't allow.
     pub(super) fn withheld(url: &str, method: Method, needed: Minor, found: Option<Minor>) -> Self {
         let why = match found {
             Some(found) => format!("it is {found}: update or remove the older members"),
@@ -261,18 +261,18 @@ impl EtcdError {
         Self::new(Kind::Withheld, message)
     }
 
-    /// Creates the fault for a request without an answer in time. The request may have taken
+    /// Creates the error for a request without an answer in time. The request may have taken
     /// effect.
     pub(crate) fn late(url: &str, time: Duration) -> Self {
         Self::new(Kind::Unknown, format!("{url}: no answer within {} s", time.as_secs()))
     }
 
-    /// Creates the fault for an answer that makes no sense.
+    /// Creates the error for an answer that makes no sense.
     pub(crate) fn odd(url: &str, what: &str) -> Self {
         Self::new(Kind::Unknown, format!("{url} answers what makes no sense: {what}"))
     }
 
-    /// Creates the fault for an answer that is of no use, for this reason.
+    /// Creates the error for an answer that is of no use, for this reason.
     pub(crate) fn of_answer(url: &str, why: &str) -> Self {
         Self::new(Kind::Unknown, format!("{url}: {}", tail(why)))
     }
@@ -293,12 +293,12 @@ impl EtcdError {
         )
     }
 
-    /// Whether the fault is of this kind, or is a special case of it.
+    /// Whether the error is of this kind, or is a special case of it.
     pub(crate) fn is(&self, kind: Kind) -> bool {
         self.kind == kind || self.class() == kind
     }
 
-    /// Returns the fault's class, which is never a special case.
+    /// Returns the error's class, which is never a special case.
     pub(crate) const fn class(&self) -> Kind {
         self.kind.class()
     }
@@ -315,7 +315,7 @@ impl EtcdError {
         )
     }
 
-    /// Returns the reason to wait that a member reports for this fault.
+    /// Returns the reason to wait that a member reports for this error.
     pub(crate) const fn why(&self) -> WaitReason {
         match self.class() {
             Kind::Certificate => WaitReason::Certificate,
@@ -335,7 +335,7 @@ fn innermost(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
 }
 
-/// What a person can do about a fault. The advice follows the message.
+/// What a person can do about an error. The advice follows the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Advice {
     None,
@@ -370,7 +370,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn faults_are_classified_by_message_not_code() {
+    fn errors_are_classified_by_message_not_code() {
         for (code, message, kind) in [
             (
                 Code::FailedPrecondition,
@@ -398,9 +398,9 @@ mod tests {
             (Code::DeadlineExceeded, "context deadline exceeded", Kind::Unknown),
             (Code::Unavailable, "invalid peer certificate: UnknownIssuer", Kind::Certificate),
         ] {
-            let fault = EtcdError::of_status("http://source:2379", &Status::new(code, message));
-            assert_eq!(fault.kind, kind, "{message}");
-            assert!(fault.to_string().starts_with("http://source:2379: "), "{fault}");
+            let error = EtcdError::of_status("http://source:2379", &Status::new(code, message));
+            assert_eq!(error.kind, kind, "{message}");
+            assert!(error.to_string().starts_with("http://source:2379: "), "{error}");
         }
     }
 
@@ -418,39 +418,39 @@ mod tests {
             ("etcdserver: role name already exists", Kind::AlreadyExists, Kind::Unknown),
             ("etcdserver: Peer URLs already exists", Kind::Exists, Kind::Exists),
         ] {
-            let fault = EtcdError::of_status("http://source:2379", &Status::unknown(message));
-            assert!(fault.is(kind) && fault.is(class), "{message}");
-            assert!(!fault.is(Kind::WrongPassword), "{message}");
-            assert_eq!(fault.class(), class, "{message}");
+            let error = EtcdError::of_status("http://source:2379", &Status::unknown(message));
+            assert!(error.is(kind) && error.is(class), "{message}");
+            assert!(!error.is(Kind::WrongPassword), "{message}");
+            assert_eq!(error.class(), class, "{message}");
         }
     }
 
     #[test]
     fn lost_connection_is_not_blamed_on_a_certificate() {
         let lost = Status::unavailable("Connection reset by peer (os error 104)");
-        let fault = EtcdError::of_established("https://source:2379", &lost);
-        assert_eq!(fault.kind, Kind::Unreachable);
-        assert!(fault.message.contains("Connection reset"), "{fault}");
+        let error = EtcdError::of_established("https://source:2379", &lost);
+        assert_eq!(error.kind, Kind::Unreachable);
+        assert!(error.message.contains("Connection reset"), "{error}");
     }
 
     #[test]
     fn rejected_client_certificates_share_one_message() {
-        let fault = |url: &str, message: &str| {
+        let classify = |url: &str, message: &str| {
             EtcdError::of_status(url, &Status::new(Code::Unavailable, message))
         };
         let rejected =
-            fault("https://source:2379", "transport error: received fatal alert: UnknownCA");
+            classify("https://source:2379", "transport error: received fatal alert: UnknownCA");
         assert_eq!(rejected.kind, Kind::Certificate);
         assert_eq!(
-            fault("https://source:2379", "stream closed because of a broken pipe"),
+            classify("https://source:2379", "stream closed because of a broken pipe"),
             rejected
         );
 
         // ECONNRESET and EPIPE, as Linux words them.
         for code in [104, 32] {
             let error = std::io::Error::from_raw_os_error(code).to_string();
-            assert_eq!(fault("https://source:2379", &error), rejected, "{error}");
+            assert_eq!(classify("https://source:2379", &error), rejected, "{error}");
         }
-        assert_eq!(fault("http://source:2379", "connection closed").kind, Kind::Unreachable);
+        assert_eq!(classify("http://source:2379", "connection closed").kind, Kind::Unreachable);
     }
 }

@@ -157,7 +157,7 @@ impl Endpoint {
         revision: i64,
     ) -> Result<Option<RangePage>, EtcdError> {
         match self.range(page_request(prefix, prefix, revision)).await {
-            Err(fault) if fault.is(Kind::Compacted) => Ok(None),
+            Err(error) if error.is(Kind::Compacted) => Ok(None),
             page => page.map(Some),
         }
     }

@@ -65,8 +65,8 @@ impl Endpoint {
             let middle = low.midpoint(high);
             match self.unary(Method::Range, READ_TIMEOUT, read_one_key(middle)).await {
                 Ok(()) => high = middle,
-                Err(fault) if fault.is(Kind::Compacted) => low = middle + 1,
-                Err(fault) => return Err(fault),
+                Err(error) if error.is(Kind::Compacted) => low = middle + 1,
+                Err(error) => return Err(error),
             }
         }
         Ok(low..=newest)
@@ -81,8 +81,8 @@ impl Endpoint {
         }
 
         // etcd 3.5 shows it only by rejecting a validation.
-        let fault = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
-        fault.is(Kind::DowngradeEnabled).then_some(EnabledDowngrade { target: None })
+        let error = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
+        error.is(Kind::DowngradeEnabled).then_some(EnabledDowngrade { target: None })
     }
 
     /// Returns how many operations a transaction is proved to take, and at least the default.
@@ -95,7 +95,7 @@ impl Endpoint {
         while accepted + 1 < rejected {
             match self.accepts_operations(next).await {
                 Ok(true) => accepted = next,
-                Err(fault) if accepted == DEFAULT_TXN_OPS => return Err(fault),
+                Err(error) if accepted == DEFAULT_TXN_OPS => return Err(error),
                 // A long transaction may exceed another limit first.
                 Ok(false) | Err(_) => rejected = next,
             }
@@ -108,8 +108,8 @@ impl Endpoint {
         let request = UnusedReads { failure: vec![ReadOp { range: Some(read_one_key(0)) }; count] };
         match self.unary(Method::Txn, READ_TIMEOUT, request).await {
             Ok(()) => Ok(true),
-            Err(fault) if fault.is(Kind::TooManyOperations) => Ok(false),
-            Err(fault) => Err(fault),
+            Err(error) if error.is(Kind::TooManyOperations) => Ok(false),
+            Err(error) => Err(error),
         }
     }
 }

@@ -56,11 +56,11 @@ impl Files {
     /// Returns why other members would reject the certificate for a server at these hosts, or
     /// `None` if the certificate is valid for at least one host.
     pub(crate) fn rejected_as_server(&self, hosts: &[String]) -> Option<String> {
-        let faults: Result<Vec<String>, ClientTlsError> =
+        let errors: Result<Vec<String>, ClientTlsError> =
             hosts.iter().filter_map(|host| self.checked_for(host).transpose()).collect();
-        match faults {
-            Ok(faults) if faults.len() < hosts.len() => None,
-            Ok(faults) => faults.into_iter().next(),
+        match errors {
+            Ok(errors) if errors.len() < hosts.len() => None,
+            Ok(errors) => errors.into_iter().next(),
             Err(unusable) => Some(unusable.to_string()),
         }
     }

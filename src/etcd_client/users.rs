@@ -74,10 +74,10 @@ impl Endpoint {
     pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, EtcdError> {
         match self.unary(Method::AuthStatus, READ_TIMEOUT, AuthRequest {}).await {
             Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
-            Err(fault) if fault.is(Kind::Withheld) => {
+            Err(error) if error.is(Kind::Withheld) => {
                 Ok(self.demands_user().await?.then_some(UNKNOWN_AUTH_REVISION))
             }
-            Err(fault) => Err(fault),
+            Err(error) => Err(error),
         }
     }
 
@@ -86,7 +86,7 @@ impl Endpoint {
     async fn demands_user(&self) -> Result<bool, EtcdError> {
         let anonymous = self.without_tokens();
         match anonymous.read().await {
-            Err(fault) if fault.is(Kind::Authentication) => return Ok(true),
+            Err(error) if error.is(Kind::Authentication) => return Ok(true),
             read => read?,
         }
 
@@ -176,8 +176,8 @@ impl Endpoint {
             Ok(LoginResult::Accepted) => return Ok(PutUserOutcome::Unchanged),
             Ok(LoginResult::Passwordless) => return Ok(PutUserOutcome::Passwordless),
             Ok(LoginResult::Rejected) => {}
-            Err(fault) if fault.is(Kind::AuthenticationDisabled) => {}
-            Err(fault) => return Err(fault),
+            Err(error) if error.is(Kind::AuthenticationDisabled) => {}
+            Err(error) => return Err(error),
         }
         let changed = self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await;
         changed.map(|()| PutUserOutcome::PasswordSet)
@@ -191,9 +191,9 @@ impl Endpoint {
     ) -> Result<LoginResult, EtcdError> {
         match self.log_in(name, password).await {
             Ok(_) => Ok(LoginResult::Accepted),
-            Err(fault) if fault.is(Kind::WrongPassword) => Ok(LoginResult::Rejected),
-            Err(fault) if fault.is(Kind::PasswordlessUser) => Ok(LoginResult::Passwordless),
-            Err(fault) => Err(fault),
+            Err(error) if error.is(Kind::WrongPassword) => Ok(LoginResult::Rejected),
+            Err(error) if error.is(Kind::PasswordlessUser) => Ok(LoginResult::Passwordless),
+            Err(error) => Err(error),
         }
     }
 
@@ -207,10 +207,10 @@ impl Endpoint {
     }
 }
 
-/// Returns whether a request has succeeded. A fault of this kind is no error.
+/// Returns whether a request has succeeded. An error of this kind counts as `false`.
 fn tolerate<T>(answer: Result<T, EtcdError>, kind: Kind) -> Result<bool, EtcdError> {
     match answer {
-        Err(fault) if fault.is(kind) => Ok(false),
+        Err(error) if error.is(kind) => Ok(false),
         answer => answer.map(|_| true),
     }
 }

@@ -32,10 +32,10 @@ pub(crate) struct Position {
 
 /// A database that can't be read.
 #[derive(Debug, thiserror::Error)]
-#[error("{path} is no database of etcd's, or a damaged one: {fault}", path = .path.display())]
+#[error("{path} is no database of etcd's, or a damaged one: {error}", path = .path.display())]
 pub(crate) struct DatabaseError {
     path: PathBuf,
-    fault: BoltError,
+    error: BoltError,
 }
 
 impl DatabaseError {
@@ -45,7 +45,7 @@ impl DatabaseError {
     }
 
     pub(super) fn unreadable(path: &Path, cause: io::Error) -> Self {
-        Self { path: path.to_owned(), fault: cause.into() }
+        Self { path: path.to_owned(), error: cause.into() }
     }
 }
 
@@ -225,7 +225,7 @@ fn read<T>(
 ) -> Result<T, DatabaseError> {
     let found =
         File::open(path).map_err(BoltError::from).and_then(|file| read(&Database::open(file)?));
-    found.map_err(|fault| DatabaseError { path: path.to_owned(), fault })
+    found.map_err(|error| DatabaseError { path: path.to_owned(), error })
 }
 
 /// Whether no etcd uses a data directory. etcd closes the WAL before the database.

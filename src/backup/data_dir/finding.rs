@@ -107,10 +107,10 @@ impl DifferingPart {
 
 /// A damaged place that interrupts a WAL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the WAL file {} {fault}", .file.display())]
+#[error("the WAL file {} {error}", .file.display())]
 pub(crate) struct WalBreak {
     pub(super) file: PathBuf,
-    pub(super) fault: WalFileError,
+    pub(super) error: WalFileError,
 }
 
 /// What is wrong with a WAL file. The numbers are offsets in bytes.

@@ -53,8 +53,8 @@ pub(crate) enum WalError {
     #[error("{} has no log file", .0.display())]
     NoFile(PathBuf),
     /// A file doesn't begin as a WAL file does.
-    #[error("{path} is no log of etcd's: {fault}", path = .path.display())]
-    Damaged { path: PathBuf, fault: &'static str },
+    #[error("{path} is no log of etcd's: {error}", path = .path.display())]
+    Damaged { path: PathBuf, error: &'static str },
 }
 
 /// Returns the member and the cluster that the WAL in a data directory belongs to, or `None` if
@@ -75,7 +75,7 @@ pub(crate) fn read_in(directory: &Path) -> Result<Option<(MemberId, ClusterId)>,
     let Some(file) = files.into_iter().next() else {
         return Err(WalError::NoFile(directory.to_owned()));
     };
-    read_ids(open(&file)?).map(Some).map_err(|fault| WalError::Damaged { path: file, fault })
+    read_ids(open(&file)?).map(Some).map_err(|error| WalError::Damaged { path: file, error })
 }
 
 /// Returns the end of the WAL in a data directory, from the newest file, or `None` if there is no

@@ -141,7 +141,7 @@ impl Running {
         revision: i64,
     ) -> Result<bool, KeysError> {
         let found = match self.endpoint.get_at(key, revision).await {
-            Err(fault) if fault.is(Kind::Authentication) || fault.is(Kind::Compacted) => {
+            Err(error) if error.is(Kind::Authentication) || error.is(Kind::Compacted) => {
                 return Ok(false);
             }
             found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),
@@ -179,7 +179,7 @@ impl Running {
         let others = || moment.keys.keys().filter(|key| !key.starts_with(prefix));
         for key in others().step_by(others().count().div_ceil(SAMPLED_KEYS).max(1)) {
             match self.endpoint.get(key).await {
-                Err(fault) if fault.is(Kind::Authentication) => break,
+                Err(error) if error.is(Kind::Authentication) => break,
                 found => is_proven |= check(&versions(found?.as_slice()))?,
             }
         }

@@ -36,16 +36,16 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Returns the first endpoint that has a quorum, or the faults of all endpoints.
+    /// Returns the first endpoint that has a quorum, or the errors of all endpoints.
     pub(crate) async fn find(endpoints: Vec<Endpoint>) -> Result<Self, Vec<EtcdError>> {
-        let mut faults = Vec::new();
+        let mut errors = Vec::new();
         for endpoint in endpoints {
             match endpoint.cluster_with_quorum().await {
                 Ok(cluster) => return Ok(Self { endpoint, cluster }),
-                Err(fault) => faults.push(fault),
+                Err(error) => errors.push(error),
             }
         }
-        Err(faults)
+        Err(errors)
     }
 
     /// Fails while the alarm CORRUPT is raised, which stops writes, but no wrong reads.
@@ -157,6 +157,6 @@ impl Running {
     }
 }
 
-fn explain_denial(fault: EtcdError) -> KeysError {
-    if fault.is(Kind::PermissionDenied) { KeysError::NoSnapshot } else { fault.into() }
+fn explain_denial(error: EtcdError) -> KeysError {
+    if error.is(Kind::PermissionDenied) { KeysError::NoSnapshot } else { error.into() }
 }

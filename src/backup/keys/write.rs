@@ -104,7 +104,7 @@ impl Writer<'_> {
                 }
                 Ok(None) => step
                     .overtaken("it, or a key that it needs, was written after the plan was made"),
-                Err(KeysError::Etcd(fault)) if fault.is(Kind::RequestTooLarge) => {
+                Err(KeysError::Etcd(error)) if error.is(Kind::RequestTooLarge) => {
                     KeyVerdict::Refused(TOO_LARGE_REASON.to_owned())
                 }
                 Err(error) => return Err(error),

@@ -132,7 +132,7 @@ impl Session {
             let unproved = match choice {
                 Choice::Continue(_) => return Ok((choice, comparison)),
                 // No other member can read the timeline with a replaced key either.
-                Choice::Resume(_) if link.backup.state.borrow().key_fault.is_some() => None,
+                Choice::Resume(_) if link.backup.state.borrow().key_error.is_some() => None,
                 Choice::Resume(timeline) => period.map(|_| timeline),
                 Choice::Begin(_) => {
                     let mut heads = catalog.heads(None).into_iter().map(|head| head.id);

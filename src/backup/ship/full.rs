@@ -39,18 +39,18 @@ impl Link {
 
         // The last result stands until this deletion has one.
         self.backup.state.send_modify(|state| {
-            if let Some(fault) = &mut state.expiry_fault {
-                fault.after = full.taken;
+            if let Some(error) = &mut state.expiry_error {
+                error.after = full.taken;
             }
         });
 
         // A deletion that fails now is repeated after the next snapshot.
         if let Some(expired) = stop.run_until_cancelled(self.expire(timeline)).await {
-            let fault = expired.err().map(|error| {
+            let error = expired.err().map(|error| {
                 tracing::warn!(%error, "expired backups stay");
                 LastExpiryError { after: full.taken, message: error.to_string() }
             });
-            self.backup.state.send_modify(|state| state.expiry_fault = fault);
+            self.backup.state.send_modify(|state| state.expiry_error = error);
         }
         Ok(full)
     }

@@ -51,7 +51,7 @@ impl Hashes {
             Some(Ok(check)) if link.observer.fresh().await.era == place.era => {
                 self.waiting = Some(check);
             }
-            Some(Err(fault)) => tracing::info!(%fault, "the member has given no hash"),
+            Some(Err(error)) => tracing::info!(fault = %error, "the member has given no hash"),
             _ => {}
         }
 

@@ -50,8 +50,8 @@ use crate::base::util::moment::{Target, TimelineId};
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, EtcdError};
 
-/// Maximum length of a fault, in characters.
-pub(super) const FAULT_MAX: usize = 500;
+/// Maximum length of an error, in characters.
+pub(super) const ERROR_MAX: usize = 500;
 /// Shortest time until a full snapshot is taken again after a failure.
 const BETWEEN_FULLS: Duration = Duration::from_mins(5);
 
@@ -84,15 +84,15 @@ pub(crate) struct State {
     /// When the backup was last verified.
     pub verified: Option<Timestamp>,
     /// What keeps the backup from going on.
-    pub fault: Option<String>,
+    pub error: Option<String>,
     /// What the last listing has shown next to this cluster's backups.
     pub other_backups: Option<OtherBackups>,
     /// Why a restore wouldn't use this cluster's backups, although they go on.
     pub notice: Option<String>,
     /// Why the present keys don't decrypt all of this cluster's backups.
-    pub key_fault: Option<String>,
+    pub key_error: Option<String>,
     /// Why expired backups stay in the store.
-    pub expiry_fault: Option<LastExpiryError>,
+    pub expiry_error: Option<LastExpiryError>,
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
     /// Whether this member was the last to upload. Such a member continues after an interruption.
@@ -212,7 +212,7 @@ pub(crate) struct Session {
     gap_after: Option<(TimelineId, RaftIndex)>,
     /// When the last snapshot was taken because the store's WAL couldn't be continued.
     resumed_at: Option<Instant>,
-    /// Whether the store or an earlier process has failed, and nothing was written since. The fault
+    /// Whether the store or an earlier process has failed, and nothing was written since. The error
     /// stays until then.
     store_failed: bool,
     /// Whether the warning about a write to the v2 API was logged.
@@ -232,14 +232,14 @@ impl Session {
     ) -> Result<(), ShipError> {
         let mut has_worked = false;
         let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
-        self.store_failed |= state.borrow().fault.is_some();
+        self.store_failed |= state.borrow().error.is_some();
         while !stop.is_cancelled() {
             let began = Instant::now();
             let done = AssertUnwindSafe(async { Box::pin(self.back_up(connect()?, stop)).await })
                 .catch_unwind()
                 .await;
             has_worked |= self.place.is_some();
-            let fault = match done {
+            let error = match done {
                 Ok(Ok(())) => continue,
                 Ok(Err(error)) if !has_worked && is_fatal(&error) => return Err(error),
                 Ok(Err(error)) => {
@@ -249,8 +249,8 @@ impl Session {
                 Err(_) => "the program has a fault: its container log has the panic".to_owned(),
             };
 
-            tracing::error!(error = fault, "the backup is interrupted, and resumes soon");
-            state.send_modify(|state| state.fault = Some(fault));
+            tracing::error!(error, "the backup is interrupted, and resumes soon");
+            state.send_modify(|state| state.error = Some(error));
 
             if began.elapsed() > Duration::from_mins(1) {
                 backoff.succeeded();
@@ -302,7 +302,7 @@ impl Link {
     async fn report(&self, catalog: &Catalog, id: TimelineId) {
         let timeline = catalog.find(id.directory()).filter(|timeline| timeline.has_backups());
         let others = timeline.and_then(|_| OtherBackups::find(catalog, id));
-        let key_fault = self.check_keys(timeline).await;
+        let key_error = self.check_keys(timeline).await;
 
         let whole = timeline.filter(|timeline| choose_fulls(timeline, Target::Latest).is_ok());
         let newest = whole.and_then(|timeline| timeline.periods().pop());
@@ -312,7 +312,7 @@ impl Link {
             let may_pass = others == Some(OtherBackups::Foreign) && state.other_backups.is_none();
             let lasting = if may_pass { None } else { others };
             let notice = lasting.map(|others| others.describe(id, &self.store_argument()));
-            for (before, now) in [(&state.notice, &notice), (&state.key_fault, &key_fault)] {
+            for (before, now) in [(&state.notice, &notice), (&state.key_error, &key_error)] {
                 if let (None, Some(warning)) = (before, now) {
                     tracing::warn!("{warning}");
                 }
@@ -320,8 +320,8 @@ impl Link {
 
             state.other_backups = others;
             state.notice = notice;
-            state.key_fault = key_fault;
-            state.expiry_fault.take_if(|fault| taken > Some(fault.after));
+            state.key_error = key_error;
+            state.expiry_error.take_if(|error| taken > Some(error.after));
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
             state.verified = timeline.and_then(Timeline::verified);
@@ -335,7 +335,7 @@ impl Link {
             Ok(found) => found.map(|found| found.to_string()),
             Err(error) => {
                 tracing::warn!(%error, "the encryption key can't be checked");
-                self.backup.state.borrow().key_fault.clone()
+                self.backup.state.borrow().key_error.clone()
             }
         }
     }
@@ -351,10 +351,10 @@ impl Link {
         }
     }
 
-    fn report_fault(&self, fault: Option<String>) {
+    fn report_error(&self, error: Option<String>) {
         self.backup
             .state
-            .send_if_modified(|state| std::mem::replace(&mut state.fault, fault) != state.fault);
+            .send_if_modified(|state| std::mem::replace(&mut state.error, error) != state.error);
     }
 }
 

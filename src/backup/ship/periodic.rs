@@ -49,7 +49,7 @@ pub(super) struct PeriodicWork {
     /// How much later the next listing is due, because of the store's size.
     listing_delay: Duration,
     /// Why the last request to the store has failed.
-    store_fault: Option<String>,
+    store_error: Option<String>,
 }
 
 impl PeriodicWork {
@@ -67,7 +67,7 @@ impl PeriodicWork {
             notes_read_at: Instant::now(),
             listed_at: Instant::now(),
             listing_delay: Duration::ZERO,
-            store_fault: None,
+            store_error: None,
         }
     }
 
@@ -75,14 +75,14 @@ impl PeriodicWork {
     pub(super) async fn run(&mut self, look: &Look, progress: UploadProgress) -> Turn {
         self.run_jobs(look, progress).await.unwrap_or_else(|error| {
             tracing::error!(%error, "the store has failed, and is tried again soon");
-            self.store_fault = Some(error.to_string());
+            self.store_error = Some(error.to_string());
             Turn::Keep
         })
     }
 
-    /// Returns the fault that keeps snapshots from being taken.
-    pub(super) fn fault(&self) -> Option<String> {
-        self.store_fault.clone().or_else(|| self.snapshots.fault.clone())
+    /// Returns the error that keeps snapshots from being taken.
+    pub(super) fn error(&self) -> Option<String> {
+        self.store_error.clone().or_else(|| self.snapshots.error.clone())
     }
 
     async fn run_jobs(&mut self, look: &Look, progress: UploadProgress) -> Result<Turn, ShipError> {
@@ -114,7 +114,7 @@ impl PeriodicWork {
 
         // Another member may have taken the snapshot. After a failure of the store, that listing
         // waits for the next notes.
-        let may_be_due = self.snapshots.is_due(is_working) && self.store_fault.is_none();
+        let may_be_due = self.snapshots.is_due(is_working) && self.store_error.is_none();
         if (may_be_due || self.is_listing_due()) && self.list(progress).await? == Turn::Detach {
             return Ok(Turn::Detach);
         }
@@ -177,7 +177,7 @@ impl PeriodicWork {
         let directory = Note::directory(self.place.timeline.directory());
         let mut listing = Listing::default();
         self.link.store().visit(&directory, None, |name, size| listing.add(name, size)).await?;
-        self.store_fault = None;
+        self.store_error = None;
 
         let timeline = listing.finish(String::new()).timelines.pop();
         let verified = timeline.as_ref().and_then(Timeline::verified);

@@ -5,7 +5,7 @@
 use jiff::Timestamp;
 use tokio::time::Instant;
 
-use super::{FAULT_MAX, Link};
+use super::{ERROR_MAX, Link};
 use crate::backup::index::RaftIndex;
 use crate::backup::object::Full;
 use crate::base::member::{SnapshotRequest, TaskResult, format};
@@ -46,7 +46,9 @@ impl Requests {
         let time = Timestamp::now();
         match link.observer.fresh().await.confirmed() {
             Ok(index) => self.0 = Some(Requested { request, seen: Instant::now(), time, index }),
-            Err(fault) => tracing::info!(%fault, "the requested snapshot waits for a quorum"),
+            Err(error) => {
+                tracing::info!(fault = %error, "the requested snapshot waits for a quorum")
+            }
         }
 
         if self.wants_wal() && link.backup.period.is_none() {
@@ -99,7 +101,7 @@ impl Requests {
         };
 
         let failed = result.is_err();
-        let message = escaped(&shortened(&result.unwrap_or_else(|fault| fault), FAULT_MAX));
+        let message = escaped(&shortened(&result.unwrap_or_else(|error| error), ERROR_MAX));
         tracing::info!(occasion, full, failed, "{message}");
         let kind = if full { "full" } else { "delta" }.to_owned();
         let result = TaskResult { kind, occasion, message, failed, last_entry: None };

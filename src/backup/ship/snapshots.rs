@@ -39,7 +39,7 @@ pub(super) struct Snapshots {
     /// When the task started. `None` once it has succeeded.
     started_at: Option<Instant>,
     /// Why the last snapshot has failed.
-    pub(super) fault: Option<String>,
+    pub(super) error: Option<String>,
     /// The controller's requests.
     requests: Requests,
     wanted: Option<Wanted>,
@@ -63,7 +63,7 @@ impl Snapshots {
             task: JoinSet::new(),
             stop: CancellationToken::new(),
             started_at: None,
-            fault: None,
+            error: None,
             requests: Requests::default(),
             wanted: None,
             last_answered: None,
@@ -96,8 +96,8 @@ impl Snapshots {
     /// Finds the snapshot from which a restore would start.
     pub(super) fn read_listing(&mut self, timeline: Option<&Timeline>) {
         let fulls = timeline.map(|timeline| choose_fulls(timeline, Target::Latest));
-        if let Some(Err(blocker)) = &fulls {
-            tracing::warn!(refusal = %blocker, "the store has lost an object, so a full snapshot is due");
+        if let Some(Err(refusal)) = &fulls {
+            tracing::warn!(%refusal, "the store has lost an object, so a full snapshot is due");
         }
 
         let mut newest = fulls.and_then(|fulls| Some(fulls.ok()?.first()?.taken));
@@ -106,7 +106,7 @@ impl Snapshots {
             newest = None;
         }
         if newest > self.last_snapshot_at {
-            self.fault = None;
+            self.error = None;
         }
         self.last_snapshot_at = newest;
     }
@@ -154,7 +154,7 @@ impl Snapshots {
             Ok(full) => full,
             Err(error) => {
                 tracing::error!(%error, "no full snapshot can be taken, it is tried again soon");
-                self.fault = Some(error.to_string());
+                self.error = Some(error.to_string());
                 return;
             }
         };
@@ -163,7 +163,7 @@ impl Snapshots {
         self.requests.full_is_stored(&self.link, started_at, &full);
         self.last_snapshot_at = Some(full.taken);
         self.wal_needed_until = Some(full.taken);
-        self.fault = None;
+        self.error = None;
 
         if let Some(wanted) = self.wanted.take_if(|wanted| Some(wanted.seen_at) <= started_at) {
             self.last_answered = wanted.times.iter().copied().max();

@@ -167,9 +167,9 @@ impl<'s> Upload<'s> {
             }
 
             if !self.session.store_failed {
-                let fault = look.quorum.as_ref().err();
-                let quorum = fault.map(|fault| format!("the member has no quorum: {fault}"));
-                self.link.report_fault(quorum.or_else(|| self.periodic.fault()));
+                let error = look.quorum.as_ref().err();
+                let quorum = error.map(|error| format!("the member has no quorum: {error}"));
+                self.link.report_error(quorum.or_else(|| self.periodic.error()));
             }
         }
     }

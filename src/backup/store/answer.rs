@@ -118,7 +118,7 @@ impl Answer {
         Self { status, code, message }
     }
 
-    /// Whether the store is overloaded or has a fault, so that the same request can succeed later.
+    /// Whether the store is overloaded or failing, so that the same request can succeed later.
     pub(super) fn is_transient(&self) -> bool {
         matches!(self.status.as_u16(), 408 | 429 | 500..) && !self.is_not_implemented()
     }

@@ -252,7 +252,7 @@ async fn hint_fits_the_code_and_survives_shortening() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn azure_s_refusal_within_a_batch_is_an_answer() {
+async fn azure_s_rejection_within_a_batch_is_an_answer() {
     let mock = Mock::with_keys(["v2/a"]);
     let store = mock.open("azure://c");
     let answer_with = |status: &str, code: &str| {

@@ -13,9 +13,9 @@ use super::{Store, StoreError};
 const CONCURRENT_DELETIONS: usize = 16;
 /// For how long a deletion is repeated while the store throttles or fails.
 const PATIENCE: Duration = Duration::from_mins(1);
-/// After this many refusals in a row that name no lock, the credentials probably can't delete at
+/// After this many rejections in a row that name no lock, the credentials probably can't delete at
 /// all. Then the number of expired objects grows without limit.
-const REFUSALS_MAX: usize = 1000;
+const REJECTIONS_MAX: usize = 1000;
 
 /// The objects that a deletion has left in the store.
 #[derive(Debug, Default)]
@@ -41,13 +41,13 @@ impl Store {
         let mut deletions = deletions.buffered(CONCURRENT_DELETIONS);
         let mut names = names.into_iter();
         let mut remaining = Remaining::default();
-        let mut refusals = 0;
+        let mut rejections = 0;
 
         while let Some(deleted) = deletions.next().await
             && let Some(name) = names.next()
         {
             let Err(cause) = deleted else {
-                refusals = 0;
+                rejections = 0;
                 continue;
             };
 
@@ -57,12 +57,12 @@ impl Store {
                 RequestError::Silence(_) | RequestError::Other(_) => true,
             };
             if !matches!(&cause, RequestError::Answer(answer) if answer.is_locked()) {
-                refusals += 1;
+                rejections += 1;
             }
 
             remaining.error.get_or_insert_with(|| self.failed("delete", &name)(cause));
             remaining.names.push(name);
-            if is_store_down || refusals >= REFUSALS_MAX {
+            if is_store_down || rejections >= REJECTIONS_MAX {
                 break;
             }
         }

@@ -411,7 +411,7 @@ impl Store {
     }
 
     /// Makes listings and downloads fail within seconds if the store throttles or fails, instead of
-    /// minutes. For a caller that reports the fault, and tries again by itself.
+    /// minutes. For a caller that reports the error, and tries again by itself.
     pub(crate) fn impatient(self) -> Self {
         Self { patience: Duration::ZERO, ..self }
     }

@@ -82,7 +82,7 @@ pub(crate) struct Elector<S> {
     /// The stored Lease, as far as known; `None` if the Lease must be read first.
     known: Option<Stored>,
     /// Why the Lease can't be used; `None` after a successful attempt.
-    fault: watch::Sender<Option<String>>,
+    error: watch::Sender<Option<String>>,
 }
 
 /// Why a term as leader ended.
@@ -97,14 +97,14 @@ impl<S: Store> Elector<S> {
     /// included.
     pub(crate) fn new(store: S, identity: String, timing: Timing, metrics: Metrics) -> Self {
         let candidate = Candidate::new(identity, timing);
-        let fault = watch::Sender::new(Some("the Lease hasn't been read yet".to_owned()));
-        Self { store: Arc::new(store), candidate, timing, metrics, known: None, fault }
+        let error = watch::Sender::new(Some("the Lease hasn't been read yet".to_owned()));
+        Self { store: Arc::new(store), candidate, timing, metrics, known: None, error }
     }
 
     /// Returns a view of why this replica can't read or write the Lease. Another holder is no
-    /// fault.
-    pub(crate) fn watch_fault(&self) -> watch::Receiver<Option<String>> {
-        self.fault.subscribe()
+    /// error.
+    pub(crate) fn watch_error(&self) -> watch::Receiver<Option<String>> {
+        self.error.subscribe()
     }
 
     /// Runs `work` whenever this replica becomes the leader, until `stop` is cancelled. At the end
@@ -199,8 +199,8 @@ impl<S: Store> Elector<S> {
     async fn attempt(&mut self) -> Result<bool, StoreError> {
         let attempted = self.try_acquire_or_renew().await;
         match &attempted {
-            Ok(_) | Err(StoreError::Conflict) => drop(self.fault.send_replace(None)),
-            Err(StoreError::Failed(fault)) => self.record_fault(fault),
+            Ok(_) | Err(StoreError::Conflict) => drop(self.error.send_replace(None)),
+            Err(StoreError::Failed(error)) => self.record_error(error),
         }
         attempted
     }
@@ -225,10 +225,10 @@ impl<S: Store> Elector<S> {
         Ok(true)
     }
 
-    fn record_fault(&self, fault: &str) {
+    fn record_error(&self, error: &str) {
         self.metrics.errors.inc();
-        if self.fault.send_replace(Some(fault.to_owned())).as_deref() != Some(fault) {
-            tracing::warn!(%fault, "leader election keeps trying");
+        if self.error.send_replace(Some(error.to_owned())).as_deref() != Some(error) {
+            tracing::warn!(fault = %error, "leader election keeps trying");
         }
     }
 

@@ -18,7 +18,7 @@ use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
 use crate::backup::ship::{Backup, EtcdName, FullsDue, Session, ShipError, State};
 use crate::backup::store::{Location, Mounted, Store, StoreError};
-use crate::backup::supervisor::earlier_fault;
+use crate::backup::supervisor::earlier_error;
 use crate::base::member::MemberId;
 use crate::base::member::security::without_line_end;
 use crate::base::text::file::FileText;
@@ -207,12 +207,12 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
 async fn back_up(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(failed)?;
-    let state = watch::Sender::new(State { fault: earlier_fault(), ..State::default() });
+    let state = watch::Sender::new(State { error: earlier_error(), ..State::default() });
     let stop = CancellationToken::new();
     let connect = || args.backup(&state);
 
     let pod = args.pod.own();
-    // Outside a pod, wrong flags fail the command at once. In a pod, the fault is only reported,
+    // Outside a pod, wrong flags fail the command at once. In a pod, the error is only reported,
     // since a container that exits would take the member out of service.
     let mut unchecked = None;
     if pod.is_none() {
@@ -220,8 +220,8 @@ async fn back_up(args: Args) -> Result<(), Failure> {
         args.check_endpoint()?;
         let backup = connect().map_err(failed)?;
         let (silence, ()) = tokio::try_join!(check_member(&backup), check_store(&backup.store))?;
-        if let Some(fault) = silence {
-            tracing::warn!("the member doesn't answer: {fault}");
+        if let Some(error) = silence {
+            tracing::warn!("the member doesn't answer: {error}");
             unchecked = Some(backup);
         }
     }
@@ -381,25 +381,25 @@ async fn check_store(store: &Store) -> Result<(), Failure> {
     }
 }
 
-/// Fails if the flags don't fit the member. Returns the fault of a member that doesn't answer, and
+/// Fails if the flags don't fit the member. Returns the error of a member that doesn't answer, and
 /// so may still be starting.
 async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, Failure> {
     let endpoint = &backup.endpoint;
     let mut rejections = 0;
     let status = loop {
-        let fault = match endpoint.status().await {
+        let error = match endpoint.status().await {
             Ok(status) => break status,
-            Err(fault) => fault,
+            Err(error) => error,
         };
 
-        let failure = if is_rejected(&fault) {
-            failed(fault)
+        let failure = if is_rejected(&error) {
+            failed(error)
         } else if expects_tls(endpoint.url()).await {
             usage(
                 "the member has TLS: give an --endpoint with https://, and --cacert, --cert and --key",
             )
         } else {
-            return Ok(Some(fault));
+            return Ok(Some(error));
         };
 
         rejections += 1;
@@ -436,8 +436,8 @@ fn is_final(error: &ShipError) -> bool {
     matches!(error, ShipError::Store(error) if error.is_rejection())
 }
 
-fn is_rejected(fault: &EtcdError) -> bool {
-    fault.is(Kind::Certificate) || fault.is(Kind::Authentication)
+fn is_rejected(error: &EtcdError) -> bool {
+    error.is(Kind::Certificate) || error.is(Kind::Authentication)
 }
 
 /// Whether a server with TLS answers at a URL without TLS. Sends no credentials.
@@ -446,7 +446,7 @@ async fn expects_tls(url: &str) -> bool {
     let clients = ClientFactory::new(None, None);
     let url = format!("https://{address}");
     match clients.connect(&url, ServerTrust::Any) {
-        Ok(endpoint) => endpoint.status().await.err().is_none_or(|fault| is_rejected(&fault)),
+        Ok(endpoint) => endpoint.status().await.err().is_none_or(|error| is_rejected(&error)),
         Err(_) => false,
     }
 }

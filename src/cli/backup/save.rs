@@ -82,12 +82,12 @@ pub(super) async fn fetch(
         match tunnel.endpoint.status().await {
             Ok(status) if status.is_learner => Err(format!("{name} is still joining")),
             Ok(status) => Ok((status, tunnel, name)),
-            Err(fault) => Err(escaped(&format!("{name} doesn't answer: {fault}"))),
+            Err(error) => Err(escaped(&format!("{name} doesn't answer: {error}"))),
         }
     }));
 
     let answers = answers.await;
-    let faults = answers
+    let errors = answers
         .iter()
         .filter_map(|answer| answer.as_ref().err().cloned())
         .collect::<Vec<_>>()
@@ -96,13 +96,13 @@ pub(super) async fn fetch(
         answers.into_iter().flatten().max_by_key(|(status, ..)| status.raft_applied_index)
     else {
         return Err(Failure::Failed(format!(
-            "{faults}. For the next step, see etcd-warden status {} -n {}",
+            "{errors}. For the next step, see etcd-warden status {} -n {}",
             named.name, named.namespace
         )));
     };
 
-    if !faults.is_empty() {
-        warn(&format!("some members weren't compared with {name}: {faults}"));
+    if !errors.is_empty() {
+        warn(&format!("some members weren't compared with {name}: {errors}"));
     }
     if status.leader == 0 {
         warn(&format!("{name} has no quorum, so its snapshot can lack the last writes"));

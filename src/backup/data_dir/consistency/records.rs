@@ -96,7 +96,7 @@ impl Iterator for Records<'_> {
                 )
             };
             if let Some(found) = segment.and_then(|segment| self.read(segment)).transpose() {
-                return Some(found.map_err(|fault| WalBreak { file: path.to_owned(), fault }));
+                return Some(found.map_err(|error| WalBreak { file: path.to_owned(), error }));
             }
         }
     }

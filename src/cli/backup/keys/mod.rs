@@ -151,15 +151,15 @@ impl RunningArgs {
             (endpoints.map_err(failed)?, None)
         };
 
-        let running = Running::find(endpoints).await.map_err(|faults| {
+        let running = Running::find(endpoints).await.map_err(|errors| {
             let remedy = if name.is_some() {
                 "See etcd-warden status"
             } else {
                 "Check --endpoints, the certificates and --user"
             };
-            let faults = faults.iter().map(EtcdError::to_person).collect::<Vec<_>>().join("; ");
+            let errors = errors.iter().map(EtcdError::to_person).collect::<Vec<_>>().join("; ");
             Failure::Failed(escaped(&format!(
-                "{faults}: this needs the running cluster, with a quorum. {remedy}"
+                "{errors}: this needs the running cluster, with a quorum. {remedy}"
             )))
         });
         Ok((running?, tunnel))

@@ -345,7 +345,7 @@ impl Args {
     /// Says how to go on after a failed write. The cluster has reached `revision`. If the last
     /// values come from the cluster's history, `history` is the revision at which that begins.
     fn describe_stop(&self, error: &KeysError, revision: i64, history: Option<i64>) -> Failure {
-        if !matches!(error, KeysError::Etcd(fault) if fault.is(Kind::NoSpace)) {
+        if !matches!(error, KeysError::Etcd(cause) if cause.is(Kind::NoSpace)) {
             return Failure::Failed(escaped(&format!(
                 "{error}; run the same command again to continue"
             )));
