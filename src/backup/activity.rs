@@ -117,7 +117,6 @@ pub(crate) struct Activity {
     pub(crate) steps: BTreeMap<i64, (Count, TimelineId)>,
     /// Number of parts that a later call will count.
     pub(crate) uncounted: usize,
-    /// The errors of damaged parts.
     pub(crate) damaged: Vec<String>,
 }
 

@@ -60,7 +60,6 @@ impl Listing {
 }
 
 impl Catalog {
-    /// Lists a store.
     pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
         let mut listing = Listing::default();
         let mut snapshots = BTreeMap::new();

@@ -50,7 +50,6 @@ impl std::fmt::Debug for Key {
 pub struct ParseKeyError;
 
 impl Keys {
-    /// Reads the keys in a file.
     pub(crate) fn read(path: &Path) -> io::Result<Self> {
         let text = Zeroizing::new(FileText::read(path)?.without_inner_marks().exact()?);
         text.parse::<Self>().map_err(io::Error::other)

@@ -67,7 +67,6 @@ pub(crate) enum Decoder {
     Gzip(GzDecoder<Vec<u8>>),
     /// `.zlib`
     Zlib(ZlibDecoder<Vec<u8>>),
-    /// Not compressed.
     Plain,
 }
 

@@ -19,13 +19,10 @@ use crate::etcd::{Minor, Release};
 /// Why a moment isn't recovered.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecoveryError {
-    /// The store doesn't have the moment.
     #[error(transparent)]
     Refused(#[from] PlanBlocker),
-    /// The store can't be read.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// An object is damaged.
     #[error("{name}: {error}")]
     Part { name: String, error: PartError },
     #[error("{0} is damaged: its SHA-256 is wrong")]
@@ -38,7 +35,6 @@ pub(crate) enum RecoveryError {
         size(*.free), size(*.needed), path = .path.display()
     )]
     Space { path: PathBuf, free: u64, needed: u64 },
-    /// etcd or etcdutl can't be run, or fails.
     #[error(transparent)]
     Tools(#[from] ToolsError),
     /// The recovered WAL can't be written.
@@ -51,7 +47,6 @@ pub(crate) enum RecoveryError {
         "the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later"
     )]
     TooOld { written: Minor, found: Release },
-    /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
     #[error(

@@ -40,7 +40,6 @@ pub struct Part {
 pub enum Object {
     /// The description of a full snapshot.
     Full(ClusterId, Full),
-    /// A part of the WAL.
     Part(ClusterId, Part),
     /// A fact about the timeline.
     Note(ClusterId, Note),
@@ -135,7 +134,6 @@ impl Object {
         if let Self::Full(_, full) = self { Some(full.snapshot_name()) } else { None }
     }
 
-    /// Returns the object's name.
     pub(crate) fn name(&self) -> String {
         match self {
             Self::Full(id, full) => full.name(*id),

@@ -83,7 +83,6 @@ pub(crate) fn write<'r>(
 }
 
 impl PartContent {
-    /// Reads a part.
     pub fn read(compressed: &[u8]) -> Result<Self, PartError> {
         let mut plain = Vec::new();
         MultiGzDecoder::new(compressed).take(SIZE_MAX).read_to_end(&mut plain)?;
@@ -100,12 +99,10 @@ impl PartContent {
         Ok(Self { header, records })
     }
 
-    /// Returns the part's marks.
     pub(crate) fn marks(&self) -> impl DoubleEndedIterator<Item = Mark> {
         self.records.iter().filter_map(Record::mark)
     }
 
-    /// Returns the part's entries.
     pub(crate) fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry> {
         self.records.iter().filter_map(Record::entry)
     }

@@ -136,7 +136,6 @@ impl Pending {
         self.drop_until(part, now);
     }
 
-    /// Returns all pending records.
     pub(super) fn records(&self) -> impl DoubleEndedIterator<Item = &Record> {
         self.records.iter()
     }
@@ -150,7 +149,6 @@ impl Pending {
         self.records.range(..self.records.iter().position(is_later).unwrap_or(self.records.len()))
     }
 
-    /// Whether an upload is due.
     pub(crate) fn is_due(&self, period: Duration, now: Instant) -> bool {
         let (busy, idle) = self.turn.percent();
         if let Some((added, _)) = self.added.front() {

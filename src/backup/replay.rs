@@ -41,25 +41,20 @@ impl fmt::Display for Progress {
 /// A recovered database, in a directory of its own.
 #[derive(Clone, Debug)]
 pub(crate) struct Recovered {
-    /// The file.
     pub database: PathBuf,
     /// Index of the last entry of the original WAL that the database contains.
     pub index: RaftIndex,
-    /// The database's revision.
     pub revision: i64,
 }
 
 /// A database that goes through a cluster's history, in a directory of its own.
 pub(crate) struct Recovery<'a> {
-    /// The store.
     pub store: &'a Store,
     /// The cluster that the backups belong to.
     pub cluster: ClusterId,
-    /// The programs.
     pub tools: &'a Tools,
     /// A directory for the files, empty at the beginning, with twice the space of the database.
     pub scratch: &'a Path,
-    /// Receives the progress.
     pub progress: &'a (dyn Fn(Progress) + Sync),
 }
 

@@ -58,7 +58,6 @@ pub(super) struct Replica {
     etcd: Etcd,
     data: PathBuf,
     peer: Peer,
-    /// The next message.
     next: Append,
     /// Size of the next message's requests, in bytes.
     size: usize,

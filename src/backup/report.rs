@@ -25,9 +25,7 @@ const ERROR_DELAY: Duration = Duration::from_secs(15);
 /// The pod that a backup runs in.
 #[derive(Clone, Debug)]
 pub(crate) struct OwnPod {
-    /// The pod's namespace.
     pub namespace: String,
-    /// The pod's name.
     pub name: String,
     /// The pod's UID. A later pod can have the same name.
     pub uid: String,

@@ -31,7 +31,6 @@ pub(crate) enum Fulls {
 /// What to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Retention {
-    /// Which full snapshots.
     pub fulls: Fulls,
     /// For how long every moment stays recoverable.
     pub log: SignedDuration,

@@ -8,9 +8,7 @@ use super::object::{Full, Part};
 /// An unbroken period in which every moment can be recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Period {
-    /// The first moment.
     pub from: Timestamp,
-    /// The last moment.
     pub until: Timestamp,
 }
 

@@ -74,10 +74,8 @@ impl Metadata {
 /// Why a full snapshot can't be taken.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SnapshotError {
-    /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// The store can't be written.
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("the snapshot of {0} was damaged on the way: its SHA-256 is wrong")]
@@ -274,12 +272,10 @@ pub(crate) struct Checked {
 }
 
 impl Checked {
-    /// Begins with nothing.
     pub(crate) fn new() -> Self {
         Self { context: Context::new(&SHA256), last: Vec::new(), size: 0 }
     }
 
-    /// Adds the next bytes.
     pub(crate) fn update(&mut self, bytes: &[u8]) {
         self.last.extend(bytes);
         let length = self.last.len().saturating_sub(SHA256_OUTPUT_LEN);

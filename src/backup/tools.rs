@@ -35,7 +35,6 @@ pub struct Tools {
     etcdutl: PathBuf,
     /// The path of etcd-warden, if etcd-warden starts the two programs.
     launcher: Option<PathBuf>,
-    /// The release of etcd.
     pub release: Release,
 }
 
@@ -49,7 +48,6 @@ pub enum ToolsError {
     Missing(&'static str),
     #[error("can't run {path}: {cause}", path = .path.display())]
     NotRun { path: PathBuf, cause: io::Error },
-    /// etcd is too old, or doesn't say its release.
     #[error("{path} must be etcd 3.5 or later, and prints: {said}", path = .path.display())]
     Release { path: PathBuf, said: String },
     /// etcd exits, or doesn't behave as expected.
@@ -102,7 +100,6 @@ impl Etcd {
 /// A member to create from a database.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
-    /// The member's name.
     pub name: String,
     /// All members with their peer URLs: `a=http://…,b=http://…`.
     pub initial_cluster: String,

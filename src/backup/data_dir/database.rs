@@ -431,7 +431,6 @@ fn is_well_formed(page: &[u8], entries: &[Entry<'_>], first: Option<&[u8]>) -> b
 }
 
 impl Bucket<'_> {
-    /// Returns the value of a key.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, BoltError> {
         // In a branch, only the last child that doesn't begin after the key can contain the key.
         let page = self.leaf(|entries| {
@@ -442,7 +441,6 @@ impl Bucket<'_> {
         Ok(found.map(|entry| entry.value.to_vec()))
     }
 
-    /// Returns the last key.
     fn last(&self) -> Result<Option<Vec<u8>>, BoltError> {
         let page = self.leaf(|entries| entries.len().saturating_sub(1))?;
         Ok(entries(&page)?.last().map(|entry| entry.key.to_vec()))

@@ -25,7 +25,6 @@ pub(crate) enum FollowError {
     /// Entries are missing: etcd has purged their files, or has received a snapshot instead.
     #[error("the log has no entry {next}, it goes on with {found}")]
     Gap { next: u64, found: u64 },
-    /// An entry that the follower had already returned was replaced.
     #[error("entry {0} of the log was replaced after it was read")]
     Replaced(u64),
 }

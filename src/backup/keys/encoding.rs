@@ -71,7 +71,6 @@ impl<'a> ValueNode<'a> {
         Self { bytes: found.unwrap_or_default(), ..self }
     }
 
-    /// Returns the items of a list.
     pub(super) fn items(self, field: Field) -> Vec<Self> {
         if !self.is_json {
             return self.numbered(field.0).collect();

@@ -16,13 +16,10 @@ pub(crate) enum PlanBlocker {
     /// The store has nothing that could contain the moment. `which` begins with a space.
     #[error("{store} has no backup{which}")]
     NoBackup { store: String, which: String },
-    /// There is no full snapshot.
     #[error("the store has no full snapshot of cluster {0}")]
     Empty(ClusterId),
-    /// The moment is in none of the periods.
     #[error("{wanted} can't be recovered. What can be: {}", show_periods(.periods))]
     Outside { wanted: String, periods: Vec<Period> },
-    /// A timeline has lost its snapshots.
     #[error("cluster {0}, has no full snapshot left: backup list shows what other timelines have")]
     NoSnapshot(TimelineId),
     /// Several timelines have writes that no other one replaces.
@@ -72,10 +69,8 @@ pub(crate) enum PlanBlocker {
     /// No chain has the entry. `ranges` are the values that `--before` can have.
     #[error("the state before entry {index} can't be recovered. What can be: --before {}", show_ranges(.ranges))]
     Index { index: RaftIndex, ranges: Vec<RangeInclusive<RaftIndex>> },
-    /// The revision is older than every snapshot.
     #[error("revision {wanted} can't be recovered: the backup starts with revision {first}")]
     EarlyRevision { wanted: i64, first: i64 },
-    /// The revision is newer than the end of the WAL.
     #[error("revision {wanted} can't be recovered: the backup ends with revision {last}")]
     LateRevision { wanted: i64, last: i64 },
     /// The revision may be older than the only snapshot that comes into question.
@@ -84,10 +79,8 @@ pub(crate) enum PlanBlocker {
          choose {certain} or a later one, or test it with backup export"
     )]
     UncertainRevision { wanted: i64, certain: i64 },
-    /// Several timelines have the moment, or may have the moment.
     #[error("{wanted} can be in several timelines. Choose one:{}", show_choices(.choices))]
     Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
-    /// An index was given for backups without indices.
     #[error(
         "etcd-druid's backups contain no requests: choose a time or a revision. If etcd-warden has \
          taken these snapshots, their description is missing in the store"

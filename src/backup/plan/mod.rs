@@ -302,7 +302,6 @@ fn find_end(timeline: &Timeline) -> Result<RaftIndex, PlanBlocker> {
     }
 }
 
-/// Plans a recovery from the backups of etcd-backup-restore.
 /// Plans the recovery of a moment from etcd-druid's backups alone.
 pub(crate) fn plan_druid(
     catalog: &Catalog,

@@ -58,9 +58,7 @@ const BETWEEN_FULLS: Duration = Duration::from_mins(5);
 /// When full snapshots are taken.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum FullsDue {
-    /// At this interval.
     Every(SignedDuration),
-    /// At these times.
     At(Schedule),
 }
 
@@ -106,7 +104,6 @@ pub(crate) struct State {
 pub(crate) struct LastExpiryError {
     /// When that snapshot was taken. The member that takes a later one reports its own result.
     pub after: Timestamp,
-    /// The error.
     pub message: String,
 }
 
@@ -122,11 +119,9 @@ pub(crate) struct EtcdName {
 pub(crate) struct Backup {
     /// The member, on this machine.
     pub(crate) endpoint: Endpoint,
-    /// The member's data directory.
     pub(crate) data: PathBuf,
     /// The directory of the member's WAL files.
     pub(crate) wal: PathBuf,
-    /// Where the backups go.
     pub(crate) store: Store,
     /// The mounted credentials for the store, if any.
     pub(crate) credentials: Option<Mounted>,
@@ -153,30 +148,22 @@ pub(crate) struct Backup {
 /// Why a backup is interrupted.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ShipError {
-    /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
     Etcd(#[from] EtcdError),
-    /// The store can't be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Expired objects can't be deleted.
     #[error(transparent)]
     Expiry(#[from] ExpiryError),
-    /// A certificate can't be read.
     #[error("can't read {path}: {cause}", path = .path.display())]
     Certificate { path: PathBuf, cause: io::Error },
     #[error("no full snapshot: {0}")]
     Snapshot(#[from] SnapshotError),
-    /// The WAL can't be read.
     #[error(transparent)]
     Log(#[from] FollowError),
-    /// A part can't be written.
     #[error("can't compress the log: {0}")]
     Compression(#[from] io::Error),
-    /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
-    /// Another cluster was backed up to the prefix while this one ran.
     #[error(
         "{store} belongs to cluster {head}, which was backed up there while cluster {cluster} \
          ran. Give cluster {cluster} a prefix of its own: another store for backup run, or \

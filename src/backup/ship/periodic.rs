@@ -71,7 +71,6 @@ impl PeriodicWork {
         }
     }
 
-    /// Does what is due.
     pub(super) async fn run(&mut self, look: &Look, progress: UploadProgress) -> Turn {
         self.run_jobs(look, progress).await.unwrap_or_else(|error| {
             tracing::error!(%error, "the store has failed, and is tried again soon");

@@ -28,7 +28,6 @@ pub(crate) enum StoreError {
     /// An object can't be encrypted or decrypted.
     #[error("{name} in {location}: {cause}")]
     Cipher { location: String, name: String, cause: CipherError },
-    /// A directory doesn't exist, or is gone.
     #[error(
         "there is no directory {0}: create it, mount its volume, or write a URL such as \
          s3://bucket/path"
@@ -58,10 +57,8 @@ impl StoreError {
 /// Why a request has failed. Has nothing of a response but an [`Answer`].
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum RequestError {
-    /// The store has answered with an error.
     #[error("{0}")]
     Answer(Answer),
-    /// The store hasn't answered in this time.
     #[error("no answer within {} s", .0.as_secs())]
     Silence(Duration),
     /// A directory's file can't be used.
