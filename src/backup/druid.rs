@@ -144,13 +144,13 @@ pub(super) fn bypass(mut names: Vec<String>, damaged: &Chain, target: Target) ->
         .changes
         .is_sorted_by(|one, next| one.taken <= next.taken && one.revision < next.revision);
     let leads_there = longer.newest().revision == damaged.newest().revision
-        && find_blocker(&names, &longer, target).is_none();
+        && find_error(&names, &longer, target).is_none();
     (is_one_history && leads_there).then_some(longer)
 }
 
 /// Why a chain doesn't lead to the wanted state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ChainBlocker {
+pub(super) enum ChainError {
     /// The changes after this revision are missing, and may belong to the state.
     Gap { after: i64 },
     /// The newest backup is older than the wanted time.
@@ -158,16 +158,12 @@ pub(super) enum ChainBlocker {
 }
 
 /// Checks by the names in a store that a chain leads to its target.
-pub(super) fn find_blocker(
-    names: &[String],
-    chain: &Chain,
-    target: Target,
-) -> Option<ChainBlocker> {
+pub(super) fn find_error(names: &[String], chain: &Chain, target: Target) -> Option<ChainError> {
     let mut reached = &chain.full;
     for change in &chain.changes {
         let (_, first) = Snapshot::parse_with_first_revision(&change.name)?;
         if first > reached.revision.saturating_add(1) && !reaches_target(reached, target) {
-            return Some(ChainBlocker::Gap { after: reached.revision });
+            return Some(ChainError::Gap { after: reached.revision });
         }
         reached = change;
     }
@@ -176,7 +172,7 @@ pub(super) fn find_blocker(
         return None;
     }
     if !matches!(target, Target::Time(_)) {
-        return Some(ChainBlocker::Gap { after: reached.revision });
+        return Some(ChainError::Gap { after: reached.revision });
     }
 
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
@@ -184,10 +180,8 @@ pub(super) fn find_blocker(
     let later = all().filter(|snapshot| reaches_target(snapshot, target));
     match later.min_by_key(|snapshot| snapshot.taken) {
         Some(next) if next.revision == reached.revision => None,
-        Some(_) => Some(ChainBlocker::Gap { after: reached.revision }),
-        None => {
-            all().map(|snapshot| snapshot.taken).max().map(|newest| ChainBlocker::End { newest })
-        }
+        Some(_) => Some(ChainError::Gap { after: reached.revision }),
+        None => all().map(|snapshot| snapshot.taken).max().map(|newest| ChainError::End { newest }),
     }
 }
 
@@ -367,15 +361,15 @@ mod tests {
 
         for (second, expected) in [
             (1000, None),
-            (1050, Some(ChainBlocker::Gap { after: 2 })),
+            (1050, Some(ChainError::Gap { after: 2 })),
             (1110, None),
             (1150, None),
-            (1250, Some(ChainBlocker::Gap { after: 60 })),
-            (1301, Some(ChainBlocker::End { newest: at_second(1300) })),
+            (1250, Some(ChainError::Gap { after: 60 })),
+            (1301, Some(ChainError::End { newest: at_second(1300) })),
         ] {
             let target = Target::Time(at_second(second));
             let chain = chain(&names, target).unwrap();
-            assert_eq!(find_blocker(&names, &chain, target), expected, "{second}");
+            assert_eq!(find_error(&names, &chain, target), expected, "{second}");
         }
     }
 

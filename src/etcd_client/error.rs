@@ -168,7 +168,7 @@ impl EtcdError {
         Self { kind, message, advice: Advice::None }
     }
 
-    /// Creates the error for an error status, which comes from etcd or from the connection.
+    /// Converts a gRPC status, which comes from etcd or from the connection.
     pub(crate) fn of_status(url: &str, status: &Status) -> Self {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
         let unanswered = status.source().is_some() || status.code() == Code::Unavailable;
@@ -185,7 +185,7 @@ impl EtcdError {
         Self::of_status(url, status)
     }
 
-    /// Creates the error for an error at a peer URL.
+    /// Converts the error of a connection to a peer URL.
     pub(crate) fn of_peer(url: &str, error: &(dyn Error + 'static)) -> Self {
         Self::classify(url, &innermost(error), Kind::Unreachable, "peer certificate")
     }

@@ -11,7 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 
 pub(crate) use self::blocker::PlanBlocker;
 use super::catalog::Catalog;
-use super::druid::{self, ChainBlocker};
+use super::druid::{self, ChainError};
 use super::index::RaftIndex;
 use super::note::Note;
 use super::object::Full;
@@ -328,14 +328,14 @@ pub(crate) fn plan_druid(
         return Err(no_backup(catalog, which));
     }
 
-    let which = match druid::find_blocker(&names, &chain, target) {
+    let which = match druid::find_error(&names, &chain, target) {
         None => return Ok(RecoveryPlan::Druid(chain)),
-        Some(ChainBlocker::Gap { after }) => format!(
+        Some(ChainError::Gap { after }) => format!(
             " of revision {}, so the wanted state is unknown: to accept the loss of all later \
              writes, recover with --revision {after}",
             after + 1
         ),
-        Some(ChainBlocker::End { newest }) => {
+        Some(ChainError::End { newest }) => {
             format!(" from after {newest}: choose an earlier time, or none for the newest state")
         }
     };

@@ -47,7 +47,7 @@ impl Requests {
         match link.observer.fresh().await.confirmed() {
             Ok(index) => self.0 = Some(Requested { request, seen: Instant::now(), time, index }),
             Err(error) => {
-                tracing::info!(fault = %error, "the requested snapshot waits for a quorum")
+                tracing::info!(fault = %error, "the requested snapshot waits for a quorum");
             }
         }
 

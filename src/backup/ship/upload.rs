@@ -111,8 +111,7 @@ impl<'s> Upload<'s> {
         let mut result = self.run(stop).await;
         // If the member has failed, the pending entries may be the last that are ever known of the
         // member.
-        if !matches!(&result, Err(UploadError::Failed(error)) if matches!(**error, ShipError::Store(_)))
-        {
+        if !matches!(&result, Err(UploadError::Failed(it)) if matches!(**it, ShipError::Store(_))) {
             result = self.upload(UploadTime::Now).await.and(result);
         }
 
@@ -167,8 +166,8 @@ impl<'s> Upload<'s> {
             }
 
             if !self.session.store_failed {
-                let error = look.quorum.as_ref().err();
-                let quorum = error.map(|error| format!("the member has no quorum: {error}"));
+                let quorum = look.quorum.as_ref().err();
+                let quorum = quorum.map(|error| format!("the member has no quorum: {error}"));
                 self.link.report_error(quorum.or_else(|| self.periodic.error()));
             }
         }

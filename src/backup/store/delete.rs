@@ -6,7 +6,7 @@ use futures_util::stream::{self, StreamExt as _};
 use hyper::StatusCode;
 use object_store::ObjectStoreExt as _;
 
-use super::error::RequestError;
+use super::error::Cause;
 use super::{Store, StoreError};
 
 /// Number of objects that are deleted at the same time.
@@ -52,11 +52,11 @@ impl Store {
             };
 
             let is_store_down = match &cause {
-                RequestError::Answer(answer) => answer.is_transient(),
-                RequestError::Io { .. } => false,
-                RequestError::Silence(_) | RequestError::Other(_) => true,
+                Cause::Answer(answer) => answer.is_transient(),
+                Cause::Io { .. } => false,
+                Cause::Silence(_) | Cause::Other(_) => true,
             };
-            if !matches!(&cause, RequestError::Answer(answer) if answer.is_locked()) {
+            if !matches!(&cause, Cause::Answer(answer) if answer.is_locked()) {
                 rejections += 1;
             }
 
@@ -71,7 +71,7 @@ impl Store {
         remaining
     }
 
-    async fn delete_one(&self, name: String, patience: Duration) -> Result<(), RequestError> {
+    async fn delete_one(&self, name: String, patience: Duration) -> Result<(), Cause> {
         for path in
             [Some(self.prefix.path(&name)), self.prefix.encoded_path(&name)].iter().flatten()
         {

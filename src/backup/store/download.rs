@@ -8,7 +8,7 @@ use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use object_store::{GetOptions, GetRange, GetResult, GetResultPayload};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::error::RequestError;
+use super::error::Cause;
 use super::{SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Opener;
 
@@ -54,7 +54,7 @@ impl Download {
                     self.read += piece.len() as u64;
                     return Ok(Some(piece));
                 }
-                Ok(None) => RequestError::Other("the download ended early".to_owned()),
+                Ok(None) => Cause::Other("the download ended early".to_owned()),
                 Err(error) => error,
             };
 
@@ -69,7 +69,7 @@ impl Download {
                 GetOptions { range, if_match: self.e_tag.clone(), ..GetOptions::default() };
             self.pieces = match self.store.get(&self.name, options).await {
                 Ok(found) => pieces_of(found),
-                Err(cause @ RequestError::Answer(_)) => {
+                Err(cause @ Cause::Answer(_)) => {
                     return Err(self.store.failed("read", &self.name)(cause));
                 }
                 Err(cause) => stream::iter([Err(generic(cause))]).boxed(),
@@ -105,7 +105,7 @@ async fn read_piece(file: std::fs::File) -> object_store::Result<Option<(Bytes, 
 }
 
 impl Store {
-    async fn get(&self, name: &str, options: GetOptions) -> Result<GetResult, RequestError> {
+    async fn get(&self, name: &str, options: GetOptions) -> Result<GetResult, Cause> {
         let path = self.prefix.find(name);
         self.patiently(self.patience, || self.objects.get_opts(&path, options.clone())).await
     }
@@ -171,8 +171,8 @@ impl Prefetch {
     /// Returns the content of the next object.
     pub(crate) async fn next(&mut self) -> Result<Bytes, StoreError> {
         let read = match self.requested.pop_front() {
-            Some((_, task)) => task.await.map_err(|error| RequestError::Other(error.to_string())),
-            None => Err(RequestError::Other("all objects were read".to_owned())),
+            Some((_, task)) => task.await.map_err(|error| Cause::Other(error.to_string())),
+            None => Err(Cause::Other("all objects were read".to_owned())),
         };
         self.request();
         read.map_err(self.store.failed("read", "the next object"))?

@@ -34,7 +34,7 @@ pub(crate) enum StoreError {
     )]
     Gone(String),
     #[error("{}: {cause}: can't {action}{}", shortened(.location, LOCATION_MAX), .cause.hint())]
-    Request { location: String, action: String, cause: RequestError },
+    Request { location: String, action: String, cause: Cause },
 }
 
 impl StoreError {
@@ -50,13 +50,13 @@ impl StoreError {
 
     /// Whether the store has rejected a request, and will do so again.
     pub(crate) fn is_rejection(&self) -> bool {
-        matches!(self, Self::Request { cause: RequestError::Answer(answer), .. } if !answer.is_transient())
+        matches!(self, Self::Request { cause: Cause::Answer(answer), .. } if !answer.is_transient())
     }
 }
 
 /// Why a request has failed. Has nothing of a response but an [`Answer`].
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum RequestError {
+pub(crate) enum Cause {
     #[error("{0}")]
     Answer(Answer),
     #[error("no answer within {} s", .0.as_secs())]
@@ -69,7 +69,7 @@ pub(crate) enum RequestError {
     Other(String),
 }
 
-impl RequestError {
+impl Cause {
     /// Returns the response's status, or what a file system's error corresponds to.
     pub(super) const fn status(&self) -> Option<StatusCode> {
         match self {
@@ -86,7 +86,7 @@ impl RequestError {
     }
 }
 
-impl From<object_store::Error> for RequestError {
+impl From<object_store::Error> for Cause {
     fn from(error: object_store::Error) -> Self {
         if let Some(answer) = find::<Answer>(&error) {
             return Self::Answer(answer.clone());

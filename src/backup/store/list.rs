@@ -8,7 +8,7 @@ use object_store::ObjectMeta;
 use object_store::list::PaginatedListOptions;
 use object_store::path::Path as ObjectPath;
 
-use super::error::RequestError;
+use super::error::Cause;
 use super::prefix::join;
 use super::{Listed, SILENCE, Store, StoreError, within};
 use crate::backup::object::Object;
@@ -67,7 +67,7 @@ impl Store {
         directory: &str,
         after: Option<&str>,
         mut visit: impl FnMut(&str, u64),
-    ) -> Result<(), RequestError> {
+    ) -> Result<(), Cause> {
         let directory = join(place, directory);
         let offset = after.filter(|name| !name.is_empty()).map(|name| join(place, name));
         let mut add = |object: ObjectMeta| {
@@ -100,9 +100,7 @@ impl Store {
                 return Ok(());
             };
             if options.page_token.as_ref() == Some(&token) {
-                return Err(RequestError::Other(
-                    "it sends the same page again and again".to_owned(),
-                ));
+                return Err(Cause::Other("it sends the same page again and again".to_owned()));
             }
             options.page_token = Some(token);
         }

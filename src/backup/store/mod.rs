@@ -37,7 +37,7 @@ use object_store::{ObjectStore, RetryConfig};
 
 pub(crate) use self::delete::Remaining;
 pub(crate) use self::download::{AHEAD, Prefetch};
-use self::error::RequestError;
+use self::error::Cause;
 pub(crate) use self::error::StoreError;
 use self::http::AnswerConnector;
 use self::pace::{PATIENCE, Pace};
@@ -429,7 +429,7 @@ impl Store {
     }
 
     /// Names the request in which a cause has occurred, such as `read` of an object.
-    fn failed(&self, verb: &str, object: &str) -> impl FnOnce(RequestError) -> StoreError {
+    fn failed(&self, verb: &str, object: &str) -> impl FnOnce(Cause) -> StoreError {
         move |cause| {
             let action = format!("{verb} {object}");
             StoreError::Request { location: self.location.to_string(), action, cause }
@@ -449,9 +449,9 @@ impl Store {
 async fn within<T>(
     time: Duration,
     request: impl Future<Output = object_store::Result<T>>,
-) -> Result<T, RequestError> {
+) -> Result<T, Cause> {
     let done = tokio::time::timeout(time, request).await;
-    Ok(done.map_err(|_| RequestError::Silence(time))??)
+    Ok(done.map_err(|_| Cause::Silence(time))??)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::error::RequestError;
+use super::error::Cause;
 use super::{SILENCE, Store, within};
 use crate::base::telemetry;
 
@@ -71,21 +71,15 @@ impl Store {
         &self,
         patience: Duration,
         request: impl Fn() -> F,
-    ) -> Result<T, RequestError> {
+    ) -> Result<T, Cause> {
         let deadline = Instant::now() + patience;
         let mut turn = None;
         loop {
             let errors = self.pace.errors.load(Relaxed);
             let cause = match within(SILENCE, request()).await {
-                Err(RequestError::Answer(answer)) if answer.is_transient() => {
-                    RequestError::Answer(answer)
-                }
+                Err(Cause::Answer(answer)) if answer.is_transient() => Cause::Answer(answer),
                 // The time went into the client's own attempts, as when a gateway answers late.
-                Err(cause @ RequestError::Silence(_))
-                    if self.pace.errors.load(Relaxed) > errors =>
-                {
-                    cause
-                }
+                Err(cause @ Cause::Silence(_)) if self.pace.errors.load(Relaxed) > errors => cause,
                 done => return done,
             };
             if Instant::now() >= deadline {

@@ -9,7 +9,7 @@ use object_store::{ObjectStoreExt as _, PutMode, WriteMultipart};
 use rustix::io::Errno;
 use tokio::time::sleep;
 
-use super::error::RequestError;
+use super::error::Cause;
 use super::{SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Sealer;
 
@@ -89,10 +89,10 @@ impl Store {
 
 /// Backblaze B2 and Alibaba OSS have no conditional writes. In a directory, such a write is a hard
 /// link, which SMB shares and many FUSE file systems lack.
-fn lacks_conditions(cause: &RequestError) -> bool {
+fn lacks_conditions(cause: &Cause) -> bool {
     match cause {
-        RequestError::Answer(answer) => answer.is_not_implemented(),
-        RequestError::Io { number: Some(number), .. } => {
+        Cause::Answer(answer) => answer.is_not_implemented(),
+        Cause::Io { number: Some(number), .. } => {
             [Errno::PERM, Errno::NOTSUP, Errno::OPNOTSUPP, Errno::NOSYS, Errno::MLINK]
                 .contains(number)
         }

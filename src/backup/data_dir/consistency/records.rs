@@ -89,11 +89,8 @@ impl Iterator for Records<'_> {
                 (segment.path, Ok(segment))
             } else {
                 let path = self.files.split_off_first()?.as_path();
-                (
-                    path,
-                    Segment::open(path)
-                        .map_err(|error| WalFileError::Unreadable(error.to_string())),
-                )
+                let opened = Segment::open(path);
+                (path, opened.map_err(|error| WalFileError::Unreadable(error.to_string())))
             };
             if let Some(found) = segment.and_then(|segment| self.read(segment)).transpose() {
                 return Some(found.map_err(|error| WalBreak { file: path.to_owned(), error }));
