@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::Response;
 use hyper::http::request::Builder;
+use hyper::{Response, http};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{self, Client};
@@ -15,7 +15,7 @@ use rustls::ClientConfig;
 pub(crate) enum Http1Error {
     /// The URL or a header is invalid.
     #[error(transparent)]
-    Request(#[from] hyper::http::Error),
+    Request(#[from] http::Error),
     /// The connection has failed before the answer began.
     #[error(transparent)]
     Connection(#[from] legacy::Error),

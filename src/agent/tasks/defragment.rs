@@ -39,7 +39,8 @@ impl Agent {
         status: &StatusResponse,
         seconds: u64,
     ) -> Result<DetachedWork, TaskFailure> {
-        if shows_no_space(status) && self.has_only_orphaned_alarms(facts).await {
+        let is_full = shows_no_space(status);
+        if is_full && self.has_only_orphaned_alarms(facts).await {
             return Ok(finished_work("the member whose database was full has left".to_owned()));
         }
 

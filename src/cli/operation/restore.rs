@@ -94,7 +94,7 @@ async fn check_backup(
 ) -> Result<Option<Prepared>, Failure> {
     let Some(store) = named.store(etcd).await? else { return Ok(None) };
     let checked = async {
-        let prepared = Prepared::read(&store, moment, /* of_druid */ false).await?;
+        let prepared = Prepared::read(&store, moment).await?;
         prepared.check_revision(&store).await.map(|()| prepared)
     };
     let prepared = checked.await.map_err(|error| {
@@ -162,8 +162,7 @@ mod tests {
         // Meanwhile the cluster has written more, and has got a second timeline.
         let second = backups(ClusterId(CLUSTER.0 + 2), &[(6, 80)]);
         let later = Catalog::of_names([backups(CLUSTER, &[(6, 71), (72, 90)]), second].concat());
-        let Ok(RecoveryPlan::Wal { timeline, .. }) = plan(&later, pinned.parse().unwrap(), false)
-        else {
+        let Ok(RecoveryPlan::Wal { timeline, .. }) = plan(&later, pinned.parse().unwrap()) else {
             panic!("{pinned} isn't found")
         };
         assert_eq!(timeline.directory(), CLUSTER);

@@ -194,7 +194,7 @@ async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
     };
 
     let latest = Moment { target: Target::Latest, cluster: None };
-    let read = Prepared::read(&store, latest, /* of_druid */ false);
+    let read = Prepared::read(&store, latest);
     match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
         Err(_) => unseen(&"the store doesn't answer"),
         Ok(Err(error)) => unseen(&error),

@@ -438,7 +438,7 @@ impl Args {
             None => None,
         };
         Read::from_store(
-            (&self.common, store, &opened.scratch),
+            (&self.common, store, &input.scratch),
             (&from, to.as_ref()),
             reader,
             Follow::Yes,
