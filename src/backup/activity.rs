@@ -36,7 +36,6 @@ pub(crate) struct Count {
     pub(crate) deletions: u64,
     /// Deletions of a range, with any number of keys.
     pub(crate) ranges: u64,
-    /// Index of the first request.
     pub(crate) first: Option<RaftIndex>,
 }
 

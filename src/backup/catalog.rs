@@ -95,7 +95,6 @@ impl Catalog {
         all().filter(is_of_cluster).collect()
     }
 
-    /// Returns the timeline in a directory.
     pub(crate) fn find(&self, directory: ClusterId) -> Option<&Timeline> {
         self.timelines.iter().find(|timeline| timeline.directory() == directory)
     }

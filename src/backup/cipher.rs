@@ -20,7 +20,6 @@ use crate::base::text::file::FileText;
 
 /// The first bytes of an encrypted object. The last byte is the version of the format.
 pub(crate) const MAGIC: &[u8; 8] = b"warden\0\x01";
-/// Length of the salt, in bytes.
 const SALT_BYTES: usize = 32;
 /// Length of a segment, without its tag.
 const SEGMENT_BYTES: usize = 64 * 1024;

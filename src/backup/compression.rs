@@ -63,9 +63,7 @@ impl Gzip {
 /// Decompresses an object piece by piece.
 #[derive(Debug)]
 pub(crate) enum Decoder {
-    /// `.gz`
     Gzip(GzDecoder<Vec<u8>>),
-    /// `.zlib`
     Zlib(ZlibDecoder<Vec<u8>>),
     Plain,
 }

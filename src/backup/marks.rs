@@ -54,7 +54,6 @@ impl Unmarked {
     }
 }
 
-/// Returns the time of a mark.
 pub(crate) fn time_of(mark: &Mark) -> Timestamp {
     Timestamp::from_millisecond(mark.time).unwrap_or(Timestamp::UNIX_EPOCH)
 }

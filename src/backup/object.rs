@@ -81,7 +81,6 @@ impl Part {
         self.first <= self.last
     }
 
-    /// Returns the directory of a cluster's WAL.
     pub(crate) fn directory(cluster: ClusterId) -> String {
         format!("{OWN}/{cluster}/log")
     }

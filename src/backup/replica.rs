@@ -32,7 +32,6 @@ use crate::etcd_client::http1::Http1Client;
 const APPEND_MESSAGE: i32 = 3;
 /// The term of the entries that etcdutl writes.
 const RESTORED_TERM: u64 = 1;
-/// The term of the replayed entries.
 const REPLAY_TERM: u64 = 2;
 /// The id under which the entries are sent. No member has this id, so etcd drops its own answers.
 const LEADER_ID: u64 = 1;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use prost::Message as _;
 
-use crate::base::pb::walpb::operation;
 use crate::base::pb::walpb::{
     Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader, V2Request,
+    operation,
 };
 use crate::base::text::{printable, quoted};
 

@@ -79,10 +79,7 @@ mod tests {
             let written = earlier + 5 * 100_000;
             assert!(next_revision(highest, second) > written, "the store knows nothing of it");
             assert!(next_revision(written, second) > written);
-            assert!(
-                next_revision(written, at("1970-01-01T00:00:00Z")) > written,
-                "the clock is wrong"
-            );
+            assert!(next_revision(written, Timestamp::UNIX_EPOCH) > written, "the clock is wrong");
         }
     }
 }

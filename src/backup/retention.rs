@@ -241,10 +241,8 @@ mod tests {
         let left = left(&retention, at_second(24 * HOUR));
         let hours: Vec<i64> = left.fulls.iter().map(|full| full.taken.as_second() / HOUR).collect();
         assert_eq!(hours, [19, 20, 21, 22, 23]);
-        assert_eq!(
-            left.parts.iter().map(|part| part.first.0).collect::<Vec<_>>(),
-            [2151, 2201, 2251, 2301, 2351]
-        );
+        let firsts: Vec<u64> = left.parts.iter().map(|part| part.first.0).collect();
+        assert_eq!(firsts, [2151, 2201, 2251, 2301, 2351]);
     }
 
     #[test]

@@ -20,7 +20,6 @@ pub(super) struct Runs(Vec<Part>);
 /// How far a snapshot and the following WAL lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Reach {
-    /// The index of the last entry.
     pub(crate) last: RaftIndex,
     pub(crate) until: Timestamp,
 }
@@ -134,10 +133,8 @@ mod tests {
 
         for index in [12, 40] {
             let ranges = vec![RaftIndex(13)..=RaftIndex(31), RaftIndex(62)..=RaftIndex(71)];
-            assert_eq!(
-                found(Target::Before(index)),
-                Err(PlanBlocker::Index { index: RaftIndex(index), ranges })
-            );
+            let blocker = PlanBlocker::Index { index: RaftIndex(index), ranges };
+            assert_eq!(found(Target::Before(index)), Err(blocker));
         }
 
         for target in [Target::Time(at_second(99)), Target::Time(at_second(300))] {

@@ -79,7 +79,6 @@ pub(crate) struct State {
     pub from: Option<Timestamp>,
     /// Until when every second can be recovered.
     pub until: Option<Timestamp>,
-    /// When the backup was last verified.
     pub verified: Option<Timestamp>,
     /// What keeps the backup from going on.
     pub error: Option<String>,
@@ -120,15 +119,12 @@ pub(crate) struct Backup {
     /// The member, on this machine.
     pub(crate) endpoint: Endpoint,
     pub(crate) data: PathBuf,
-    /// The directory of the member's WAL files.
     pub(crate) wal: PathBuf,
     pub(crate) store: Store,
-    /// The mounted credentials for the store, if any.
     pub(crate) credentials: Option<Mounted>,
     /// Time between two uploads. If all members are lost, so are the writes since the last upload.
     /// `None` means that only full snapshots are taken.
     pub(crate) period: Option<Duration>,
-    /// When full snapshots are taken.
     pub(crate) fulls: FullsDue,
     /// What to keep. `None` means that nothing is ever deleted.
     pub(crate) retention: Option<Retention>,

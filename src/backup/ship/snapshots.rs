@@ -40,7 +40,6 @@ pub(super) struct Snapshots {
     started_at: Option<Instant>,
     /// Why the last snapshot has failed.
     pub(super) error: Option<String>,
-    /// The controller's requests.
     requests: Requests,
     wanted: Option<Wanted>,
     /// The last note of `backup now` that was answered. It stays if the credentials can't delete.

@@ -72,9 +72,8 @@ impl Store {
     }
 
     async fn delete_one(&self, name: String, patience: Duration) -> Result<(), Cause> {
-        for path in
-            [Some(self.prefix.path(&name)), self.prefix.encoded_path(&name)].iter().flatten()
-        {
+        let paths = [Some(self.prefix.path(&name)), self.prefix.encoded_path(&name)];
+        for path in paths.iter().flatten() {
             match self.patiently(patience, || self.objects.delete(path)).await {
                 Err(cause) if cause.status() == Some(StatusCode::NOT_FOUND) => {}
                 deleted => deleted?,

@@ -25,7 +25,6 @@ pub(crate) enum StoreError {
     /// The settings are wrong.
     #[error("can't use {location}: {cause}")]
     Setup { location: String, cause: object_store::Error },
-    /// An object can't be encrypted or decrypted.
     #[error("{name} in {location}: {cause}")]
     Cipher { location: String, name: String, cause: CipherError },
     #[error(

@@ -119,7 +119,6 @@ impl MemberFiles {
         found
     }
 
-    /// Whether the WAL has never outgrown the first file.
     pub(crate) fn has_only_first_wal_file(&self) -> bool {
         let files = self.wal.as_deref().and_then(|directory| wal::files_in(directory).ok()?);
         matches!(files.as_deref(), Some([file]) if wal::first_index(file) == 0)

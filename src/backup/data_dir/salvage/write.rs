@@ -152,7 +152,6 @@ struct PendingPage {
     data: Vec<u8>,
 }
 
-/// An entry in the table of a [`PendingPage`].
 struct TableEntry {
     /// Where the key begins in the page's `data`.
     start: usize,

@@ -263,10 +263,8 @@ fn object_in_an_unknown_place_is_named_and_refused() {
 
 #[test]
 fn applications_copy_of_an_object_is_an_ordinary_key() {
-    assert_eq!(
-        undo(&[stored_object("/cache/17", "v1 Pod shop/web")], &[], &Filter::default()),
-        ["/cache/17"]
-    );
+    let from = [stored_object("/cache/17", "v1 Pod shop/web")];
+    assert_eq!(undo(&from, &[], &Filter::default()), ["/cache/17"]);
     let [old, new] = [1, 2].map(|status| {
         stored_object_with("/cache/17", "v1 Pod shop/web", &json!({"status": status}))
     });
@@ -321,10 +319,8 @@ fn alpha_version_needs_a_survivor_or_the_flag() {
     let from = [workload("a", "v1alpha2")];
 
     for live in [vec![], vec![workload("b", "v1")]] {
-        assert!(
-            undo(&from, &live, &shop())[0]
-                .ends_with("--api-server-version scheduling.k8s.io/v1alpha2")
-        );
+        let steps = undo(&from, &live, &shop());
+        assert!(steps[0].ends_with("--api-server-version scheduling.k8s.io/v1alpha2"));
     }
 
     assert_eq!(undo(&from, &[workload("b", "v1alpha2")], &shop()), ["workloads/shop/a"]);

@@ -197,10 +197,8 @@ fn volume_returns_only_after_its_own_claim() {
     let from = [claim.clone(), volume("Delete", "Bound")];
     let volumes = kind("pv");
     assert_eq!(undo(&from, &[], &shop()), [CLAIM, "persistentvolumes/disk"]);
-    assert!(
-        undo(&from, &[], &volumes)[0]
-            .contains("select it too. Without it, Kubernetes could delete its disk")
-    );
+    let steps = undo(&from, &[], &volumes);
+    assert!(steps[0].contains("select it too. Without it, Kubernetes could delete its disk"));
 
     refuses(&from, &[successor(CLAIM)], "has another UID");
     for doomed in [terminating(CLAIM), owned(CLAIM, "gone")] {
