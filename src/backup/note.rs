@@ -102,6 +102,7 @@ pub struct MemberData {
 pub struct Check {
     /// Index of the last entry that the member had applied after the hash was made.
     pub index: RaftIndex,
+    /// The hash.
     #[serde(flatten)]
     pub hash: KeyHash,
 }

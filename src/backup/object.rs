@@ -40,6 +40,7 @@ pub struct Part {
 pub enum Object {
     /// The description of a full snapshot.
     Full(ClusterId, Full),
+    /// A part of the WAL.
     Part(ClusterId, Part),
     /// A fact about the timeline.
     Note(ClusterId, Note),

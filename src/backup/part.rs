@@ -83,6 +83,7 @@ pub(crate) fn write<'r>(
 }
 
 impl PartContent {
+    /// Reads a part.
     pub fn read(compressed: &[u8]) -> Result<Self, PartError> {
         let mut plain = Vec::new();
         MultiGzDecoder::new(compressed).take(SIZE_MAX).read_to_end(&mut plain)?;

@@ -35,6 +35,7 @@ pub struct Tools {
     etcdutl: PathBuf,
     /// The path of etcd-warden, if etcd-warden starts the two programs.
     launcher: Option<PathBuf>,
+    /// The release of etcd.
     pub release: Release,
 }
 

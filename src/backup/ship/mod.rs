@@ -106,7 +106,6 @@ pub(crate) struct LastExpiryError {
     pub message: String,
 }
 
-/// Names an Etcd.
 #[derive(Clone, Debug)]
 pub(crate) struct EtcdName {
     pub(crate) namespace: String,
@@ -137,7 +136,6 @@ pub(crate) struct Backup {
     pub(crate) etcd: Option<EtcdName>,
     /// A file in which a snapshot can be requested, if any.
     pub(crate) requests: Option<PathBuf>,
-    /// Receives how far the backup is.
     pub(crate) state: watch::Sender<State>,
 }
 

@@ -81,7 +81,7 @@ async fn check_store(args: &Args, report: &mut MonitorReport) -> Result<(), Fail
                 head_error = Some(failed(error));
             }
             Err(error) => {
-                warn(&format!("the key of cluster {} isn't checked: {error}", timeline.id))
+                warn(&format!("the key of cluster {} isn't checked: {error}", timeline.id));
             }
         }
     }
