@@ -36,7 +36,6 @@ pub(crate) struct Count {
     pub(crate) deletions: u64,
     /// Deletions of a range, with any number of keys.
     pub(crate) ranges: u64,
-    /// Index of the first request.
     pub(crate) first: Option<RaftIndex>,
 }
 
@@ -117,7 +116,6 @@ pub(crate) struct Activity {
     pub(crate) steps: BTreeMap<i64, (Count, TimelineId)>,
     /// Number of parts that a later call will count.
     pub(crate) uncounted: usize,
-    /// The errors of damaged parts.
     pub(crate) damaged: Vec<String>,
 }
 

@@ -60,7 +60,6 @@ impl Listing {
 }
 
 impl Catalog {
-    /// Lists a store.
     pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
         let mut listing = Listing::default();
         let mut snapshots = BTreeMap::new();
@@ -96,7 +95,6 @@ impl Catalog {
         all().filter(is_of_cluster).collect()
     }
 
-    /// Returns the timeline in a directory.
     pub(crate) fn find(&self, directory: ClusterId) -> Option<&Timeline> {
         self.timelines.iter().find(|timeline| timeline.directory() == directory)
     }

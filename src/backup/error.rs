@@ -10,7 +10,7 @@ use super::data_dir::wal::WalError;
 use super::druid::ChangesError;
 use super::index::RaftIndex;
 use super::part::PartError;
-use super::plan::Refusal;
+use super::plan::PlanBlocker;
 use super::store::StoreError;
 use super::tools::ToolsError;
 use crate::base::text::size;
@@ -19,15 +19,12 @@ use crate::etcd::{Minor, Release};
 /// Why a moment isn't recovered.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecoveryError {
-    /// The store doesn't have the moment.
     #[error(transparent)]
-    Refused(#[from] Refusal),
-    /// The store can't be read.
+    Refused(#[from] PlanBlocker),
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// An object is damaged.
-    #[error("{name}: {fault}")]
-    Part { name: String, fault: PartError },
+    #[error("{name}: {error}")]
+    Part { name: String, error: PartError },
     #[error("{0} is damaged: its SHA-256 is wrong")]
     Snapshot(String),
     #[error("can't write {path}: {cause}", path = .path.display())]
@@ -38,7 +35,6 @@ pub(crate) enum RecoveryError {
         size(*.free), size(*.needed), path = .path.display()
     )]
     Space { path: PathBuf, free: u64, needed: u64 },
-    /// etcd or etcdutl can't be run, or fails.
     #[error(transparent)]
     Tools(#[from] ToolsError),
     /// The recovered WAL can't be written.
@@ -51,7 +47,6 @@ pub(crate) enum RecoveryError {
         "the backup is of etcd {written}, and {found} can't replay it: use etcd {written} or later"
     )]
     TooOld { written: Minor, found: Release },
-    /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
     #[error(
@@ -64,9 +59,9 @@ pub(crate) enum RecoveryError {
     Wal { cause: Box<Self>, before: RaftIndex },
     /// A delta of etcd-backup-restore is damaged.
     #[error(
-        "{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}"
+        "{name}: {error}. To accept the loss of all later writes, recover with --revision {after}"
     )]
-    Changes { name: String, fault: ChangesError, after: i64 },
+    Changes { name: String, error: ChangesError, after: i64 },
     /// A full snapshot of etcd-backup-restore is damaged, and no deltas lead past that snapshot.
     #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an \
              earlier one", .revision - 1)]

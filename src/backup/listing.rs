@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::catalog::Catalog;
 use super::plan::newest_foreign;
-use super::ship::{FAULT_MAX, State};
+use super::ship::{ERROR_MAX, State};
 use super::store::{Store, StoreError};
 use super::timeline::Timeline;
 use crate::base::kubernetes::Backoff;
@@ -44,7 +44,7 @@ async fn list(store: Result<Store, StoreError>) -> StoreListing {
         Ok(catalog) => summarize(&catalog),
         Err(error) => {
             tracing::warn!(%error, "the store can't be listed");
-            StoreListing::Failed(escaped(&shortened(&error.to_string(), FAULT_MAX)))
+            StoreListing::Failed(escaped(&shortened(&error.to_string(), ERROR_MAX)))
         }
     }
 }

@@ -82,7 +82,6 @@ impl Part {
         self.first <= self.last
     }
 
-    /// Returns the directory of a cluster's WAL.
     pub(crate) fn directory(cluster: ClusterId) -> String {
         format!("{OWN}/{cluster}/log")
     }
@@ -135,7 +134,6 @@ impl Object {
         if let Self::Full(_, full) = self { Some(full.snapshot_name()) } else { None }
     }
 
-    /// Returns the object's name.
     pub(crate) fn name(&self) -> String {
         match self {
             Self::Full(id, full) => full.name(*id),

@@ -100,12 +100,10 @@ impl PartContent {
         Ok(Self { header, records })
     }
 
-    /// Returns the part's marks.
     pub(crate) fn marks(&self) -> impl DoubleEndedIterator<Item = Mark> {
         self.records.iter().filter_map(Record::mark)
     }
 
-    /// Returns the part's entries.
     pub(crate) fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry> {
         self.records.iter().filter_map(Record::entry)
     }

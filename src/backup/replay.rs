@@ -41,25 +41,20 @@ impl fmt::Display for Progress {
 /// A recovered database, in a directory of its own.
 #[derive(Clone, Debug)]
 pub(crate) struct Recovered {
-    /// The file.
     pub database: PathBuf,
     /// Index of the last entry of the original WAL that the database contains.
     pub index: RaftIndex,
-    /// The database's revision.
     pub revision: i64,
 }
 
 /// A database that goes through a cluster's history, in a directory of its own.
 pub(crate) struct Recovery<'a> {
-    /// The store.
     pub store: &'a Store,
     /// The cluster that the backups belong to.
     pub cluster: ClusterId,
-    /// The programs.
     pub tools: &'a Tools,
     /// A directory for the files, empty at the beginning, with twice the space of the database.
     pub scratch: &'a Path,
-    /// Receives the progress.
     pub progress: &'a (dyn Fn(Progress) + Sync),
 }
 
@@ -101,7 +96,7 @@ pub(crate) fn parse_part(
         let foreign = || io::Error::other(format!("it has the WAL of cluster {cluster}")).into();
         TimelineId::for_directory(cluster, directory).map(|_| content).ok_or_else(foreign)
     });
-    content.map_err(|fault| RecoveryError::Part { name: part.name(directory), fault })
+    content.map_err(|error| RecoveryError::Part { name: part.name(directory), error })
 }
 
 /// Creates a file that only its owner can read: a database contains every Secret.

@@ -8,9 +8,7 @@ use super::object::{Full, Part};
 /// An unbroken period in which every moment can be recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Period {
-    /// The first moment.
     pub from: Timestamp,
-    /// The last moment.
     pub until: Timestamp,
 }
 
@@ -22,7 +20,6 @@ pub(super) struct Runs(Vec<Part>);
 /// How far a snapshot and the following WAL lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Reach {
-    /// The index of the last entry.
     pub(crate) last: RaftIndex,
     pub(crate) until: Timestamp,
 }
@@ -60,7 +57,7 @@ mod tests {
 
     use super::*;
     use crate::backup::object::Object;
-    use crate::backup::plan::Refusal;
+    use crate::backup::plan::PlanBlocker;
     use crate::backup::testing::{at_second, best_full, full_at, part_of, timeline_of};
     use crate::backup::timeline::Timeline;
     use crate::base::member::ClusterId;
@@ -136,10 +133,8 @@ mod tests {
 
         for index in [12, 40] {
             let ranges = vec![RaftIndex(13)..=RaftIndex(31), RaftIndex(62)..=RaftIndex(71)];
-            assert_eq!(
-                found(Target::Before(index)),
-                Err(Refusal::Index { index: RaftIndex(index), ranges })
-            );
+            let blocker = PlanBlocker::Index { index: RaftIndex(index), ranges };
+            assert_eq!(found(Target::Before(index)), Err(blocker));
         }
 
         for target in [Target::Time(at_second(99)), Target::Time(at_second(300))] {

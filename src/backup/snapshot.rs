@@ -26,7 +26,7 @@ use crate::base::pb::walpb::Entry;
 use crate::base::text::sha256;
 use crate::base::util::time::next_second;
 use crate::etcd_client::endpoint::Snapshot;
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, EtcdError};
 
 /// The version of a description.
 const VERSION: u32 = 1;
@@ -74,10 +74,8 @@ impl Metadata {
 /// Why a full snapshot can't be taken.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SnapshotError {
-    /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
-    Etcd(#[from] Fault),
-    /// The store can't be written.
+    Etcd(#[from] EtcdError),
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("the snapshot of {0} was damaged on the way: its SHA-256 is wrong")]
@@ -143,7 +141,7 @@ pub(super) async fn upload(
 
     let before = status_if_intact(endpoint).await?;
     let header =
-        before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
+        before.header.ok_or_else(|| EtcdError::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
 
     // Once the first piece arrives, etcd has chosen the state of the snapshot.
@@ -185,7 +183,7 @@ pub(super) async fn upload(
     }
 
     let hash = hash.inspect_err(
-        |fault| tracing::info!(%fault, "this snapshot has no hash to be compared with"),
+        |error| tracing::info!(fault = %error, "this snapshot has no hash to be compared with"),
     );
     let check = hash.ok().map(|hash| Check { index: at_least, hash });
     let member = MemberId(header.member_id);
@@ -258,7 +256,7 @@ pub(super) async fn check(
     // hash reads a cold database page by page.
     let read = move || io::copy(&mut std::fs::File::open(database)?, &mut io::sink());
     let cached = spawn_blocking(read).await.map_err(io::Error::from).flatten();
-    cached.map_err(|error| Fault::of_setup(endpoint.url(), &error))?;
+    cached.map_err(|error| EtcdError::of_setup(endpoint.url(), &error))?;
 
     let revision = status_if_intact(endpoint).await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;
@@ -274,12 +272,10 @@ pub(crate) struct Checked {
 }
 
 impl Checked {
-    /// Begins with nothing.
     pub(crate) fn new() -> Self {
         Self { context: Context::new(&SHA256), last: Vec::new(), size: 0 }
     }
 
-    /// Adds the next bytes.
     pub(crate) fn update(&mut self, bytes: &[u8]) {
         self.last.extend(bytes);
         let length = self.last.len().saturating_sub(SHA256_OUTPUT_LEN);

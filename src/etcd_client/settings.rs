@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::endpoint::READ_TIMEOUT;
 use super::method::Method;
-use super::{Endpoint, Fault, Kind};
+use super::{Endpoint, EtcdError, Kind};
 use crate::base::pb::etcdserverpb::{DowngradeAction, RangeRequest, StatusRequest};
 use crate::etcd::settings::TXN_OPS_MAX;
 
@@ -55,7 +55,7 @@ fn read_one_key(revision: i64) -> RangeRequest {
 
 impl Endpoint {
     /// Returns the revisions that the member can still read, by a binary search.
-    pub(crate) async fn kept_revisions(&self) -> Result<RangeInclusive<i64>, Fault> {
+    pub(crate) async fn kept_revisions(&self) -> Result<RangeInclusive<i64>, EtcdError> {
         let newest = self.status().await?.header.unwrap_or_default().revision;
 
         // The oldest revision is in `low..=high`.
@@ -65,8 +65,8 @@ impl Endpoint {
             let middle = low.midpoint(high);
             match self.unary(Method::Range, READ_TIMEOUT, read_one_key(middle)).await {
                 Ok(()) => high = middle,
-                Err(fault) if fault.is(Kind::Compacted) => low = middle + 1,
-                Err(fault) => return Err(fault),
+                Err(error) if error.is(Kind::Compacted) => low = middle + 1,
+                Err(error) => return Err(error),
             }
         }
         Ok(low..=newest)
@@ -81,21 +81,21 @@ impl Endpoint {
         }
 
         // etcd 3.5 shows it only by rejecting a validation.
-        let fault = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
-        fault.is(Kind::DowngradeEnabled).then_some(EnabledDowngrade { target: None })
+        let error = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
+        error.is(Kind::DowngradeEnabled).then_some(EnabledDowngrade { target: None })
     }
 
     /// Returns how many operations a transaction is proved to take, and at least the default.
     ///
     /// Before 3.6, any transaction raises `NOSPACE` in a member whose file has reached the quota.
-    pub(crate) async fn txn_ops(&self) -> Result<usize, Fault> {
+    pub(crate) async fn txn_ops(&self) -> Result<usize, EtcdError> {
         let mut accepted = DEFAULT_TXN_OPS;
         let mut rejected = TXN_OPS_MAX as usize + 1;
         let mut next = accepted + 1;
         while accepted + 1 < rejected {
             match self.accepts_operations(next).await {
                 Ok(true) => accepted = next,
-                Err(fault) if accepted == DEFAULT_TXN_OPS => return Err(fault),
+                Err(error) if accepted == DEFAULT_TXN_OPS => return Err(error),
                 // A long transaction may exceed another limit first.
                 Ok(false) | Err(_) => rejected = next,
             }
@@ -104,12 +104,12 @@ impl Endpoint {
         Ok(accepted)
     }
 
-    async fn accepts_operations(&self, count: usize) -> Result<bool, Fault> {
+    async fn accepts_operations(&self, count: usize) -> Result<bool, EtcdError> {
         let request = UnusedReads { failure: vec![ReadOp { range: Some(read_one_key(0)) }; count] };
         match self.unary(Method::Txn, READ_TIMEOUT, request).await {
             Ok(()) => Ok(true),
-            Err(fault) if fault.is(Kind::TooManyOperations) => Ok(false),
-            Err(fault) => Err(fault),
+            Err(error) if error.is(Kind::TooManyOperations) => Ok(false),
+            Err(error) => Err(error),
         }
     }
 }

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::endpoint::{CHANGE_TIMEOUT, READ_TIMEOUT};
 use super::kv::prefix_range;
 use super::method::Method;
-use super::{Endpoint, Fault, Kind};
+use super::{Endpoint, EtcdError, Kind};
 use crate::base::member::security::ROOT;
 use crate::base::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
@@ -28,6 +28,18 @@ pub(crate) enum LoginResult {
     Passwordless,
 }
 
+/// What [`Endpoint::put_user`] has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PutUserOutcome {
+    Created,
+    PasswordSet,
+    /// The user had the password already.
+    Unchanged,
+    /// The user was created with `--no-password`, and stays so: etcd would confirm a new password,
+    /// and ignore it.
+    Passwordless,
+}
+
 #[derive(prost::Message)]
 struct AuthStatus {
     #[prost(bool, tag = "2")]
@@ -45,37 +57,36 @@ struct Names {
 
 impl Endpoint {
     /// Whether authentication is enabled.
-    pub(crate) async fn has_authentication(&self) -> Result<bool, Fault> {
+    pub(crate) async fn has_authentication(&self) -> Result<bool, EtcdError> {
         Ok(self.auth_revision().await?.is_some())
     }
 
-    /// Enables or disables authentication.
-    pub(crate) async fn set_authentication(&self, is_enabled: bool) -> Result<(), Fault> {
-        if is_enabled {
-            self.unary(Method::AuthEnable, CHANGE_TIMEOUT, AuthRequest {}).await
-        } else {
-            self.unary(Method::AuthDisable, CHANGE_TIMEOUT, AuthRequest {}).await
-        }
+    pub(crate) async fn enable_authentication(&self) -> Result<(), EtcdError> {
+        self.unary(Method::AuthEnable, CHANGE_TIMEOUT, AuthRequest {}).await
+    }
+
+    pub(crate) async fn disable_authentication(&self) -> Result<(), EtcdError> {
+        self.unary(Method::AuthDisable, CHANGE_TIMEOUT, AuthRequest {}).await
     }
 
     /// Returns how often users and roles have changed, or `None` if authentication is disabled. A
     /// cluster whose version is below 3.5 or unknown has [`UNKNOWN_AUTH_REVISION`].
-    pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, Fault> {
+    pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, EtcdError> {
         match self.unary(Method::AuthStatus, READ_TIMEOUT, AuthRequest {}).await {
             Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
-            Err(fault) if fault.is(Kind::Withheld) => {
+            Err(error) if error.is(Kind::Withheld) => {
                 Ok(self.demands_user().await?.then_some(UNKNOWN_AUTH_REVISION))
             }
-            Err(fault) => Err(fault),
+            Err(error) => Err(error),
         }
     }
 
     /// Finds out whether authentication is enabled, in a way that every version knows and that
     /// writes nothing.
-    async fn demands_user(&self) -> Result<bool, Fault> {
+    async fn demands_user(&self) -> Result<bool, EtcdError> {
         let anonymous = self.without_tokens();
         match anonymous.read().await {
-            Err(fault) if fault.is(Kind::Authentication) => return Ok(true),
+            Err(error) if error.is(Kind::Authentication) => return Ok(true),
             read => read?,
         }
 
@@ -86,7 +97,7 @@ impl Endpoint {
 
     /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on
     /// the cluster version.
-    pub(crate) async fn wait_until_passwords_can_be_set(&self) -> Result<(), Fault> {
+    pub(crate) async fn wait_until_passwords_can_be_set(&self) -> Result<(), EtcdError> {
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
             match self.check_version(Method::UserAdd).await {
@@ -96,31 +107,31 @@ impl Endpoint {
         }
     }
 
-    pub(crate) async fn list_users(&self) -> Result<Vec<String>, Fault> {
+    pub(crate) async fn list_users(&self) -> Result<Vec<String>, EtcdError> {
         self.unary(Method::UserList, READ_TIMEOUT, AuthRequest {})
             .await
             .map(|Names { names }| names)
     }
 
-    pub(crate) async fn list_roles(&self) -> Result<Vec<String>, Fault> {
+    pub(crate) async fn list_roles(&self) -> Result<Vec<String>, EtcdError> {
         self.unary(Method::RoleList, READ_TIMEOUT, AuthRequest {})
             .await
             .map(|Names { names }| names)
     }
 
-    pub(crate) async fn delete_user(&self, name: &str) -> Result<(), Fault> {
+    pub(crate) async fn delete_user(&self, name: &str) -> Result<(), EtcdError> {
         self.unary(Method::UserDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await
     }
 
     /// Deletes a role, which revokes the role from all users.
-    pub(crate) async fn delete_role(&self, name: &str) -> Result<(), Fault> {
+    pub(crate) async fn delete_role(&self, name: &str) -> Result<(), EtcdError> {
         self.unary(Method::RoleDelete, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await
     }
 
     /// Creates a role, unless the role exists.
-    pub(crate) async fn add_role(&self, name: &str) -> Result<(), Fault> {
+    pub(crate) async fn add_role(&self, name: &str) -> Result<(), EtcdError> {
         let added: Result<(), _> = self
             .unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
@@ -133,54 +144,62 @@ impl Endpoint {
         role: &str,
         prefix: &str,
         kind: PermissionType,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), EtcdError> {
         let (key, range_end) = prefix_range(prefix.as_bytes(), prefix.as_bytes());
         let perm = Some(Permission { perm_type: kind.into(), key, range_end });
         let request = AuthRoleGrantPermissionRequest { name: role.to_owned(), perm };
         self.unary(Method::RoleGrantPermission, CHANGE_TIMEOUT, request).await
     }
 
-    pub(crate) async fn grant_role(&self, user: &str, role: &str) -> Result<(), Fault> {
+    pub(crate) async fn grant_role(&self, user: &str, role: &str) -> Result<(), EtcdError> {
         let grant = AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() };
         self.unary(Method::UserGrantRole, CHANGE_TIMEOUT, grant).await
     }
 
-    /// Gives a user this password, and creates the user if needed. Returns what a login would have
-    /// led to before. A user without a password stays unchanged: etcd would confirm a change, and
-    /// ignore it.
-    pub(crate) async fn put_user(&self, name: &str, password: &str) -> Result<LoginResult, Fault> {
+    /// Gives a user this password, and creates the user if needed.
+    pub(crate) async fn put_user(
+        &self,
+        name: &str,
+        password: &str,
+    ) -> Result<PutUserOutcome, EtcdError> {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let found: Result<(), _> = self
             .unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
         if !tolerate(found, Kind::UnknownUser)? {
             let added = self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await;
-            return added.map(|()| LoginResult::Rejected);
+            return added.map(|()| PutUserOutcome::Created);
         }
 
         // Every change of a user invalidates the tokens of all clients.
         match self.try_login(name, password).await {
+            Ok(LoginResult::Accepted) => return Ok(PutUserOutcome::Unchanged),
+            Ok(LoginResult::Passwordless) => return Ok(PutUserOutcome::Passwordless),
             Ok(LoginResult::Rejected) => {}
-            Err(fault) if fault.is(Kind::AuthenticationDisabled) => {}
-            unchanged => return unchanged,
+            Err(error) if error.is(Kind::AuthenticationDisabled) => {}
+            Err(error) => return Err(error),
         }
         let changed = self.unary(Method::UserChangePassword, CHANGE_TIMEOUT, user()).await;
-        changed.map(|()| LoginResult::Rejected)
+        changed.map(|()| PutUserOutcome::PasswordSet)
     }
 
     /// Tries a user's password.
-    pub(crate) async fn try_login(&self, name: &str, password: &str) -> Result<LoginResult, Fault> {
+    pub(crate) async fn try_login(
+        &self,
+        name: &str,
+        password: &str,
+    ) -> Result<LoginResult, EtcdError> {
         match self.log_in(name, password).await {
             Ok(_) => Ok(LoginResult::Accepted),
-            Err(fault) if fault.is(Kind::WrongPassword) => Ok(LoginResult::Rejected),
-            Err(fault) if fault.is(Kind::PasswordlessUser) => Ok(LoginResult::Passwordless),
-            Err(fault) => Err(fault),
+            Err(error) if error.is(Kind::WrongPassword) => Ok(LoginResult::Rejected),
+            Err(error) if error.is(Kind::PasswordlessUser) => Ok(LoginResult::Passwordless),
+            Err(error) => Err(error),
         }
     }
 
     /// Whether root was created without a password. Only a failed login shows that, at which etcd
     /// logs a warning. A client that logs in as root needn't ask.
-    pub(crate) async fn is_root_passwordless(&self) -> Result<bool, Fault> {
+    pub(crate) async fn is_root_passwordless(&self) -> Result<bool, EtcdError> {
         if self.login.as_ref().is_some_and(|login| login.user.name == ROOT) {
             return Ok(false);
         }
@@ -188,10 +207,10 @@ impl Endpoint {
     }
 }
 
-/// Returns whether a request has succeeded. A fault of this kind is no error.
-fn tolerate<T>(answer: Result<T, Fault>, kind: Kind) -> Result<bool, Fault> {
+/// Returns whether a request has succeeded. An error of this kind counts as `false`.
+fn tolerate<T>(answer: Result<T, EtcdError>, kind: Kind) -> Result<bool, EtcdError> {
     match answer {
-        Err(fault) if fault.is(kind) => Ok(false),
+        Err(error) if error.is(kind) => Ok(false),
         answer => answer.map(|_| true),
     }
 }

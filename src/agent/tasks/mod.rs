@@ -23,16 +23,16 @@ use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::base::text::shortened;
 use crate::etcd_client::Endpoint;
 
-/// Longest result, in characters. A report has room for three.
+/// Longest result, in characters.
 const RESULT_CHARS_MAX: usize = 300;
 
 /// A task needs the member list, and no endpoint has returned one.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", .0.message)]
-struct NoMemberList(Unseen);
+struct MemberListError(Unseen);
 
 impl Agent {
-    /// Begins a task. Returns `None` if the task was done for this occasion already, or runs apart
+    /// Begins a task. Returns `None` if the task was done for this request already, or runs apart
     /// from the other tasks.
     pub(super) async fn begin_task(
         &mut self,
@@ -108,20 +108,9 @@ impl Agent {
 
             let kind = request.task.kind().to_owned();
             let message = shortened(&message, RESULT_CHARS_MAX);
-            let tasks = &mut reporter.report().tasks;
-
-            // The controller of an earlier release finds its results here alone, and knows two
-            // kinds.
-            tasks.retain(|done| {
-                done.kind != kind && [Task::Lead.kind(), "defragment"].contains(&done.kind.as_str())
-            });
-            tasks.push(TaskResult {
-                kind,
-                occasion: request.occasion,
-                message,
-                failed,
-                last_entry,
-            });
+            let occasion = request.occasion;
+            reporter.report().tasks =
+                vec![TaskResult { kind, occasion, message, failed, last_entry }];
         }
     }
 
@@ -132,8 +121,8 @@ impl Agent {
         self.prober.update(reporter.report(), &facts.config, &context.volume, &context.mounted);
     }
 
-    async fn observe_for_task(&mut self) -> Result<CheckedLists<Seen>, NoMemberList> {
-        self.observe_cluster().await.map_err(NoMemberList)
+    async fn observe_for_task(&mut self) -> Result<CheckedLists<Seen>, MemberListError> {
+        self.observe_cluster().await.map_err(MemberListError)
     }
 
     fn own_etcd(&self) -> Result<Endpoint, TaskFailure> {

@@ -11,9 +11,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use aws_lc_rs::digest::{Context, Digest, SHA256, SHA256_OUTPUT_LEN};
 use rustix::fs::{FlockOperation, flock};
 
-use super::database::{self, Change, DatabaseError, Position, Revisions};
-use super::doubt::Doubt;
-use super::format::{BUFFER_BYTES, NonSnapshot, SnapshotFormat, read_start, recognize, unpack};
+use super::database::{self, Change, Checks, DatabaseError, Position, Revisions};
+use super::finding::DataFinding;
+use super::format::{BUFFER_BYTES, FormatError, SnapshotFormat, read_start, recognize, unpack};
 use super::page::MetaPage;
 use super::salvage::{Buckets, Loss, Salvage, Suspects, read_buckets};
 use super::search::{data_directory_of, snap_directory_of};
@@ -65,7 +65,7 @@ impl Changes for Path {
         after: i64,
         visit: impl FnMut(Change<'_>) -> io::Result<()>,
     ) -> Result<Option<Revisions>, DatabaseError> {
-        database::visit_changes(self, after, /* is_strict */ false, visit)
+        database::visit_changes(self, after, Checks::Basic, visit)
     }
 }
 
@@ -85,11 +85,18 @@ pub(crate) struct SnapshotFile {
     /// Whether lines of text precede the database in the file.
     pub(crate) is_behind_text: bool,
     pub(crate) buckets: Arc<Buckets>,
-    /// The reasons to doubt the database, apart from [`Changes::loss`].
-    pub(crate) doubts: Vec<Doubt>,
+    /// The findings about the database, apart from [`Changes::loss`].
+    pub(crate) findings: Vec<DataFinding>,
     pub(crate) salvage: Option<Salvage>,
     /// The revisions of the inspected values that seem overwritten.
     suspects: Mutex<BTreeSet<i64>>,
+}
+
+/// Whether a damaged file is opened, for a salvage.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Damage {
+    Accepted,
+    Rejected,
 }
 
 /// Whether a file begins as a snapshot does.
@@ -101,7 +108,7 @@ impl SnapshotFile {
     /// Opens a file that etcd would open. A compressed file is unpacked in `scratch`, a private
     /// directory.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, FileError> {
-        let (mut file, _) = Self::prepare(path, scratch, /* accepts_damage */ false)?;
+        let (mut file, _) = Self::prepare(path, scratch, Damage::Rejected)?;
         // The last pages may be free pages.
         if let Some(cut) = &file.cut
             && !Salvage::read(&file.database, Suspects::Kept)
@@ -132,7 +139,7 @@ impl SnapshotFile {
         scratch: &Path,
         suspects: Suspects,
     ) -> Result<Self, FileError> {
-        let (file, is_garbled) = Self::prepare(path, scratch, /* accepts_damage */ true)?;
+        let (file, is_garbled) = Self::prepare(path, scratch, Damage::Accepted)?;
         let read = |suspects| {
             Salvage::read(&file.database, suspects).map_err(|cause| unreadable(path, &cause))
         };
@@ -173,21 +180,21 @@ impl SnapshotFile {
             position: salvage.position(),
             cut: self.cut.clone(),
             buckets: Arc::clone(&salvage.buckets),
-            doubts: Vec::new(),
+            findings: Vec::new(),
             salvage: Some(salvage),
             suspects: Mutex::default(),
             ..*self
         }
     }
 
-    /// Adds reasons to doubt the database. A salvage counts the data in doubt as lost.
-    pub(crate) fn add_doubts(&mut self, doubts: Vec<Doubt>) {
+    /// Adds findings about the database. A salvage counts the affected data as lost.
+    pub(crate) fn add_findings(&mut self, findings: Vec<DataFinding>) {
         if let Some(salvage) = &mut self.salvage {
-            for doubt in &doubts {
-                doubt.add_to(Arc::make_mut(&mut salvage.loss), self.position.revision);
+            for finding in &findings {
+                finding.add_to(Arc::make_mut(&mut salvage.loss), self.position.revision);
             }
         }
-        self.doubts.extend(doubts);
+        self.findings.extend(findings);
     }
 
     /// Whether damage has left no change of a key.
@@ -197,11 +204,7 @@ impl SnapshotFile {
 
     /// Unpacks and measures a file. Also returns whether the compressed data was damaged, and not
     /// just cut off.
-    fn prepare(
-        path: &Path,
-        scratch: &Path,
-        accepts_damage: bool,
-    ) -> Result<(Self, bool), FileError> {
+    fn prepare(path: &Path, scratch: &Path, damage: Damage) -> Result<(Self, bool), FileError> {
         let mut file = File::open(path).map_err(|cause| unreadable(path, &cause))?;
         if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK)
         {
@@ -212,7 +215,7 @@ impl SnapshotFile {
         let mut broken = None;
         let mut is_behind_text = false;
         let mut is_compressed = false;
-        while let format = identify_format(path, &file, accepts_damage)?
+        while let format = identify_format(path, &file, damage)?
             && format != SnapshotFormat::Plain
         {
             if matches!(format, SnapshotFormat::BehindText(_)) {
@@ -229,7 +232,7 @@ impl SnapshotFile {
             if let Err(error) = unpack(file, format, &plain) {
                 let has_some = plain.stream_position().is_ok_and(|length| length > 0);
                 match describe_unpacking(path, &error, scratch) {
-                    FileError::Damaged { why, .. } if accepts_damage && has_some => {
+                    FileError::Damaged { why, .. } if damage == Damage::Accepted && has_some => {
                         broken = Some((error.kind(), why));
                     }
                     failure => return Err(failure),
@@ -245,8 +248,11 @@ impl SnapshotFile {
             broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
         let cut = describe_length(length, &roots);
         // With one damaged meta page, etcd uses the other, which may be older.
-        let doubts =
-            if roots.len() == 1 { vec![Doubt::MetaPage(path.to_owned())] } else { Vec::new() };
+        let findings = if roots.len() == 1 {
+            vec![DataFinding::MetaPage(path.to_owned())]
+        } else {
+            Vec::new()
+        };
 
         let file = Self {
             original: path.to_owned(),
@@ -257,7 +263,7 @@ impl SnapshotFile {
             cut: cut.or_else(|| broken.map(|(_, why)| why)),
             is_behind_text,
             buckets: Arc::default(),
-            doubts,
+            findings,
             salvage: None,
             suspects: Mutex::default(),
         };
@@ -317,7 +323,7 @@ impl Changes for SnapshotFile {
             let visited = salvage.visit_changes(after, visit).map(|()| Some(salvage.revisions));
             return visited.map_err(|cause| DatabaseError::unreadable(&self.original, cause));
         }
-        database::visit_changes(&self.database, after, /* is_strict */ true, visit)
+        database::visit_changes(&self.database, after, Checks::Strict, visit)
             .map_err(|error| error.of_original(&self.original))
     }
 
@@ -345,16 +351,12 @@ pub(crate) fn hash(reader: impl Read) -> io::Result<Digest> {
     Ok(context.finish())
 }
 
-/// Returns the format of `file`, which is `path` or an unpacked copy. With `accepts_damage`, an
+/// Returns the format of `file`, which is `path` or an unpacked copy. If damage is accepted, an
 /// unknown beginning counts as a damaged database.
-fn identify_format(
-    path: &Path,
-    file: &File,
-    accepts_damage: bool,
-) -> Result<SnapshotFormat, FileError> {
+fn identify_format(path: &Path, file: &File, damage: Damage) -> Result<SnapshotFormat, FileError> {
     let start = read_start(file).map_err(|cause| unreadable(path, &cause))?;
     match recognize(&start) {
-        Err(NonSnapshot::Zeros | NonSnapshot::Unknown) if accepts_damage => {
+        Err(FormatError::Zeros | FormatError::Unknown) if damage == Damage::Accepted => {
             Ok(SnapshotFormat::Plain)
         }
         found => found.map_err(|other| describe_other(path, other)),
@@ -385,21 +387,21 @@ fn describe_length(length: u64, roots: &[MetaPage]) -> Option<String> {
     }
 }
 
-fn describe_other(path: &Path, other: NonSnapshot) -> FileError {
+fn describe_other(path: &Path, other: FormatError) -> FileError {
     let why = match other {
-        NonSnapshot::Empty if snap_directory_of(path).is_some() => "is empty",
-        NonSnapshot::Empty => "is empty: the snapshot was never written",
-        NonSnapshot::Text => {
+        FormatError::Empty if snap_directory_of(path).is_some() => "is empty",
+        FormatError::Empty => "is empty: the snapshot was never written",
+        FormatError::Text => {
             "contains text, and no snapshot: look at it, since it may be the error of a download"
         }
-        NonSnapshot::OfMember(what) if let Some(data) = data_directory_of(path) => {
+        FormatError::OfMember(what) if let Some(data) = data_directory_of(path) => {
             &format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy()))
         }
-        NonSnapshot::OfMember(what) => {
+        FormatError::OfMember(what) => {
             &format!("{what}: give the member's data directory, or its file member/snap/db")
         }
-        NonSnapshot::Zeros => return damaged(path, "begins with zeros"),
-        NonSnapshot::Unknown => {
+        FormatError::Zeros => return damaged(path, "begins with zeros"),
+        FormatError::Unknown => {
             "is no snapshot of etcd: give what etcdctl snapshot save writes, a data directory, or \
              a store. If it is packed, unpack it first, and if it is encrypted, decrypt it. If its \
              beginning is overwritten, try backup salvage"

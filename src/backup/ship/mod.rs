@@ -16,14 +16,16 @@ mod requests;
 mod snapshots;
 mod upload;
 
+use std::collections::HashSet;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use jiff::{SignedDuration, Timestamp};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinError;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -46,19 +48,17 @@ use crate::base::kubernetes::Backoff;
 use crate::base::member::{ClusterId, StoreListing, TaskResult};
 use crate::base::util::moment::{Target, TimelineId};
 use crate::etcd::checks::Schedule;
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, EtcdError};
 
-/// Maximum length of a fault, in characters.
-pub(super) const FAULT_MAX: usize = 500;
+/// Maximum length of an error, in characters.
+pub(super) const ERROR_MAX: usize = 500;
 /// Shortest time until a full snapshot is taken again after a failure.
 const BETWEEN_FULLS: Duration = Duration::from_mins(5);
 
 /// When full snapshots are taken.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum FullsDue {
-    /// At this interval.
     Every(SignedDuration),
-    /// At these times.
     At(Schedule),
 }
 
@@ -79,18 +79,17 @@ pub(crate) struct State {
     pub from: Option<Timestamp>,
     /// Until when every second can be recovered.
     pub until: Option<Timestamp>,
-    /// When the backup was last verified.
     pub verified: Option<Timestamp>,
     /// What keeps the backup from going on.
-    pub fault: Option<String>,
+    pub error: Option<String>,
     /// What the last listing has shown next to this cluster's backups.
     pub other_backups: Option<OtherBackups>,
     /// Why a restore wouldn't use this cluster's backups, although they go on.
     pub notice: Option<String>,
     /// Why the present keys don't decrypt all of this cluster's backups.
-    pub key_fault: Option<String>,
+    pub key_error: Option<String>,
     /// Why expired backups stay in the store.
-    pub expiry_fault: Option<ExpiryFault>,
+    pub expiry_error: Option<LastExpiryError>,
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
     /// Whether this member was the last to upload. Such a member continues after an interruption.
@@ -101,14 +100,12 @@ pub(crate) struct State {
 
 /// Why expired backups have stayed after a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ExpiryFault {
+pub(crate) struct LastExpiryError {
     /// When that snapshot was taken. The member that takes a later one reports its own result.
     pub after: Timestamp,
-    /// The error.
     pub message: String,
 }
 
-/// Names an Etcd.
 #[derive(Clone, Debug)]
 pub(crate) struct EtcdName {
     pub(crate) namespace: String,
@@ -120,18 +117,13 @@ pub(crate) struct EtcdName {
 pub(crate) struct Backup {
     /// The member, on this machine.
     pub(crate) endpoint: Endpoint,
-    /// The member's data directory.
     pub(crate) data: PathBuf,
-    /// The directory of the member's WAL files.
     pub(crate) wal: PathBuf,
-    /// Where the backups go.
     pub(crate) store: Store,
-    /// The mounted credentials for the store, if any.
     pub(crate) credentials: Option<Mounted>,
     /// Time between two uploads. If all members are lost, so are the writes since the last upload.
     /// `None` means that only full snapshots are taken.
     pub(crate) period: Option<Duration>,
-    /// When full snapshots are taken.
     pub(crate) fulls: FullsDue,
     /// What to keep. `None` means that nothing is ever deleted.
     pub(crate) retention: Option<Retention>,
@@ -144,37 +136,28 @@ pub(crate) struct Backup {
     pub(crate) etcd: Option<EtcdName>,
     /// A file in which a snapshot can be requested, if any.
     pub(crate) requests: Option<PathBuf>,
-    /// Receives how far the backup is.
     pub(crate) state: watch::Sender<State>,
 }
 
 /// Why a backup is interrupted.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ShipError {
-    /// etcd doesn't answer, or rejects a request.
     #[error(transparent)]
-    Etcd(#[from] Fault),
-    /// The store can't be read or written.
+    Etcd(#[from] EtcdError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Expired objects can't be deleted.
     #[error(transparent)]
     Expiry(#[from] ExpiryError),
-    /// A certificate can't be read.
     #[error("can't read {path}: {cause}", path = .path.display())]
     Certificate { path: PathBuf, cause: io::Error },
     #[error("no full snapshot: {0}")]
     Snapshot(#[from] SnapshotError),
-    /// The WAL can't be read.
     #[error(transparent)]
     Log(#[from] FollowError),
-    /// A part can't be written.
     #[error("can't compress the log: {0}")]
     Compression(#[from] io::Error),
-    /// A task has ended without a result.
     #[error("the program has a fault: {0}")]
     Task(#[from] JoinError),
-    /// Another cluster was backed up to the prefix while this one ran.
     #[error(
         "{store} belongs to cluster {head}, which was backed up there while cluster {cluster} \
          ran. Give cluster {cluster} a prefix of its own: another store for backup run, or \
@@ -210,7 +193,7 @@ pub(crate) struct Session {
     gap_after: Option<(TimelineId, RaftIndex)>,
     /// When the last snapshot was taken because the store's WAL couldn't be continued.
     resumed_at: Option<Instant>,
-    /// Whether the store or an earlier process has failed, and nothing was written since. The fault
+    /// Whether the store or an earlier process has failed, and nothing was written since. The error
     /// stays until then.
     store_failed: bool,
     /// Whether the warning about a write to the v2 API was logged.
@@ -230,14 +213,14 @@ impl Session {
     ) -> Result<(), ShipError> {
         let mut has_worked = false;
         let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
-        self.store_failed |= state.borrow().fault.is_some();
+        self.store_failed |= state.borrow().error.is_some();
         while !stop.is_cancelled() {
             let began = Instant::now();
             let done = AssertUnwindSafe(async { Box::pin(self.back_up(connect()?, stop)).await })
                 .catch_unwind()
                 .await;
             has_worked |= self.place.is_some();
-            let fault = match done {
+            let error = match done {
                 Ok(Ok(())) => continue,
                 Ok(Err(error)) if !has_worked && is_fatal(&error) => return Err(error),
                 Ok(Err(error)) => {
@@ -247,8 +230,8 @@ impl Session {
                 Err(_) => "the program has a fault: its container log has the panic".to_owned(),
             };
 
-            tracing::error!(error = fault, "the backup is interrupted, and resumes soon");
-            state.send_modify(|state| state.fault = Some(fault));
+            tracing::error!(error, "the backup is interrupted, and resumes soon");
+            state.send_modify(|state| state.error = Some(error));
 
             if began.elapsed() > Duration::from_mins(1) {
                 backoff.succeeded();
@@ -282,11 +265,14 @@ struct Link {
     /// The last known position in the WAL that was compared with the store.
     bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
+    /// The objects that the keys of these credentials have decrypted.
+    decrypted: Arc<Mutex<HashSet<String>>>,
 }
 
 impl Link {
     fn new(backup: Backup, observer: &Observer) -> Self {
-        Self { backup, bookmark: watch::Sender::default(), observer: observer.handle() }
+        let observer = observer.handle();
+        Self { backup, bookmark: watch::Sender::default(), observer, decrypted: Arc::default() }
     }
 
     const fn store(&self) -> &Store {
@@ -296,13 +282,8 @@ impl Link {
     /// Reports what a restore would make of the member's timeline.
     async fn report(&self, catalog: &Catalog, id: TimelineId) {
         let timeline = catalog.find(id.directory()).filter(|timeline| timeline.has_backups());
-        let (others, key_fault) = match timeline {
-            Some(timeline) => (
-                OtherBackups::find(catalog, id),
-                Undecryptable::find(self.store(), timeline).await.map(|found| found.to_string()),
-            ),
-            None => (None, None),
-        };
+        let others = timeline.and_then(|_| OtherBackups::find(catalog, id));
+        let key_error = self.check_keys(timeline).await;
 
         let whole = timeline.filter(|timeline| choose_fulls(timeline, Target::Latest).is_ok());
         let newest = whole.and_then(|timeline| timeline.periods().pop());
@@ -312,7 +293,7 @@ impl Link {
             let may_pass = others == Some(OtherBackups::Foreign) && state.other_backups.is_none();
             let lasting = if may_pass { None } else { others };
             let notice = lasting.map(|others| others.describe(id, &self.store_argument()));
-            for (before, now) in [(&state.notice, &notice), (&state.key_fault, &key_fault)] {
+            for (before, now) in [(&state.notice, &notice), (&state.key_error, &key_error)] {
                 if let (None, Some(warning)) = (before, now) {
                     tracing::warn!("{warning}");
                 }
@@ -320,12 +301,24 @@ impl Link {
 
             state.other_backups = others;
             state.notice = notice;
-            state.key_fault = key_fault;
-            state.expiry_fault.take_if(|fault| taken > Some(fault.after));
+            state.key_error = key_error;
+            state.expiry_error.take_if(|error| taken > Some(error.after));
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
             state.verified = timeline.and_then(Timeline::verified);
         });
+    }
+
+    /// Returns why the keys don't decrypt a timeline. After a failed read, the last result stays.
+    async fn check_keys(&self, timeline: Option<&Timeline>) -> Option<String> {
+        let mut decrypted = self.decrypted.lock().await;
+        match Undecryptable::find(self.store(), timeline?, &mut decrypted).await {
+            Ok(found) => found.map(|found| found.to_string()),
+            Err(error) => {
+                tracing::warn!(%error, "the encryption key can't be checked");
+                self.backup.state.borrow().key_error.clone()
+            }
+        }
     }
 
     /// Returns how a person's command names the store.
@@ -339,10 +332,10 @@ impl Link {
         }
     }
 
-    fn report_fault(&self, fault: Option<String>) {
+    fn report_error(&self, error: Option<String>) {
         self.backup
             .state
-            .send_if_modified(|state| std::mem::replace(&mut state.fault, fault) != state.fault);
+            .send_if_modified(|state| std::mem::replace(&mut state.error, error) != state.error);
     }
 }
 

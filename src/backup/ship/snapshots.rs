@@ -39,8 +39,7 @@ pub(super) struct Snapshots {
     /// When the task started. `None` once it has succeeded.
     started_at: Option<Instant>,
     /// Why the last snapshot has failed.
-    pub(super) fault: Option<String>,
-    /// The controller's requests.
+    pub(super) error: Option<String>,
     requests: Requests,
     wanted: Option<Wanted>,
     /// The last note of `backup now` that was answered. It stays if the credentials can't delete.
@@ -63,7 +62,7 @@ impl Snapshots {
             task: JoinSet::new(),
             stop: CancellationToken::new(),
             started_at: None,
-            fault: None,
+            error: None,
             requests: Requests::default(),
             wanted: None,
             last_answered: None,
@@ -106,7 +105,7 @@ impl Snapshots {
             newest = None;
         }
         if newest > self.last_snapshot_at {
-            self.fault = None;
+            self.error = None;
         }
         self.last_snapshot_at = newest;
     }
@@ -154,7 +153,7 @@ impl Snapshots {
             Ok(full) => full,
             Err(error) => {
                 tracing::error!(%error, "no full snapshot can be taken, it is tried again soon");
-                self.fault = Some(error.to_string());
+                self.error = Some(error.to_string());
                 return;
             }
         };
@@ -163,7 +162,7 @@ impl Snapshots {
         self.requests.full_is_stored(&self.link, started_at, &full);
         self.last_snapshot_at = Some(full.taken);
         self.wal_needed_until = Some(full.taken);
-        self.fault = None;
+        self.error = None;
 
         if let Some(wanted) = self.wanted.take_if(|wanted| Some(wanted.seen_at) <= started_at) {
             self.last_answered = wanted.times.iter().copied().max();

@@ -13,9 +13,9 @@ use super::{Store, StoreError};
 const CONCURRENT_DELETIONS: usize = 16;
 /// For how long a deletion is repeated while the store throttles or fails.
 const PATIENCE: Duration = Duration::from_mins(1);
-/// After this many refusals in a row that name no lock, the credentials probably can't delete at
+/// After this many rejections in a row that name no lock, the credentials probably can't delete at
 /// all. Then the number of expired objects grows without limit.
-const REFUSALS_MAX: usize = 1000;
+const REJECTIONS_MAX: usize = 1000;
 
 /// The objects that a deletion has left in the store.
 #[derive(Debug, Default)]
@@ -41,13 +41,13 @@ impl Store {
         let mut deletions = deletions.buffered(CONCURRENT_DELETIONS);
         let mut names = names.into_iter();
         let mut remaining = Remaining::default();
-        let mut refusals = 0;
+        let mut rejections = 0;
 
         while let Some(deleted) = deletions.next().await
             && let Some(name) = names.next()
         {
             let Err(cause) = deleted else {
-                refusals = 0;
+                rejections = 0;
                 continue;
             };
 
@@ -57,12 +57,12 @@ impl Store {
                 Cause::Silence(_) | Cause::Other(_) => true,
             };
             if !matches!(&cause, Cause::Answer(answer) if answer.is_locked()) {
-                refusals += 1;
+                rejections += 1;
             }
 
             remaining.error.get_or_insert_with(|| self.failed("delete", &name)(cause));
             remaining.names.push(name);
-            if is_store_down || refusals >= REFUSALS_MAX {
+            if is_store_down || rejections >= REJECTIONS_MAX {
                 break;
             }
         }
@@ -72,9 +72,8 @@ impl Store {
     }
 
     async fn delete_one(&self, name: String, patience: Duration) -> Result<(), Cause> {
-        for path in
-            [Some(self.prefix.path(&name)), self.prefix.encoded_path(&name)].iter().flatten()
-        {
+        let paths = [Some(self.prefix.path(&name)), self.prefix.encoded_path(&name)];
+        for path in paths.iter().flatten() {
             match self.patiently(patience, || self.objects.delete(path)).await {
                 Err(cause) if cause.status() == Some(StatusCode::NOT_FOUND) => {}
                 deleted => deleted?,

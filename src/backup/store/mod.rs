@@ -45,7 +45,7 @@ use self::prefix::Prefix;
 use self::providers::{azure, google, s3};
 use self::trust::Connector;
 pub(crate) use self::upload::Upload;
-use super::cipher::{CipherError, Keys, NoKey};
+use super::cipher::{CipherError, Keys, ParseKeyError};
 use super::object::Object;
 use crate::base::text::file::FileText;
 use crate::base::text::sha256;
@@ -82,14 +82,14 @@ pub(crate) struct Location {
     "write the URL of a bucket, such as s3://bucket/path, azure://container/path or \
      gs://bucket/path, or a directory"
 )]
-pub(crate) struct NoLocation;
+pub(crate) struct LocationError;
 
 impl FromStr for Location {
-    type Err = NoLocation;
+    type Err = LocationError;
 
-    fn from_str(text: &str) -> Result<Self, NoLocation> {
+    fn from_str(text: &str) -> Result<Self, LocationError> {
         let Some((scheme, rest)) = text.split_once("://") else {
-            return if text.is_empty() { Err(NoLocation) } else { Ok(Self::directory(text)) };
+            return if text.is_empty() { Err(LocationError) } else { Ok(Self::directory(text)) };
         };
 
         let provider = match scheme {
@@ -97,7 +97,7 @@ impl FromStr for Location {
             "azure" | "az" | "abs" => Provider::Azure,
             "gs" | "gcs" => Provider::Google,
             "file" if rest.len() > 1 && rest.starts_with('/') => return Ok(Self::directory(rest)),
-            _ => return Err(NoLocation),
+            _ => return Err(LocationError),
         };
 
         let (container, prefix) = rest.split_once('/').unwrap_or((rest, ""));
@@ -110,7 +110,7 @@ impl FromStr for Location {
             || rest.contains('?')
             || has_password
         {
-            return Err(NoLocation);
+            return Err(LocationError);
         }
 
         Ok(Self {
@@ -219,7 +219,7 @@ impl Credentials {
         }
 
         let encryption_keys = found.remove(ENCRYPTION_KEY).map(|keys| keys.parse()).transpose();
-        let encryption_keys = encryption_keys.map_err(|error: NoKey| {
+        let encryption_keys = encryption_keys.map_err(|error: ParseKeyError| {
             StoreError::Credentials(format!("{ENCRYPTION_KEY} of {origin}: {error}"))
         })?;
         if found.is_empty() && encryption_keys.is_none() {
@@ -324,10 +324,9 @@ impl fmt::Debug for Pages {
 /// Returns both interfaces of a cloud's client.
 fn with_pages(
     client: impl ObjectStore + PaginatedListStore,
-    takes_offset: bool,
 ) -> (Arc<dyn ObjectStore>, Option<Pages>) {
     let client = Arc::new(client);
-    (client.clone(), Some(Pages { client, takes_offset }))
+    (client.clone(), Some(Pages { client, takes_offset: true }))
 }
 
 /// An object in a store, with its size.
@@ -376,17 +375,18 @@ impl Store {
                 let builder = builder.with_retry(retry).with_http_connector(connector);
                 let express = builder.get_config_value(&AmazonS3ConfigKey::S3Express);
                 let takes_offset = express.is_none_or(|value| value == "false");
-                with_pages(builder.build().map_err(setup)?, takes_offset)
+                let (objects, pages) = with_pages(builder.build().map_err(setup)?);
+                (objects, pages.map(|pages| Pages { takes_offset, ..pages }))
             }
             Provider::Azure => {
                 let builder = azure(credentials, endpoint)?.with_container_name(container);
                 let builder = builder.with_retry(retry).with_http_connector(connector);
-                with_pages(builder.build().map_err(setup)?, /* takes_offset */ true)
+                with_pages(builder.build().map_err(setup)?)
             }
             Provider::Google => {
                 let builder = google(credentials, endpoint)?.with_bucket_name(container);
                 let builder = builder.with_retry(retry).with_http_connector(connector);
-                with_pages(builder.build().map_err(setup)?, /* takes_offset */ true)
+                with_pages(builder.build().map_err(setup)?)
             }
             Provider::Directory => {
                 let path = PathBuf::from(container);
@@ -411,7 +411,7 @@ impl Store {
     }
 
     /// Makes listings and downloads fail within seconds if the store throttles or fails, instead of
-    /// minutes. For a caller that reports the fault, and tries again by itself.
+    /// minutes. For a caller that reports the error, and tries again by itself.
     pub(crate) fn impatient(self) -> Self {
         Self { patience: Duration::ZERO, ..self }
     }
@@ -528,7 +528,7 @@ mod tests {
             "s3://user:pass/word@b/x",
             "s3://b/x?region=y",
         ] {
-            assert_eq!(text.parse::<Location>(), Err(NoLocation), "{text}");
+            assert_eq!(text.parse::<Location>(), Err(LocationError), "{text}");
         }
     }
 

@@ -1,17 +1,18 @@
 //! `backup list`: lists what can be recovered.
 
+use std::collections::HashSet;
 use std::fmt::Write as _;
 
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use super::monitor::{MonitorArgs, MonitorFindings};
+use super::monitor::{MonitorArgs, MonitorReport};
 use super::{StoreArgs, StoreName, failed, shown, shown_origin, shown_timeline, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
 use crate::backup::druid;
 use crate::backup::plan::describe_losses;
-use crate::backup::plan::{DEFAULT, RecoveryPlan, has_deltas, newest_foreign, plan};
+use crate::backup::plan::{DEFAULT, RecoveryPlan, has_deltas, newest_foreign, plan, plan_druid};
 use crate::backup::readiness::Undecryptable;
 use crate::backup::runs::Period;
 use crate::backup::timeline::Timeline;
@@ -38,53 +39,63 @@ pub(super) struct Args {
 }
 
 pub(super) async fn list(args: Args) -> Result<(), Failure> {
-    let mut findings = MonitorFindings::default();
-    let result = check_store(&args, &mut findings).await;
-    args.monitor.print("list", findings, result)
+    let mut report = MonitorReport::default();
+    let result = check_store(&args, &mut report).await;
+    args.monitor.print("list", report, result)
 }
 
-/// Describes the store in `findings`. Fails if a restore with these flags wouldn't return the
+/// Describes the store in `report`. Fails if a restore with these flags wouldn't return the
 /// newest state, or if that is too old.
-async fn check_store(args: &Args, findings: &mut MonitorFindings) -> Result<(), Failure> {
+async fn check_store(args: &Args, report: &mut MonitorReport) -> Result<(), Failure> {
     let store = args.store.open_existing().await?.impatient();
     let mut catalog = Catalog::read(&store).await.map_err(failed)?;
-    let planned = plan(&catalog, DEFAULT, /* of_druid */ false).map(|planned| match planned {
+    let planned = plan(&catalog, DEFAULT).map(|planned| match planned {
         RecoveryPlan::Wal { timeline, .. } => (Some(timeline.id), timeline.newest()),
         RecoveryPlan::Druid(chain) => (None, Some(chain.newest().taken)),
     });
 
-    // A monitoring job may be kept from the key, but an Etcd's Secret must have it.
+    // A monitoring job may be kept from the key and the objects, but an Etcd's Secret needs both.
     let needs_key = matches!(args.store.store, StoreName::Of(_));
-    let mut key_faults = Vec::new();
+    let head = planned.as_ref().ok().and_then(|(head, _)| *head);
+    let mut head_error = None;
     for timeline in &mut catalog.timelines {
-        match Undecryptable::find(&store, timeline).await {
-            Some(found) if found.cause == CipherError::NoKey && !needs_key => {
+        let is_head = Some(timeline.id) == head;
+        match Undecryptable::find(&store, timeline, &mut HashSet::new()).await {
+            Ok(Some(found)) if found.cause == CipherError::NoKey && !needs_key => {
                 warn(&format!(
                     "cluster {} is encrypted, and no key was given to check",
                     timeline.id
                 ));
             }
-            Some(found) => {
+            Ok(Some(found)) => {
                 let (unusable, usable): (Vec<_>, _) =
                     timeline.fulls.iter().partition(|full| found.fulls.contains(full));
                 timeline.fulls = usable;
                 timeline.undecryptable = unusable;
-                key_faults.push((timeline.id, found));
+                if is_head {
+                    head_error = Some(failed(found));
+                }
             }
-            None => {}
+            Ok(None) => {}
+            Err(error) if is_head && (needs_key || !error.is_rejection()) => {
+                head_error = Some(failed(error));
+            }
+            Err(error) => {
+                warn(&format!("the key of cluster {} isn't checked: {error}", timeline.id));
+            }
         }
     }
-    *findings = describe_all(&catalog);
+    *report = describe_all(&catalog);
 
-    let (head, newest) = planned.map_err(failed)?;
-    if let Some((_, fault)) = key_faults.iter().find(|(id, _)| Some(*id) == head) {
-        return Err(failed(fault));
+    let (_, newest) = planned.map_err(failed)?;
+    if let Some(error) = head_error {
+        return Err(error);
     }
-    findings.newest = newest;
+    report.newest = newest;
     newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
 }
 
-fn describe_all(catalog: &Catalog) -> MonitorFindings {
+fn describe_all(catalog: &Catalog) -> MonitorReport {
     let timelines = catalog.select(None);
     let mut text = timelines
         .iter()
@@ -102,7 +113,7 @@ fn describe_all(catalog: &Catalog) -> MonitorFindings {
     let is_newest =
         |foreign: druid::Snapshot| timelines.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
-        && let Ok(RecoveryPlan::Druid(chain)) = plan(catalog, DEFAULT, /* of_druid */ true)
+        && let Ok(RecoveryPlan::Druid(chain)) = plan_druid(catalog, DEFAULT)
     {
         text.push_str(&describe_druid(&chain));
         let newest = chain.newest();
@@ -112,7 +123,7 @@ fn describe_all(catalog: &Catalog) -> MonitorFindings {
         );
     }
 
-    MonitorFindings { text, json, newest: None }
+    MonitorReport { text, json, newest: None }
 }
 
 /// Describes the newest backup that etcd-druid has taken.

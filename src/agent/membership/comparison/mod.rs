@@ -24,8 +24,9 @@ use tokio::time::sleep;
 use crate::agent::etcd::contact::Contact;
 use crate::base::member::MemberId;
 use crate::base::member::comparison::{Comparison, Scope, Verdict};
-use crate::etcd_client::Fault;
+use crate::etcd_client::EtcdError;
 pub(crate) use comparer::{ComparedMembers, Comparer};
+use ranges::OnError;
 pub(crate) use ranges::find_differing_key;
 use verdict::MemberSample;
 
@@ -90,8 +91,9 @@ impl<'a> Round<'a> {
         };
 
         let is_large = bytes > HARMLESS_BYTES;
+        let on_error = if is_large { OnError::Retry } else { OnError::Fail };
         let mut by_keys =
-            self.decide(ranges::checksum_keys(&self.read, is_large, self.options.progress).await);
+            self.decide(ranges::checksum_keys(&self.read, on_error, self.options.progress).await);
         by_keys.scope = Some(Scope::PresentKeys);
 
         if !is_large || (self.options.allows_pause && by_keys.verdict != Verdict::Different) {
@@ -123,7 +125,7 @@ impl<'a> Round<'a> {
         Comparison::undecided(format!("a second round didn't confirm that {}", first.message))
     }
 
-    fn decide(&self, samples: Result<Vec<MemberSample>, Fault>) -> Comparison {
+    fn decide(&self, samples: Result<Vec<MemberSample>, EtcdError>) -> Comparison {
         let mut samples = match samples {
             Ok(samples) => samples,
             Err(fault) => return Comparison::undecided(fault.to_string()),
@@ -141,7 +143,7 @@ impl<'a> Round<'a> {
         let names: Vec<&str> = unread.clone().map(|contact| contact.member.name.as_str()).collect();
         let fault = unread
             .filter_map(|contact| contact.client.as_ref().err())
-            .map(Fault::without_advice)
+            .map(EtcdError::without_advice)
             .next();
 
         format!(

@@ -22,7 +22,7 @@ pub(crate) use self::loss::Loss;
 pub(crate) use self::pages::Suspects;
 use self::pages::{Pages, Run};
 pub(crate) use self::tree::Buckets;
-use self::tree::{BUCKETS, DamagedPage, TreeSurvey};
+use self::tree::{BUCKETS, PageError, TreeSurvey};
 pub(crate) use self::write::{Alarms, LEASE_SECONDS, Repairs, mark_as_salvaged, write_empty};
 use super::database::{self, Change, Position, Revisions};
 use super::format::read_start;
@@ -88,7 +88,7 @@ impl Salvage {
             }
 
             // Only after the last compaction do revisions without a hole show that nothing is
-            // missing, and nothing is left over. If the end is lost, each key is in doubt anyway.
+            // missing, and nothing is left over. If the end is lost, any key may be stale anyway.
             let lacks_end = survey.gaps.last().is_some_and(|gap| gap.end == Revision::MAX);
             if lacks_end || !loss.buckets.contains(&"meta") {
                 let after = Revision::begin(survey.buckets.compacted().unwrap_or_default() + 1);
@@ -209,9 +209,9 @@ impl Salvage {
 pub(super) fn read_buckets(
     path: &Path,
     suspects: Suspects,
-) -> io::Result<Result<Buckets, DamagedPage>> {
+) -> io::Result<Result<Buckets, PageError>> {
     let (pages, roots) = open(path, suspects)?;
-    Ok(roots.first().map_or(Err(DamagedPage(0)), |root| Buckets::read(&pages, *root)))
+    Ok(roots.first().map_or(Err(PageError(0)), |root| Buckets::read(&pages, *root)))
 }
 
 fn open(path: &Path, suspects: Suspects) -> io::Result<(Pages, Vec<MetaPage>)> {

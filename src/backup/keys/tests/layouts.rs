@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{Stored, kind, pair, planned, shop, undo};
 use crate::backup::keys::encryption::Encryption;
 use crate::backup::keys::filter::Filter;
-use crate::backup::keys::layout::Layout;
+use crate::backup::keys::layout::{Copies, Layout};
 use crate::backup::keys::object::Object;
 use crate::backup::keys::plan::Options;
 use crate::backup::keys::state::Keys;
@@ -37,7 +37,7 @@ fn sealed(key: &str) -> Stored {
 /// Returns `CONTROL_PLANE KIND NAMESPACE` for each key.
 fn read(stored: &[Stored]) -> Vec<String> {
     let mut keys: Keys = stored.iter().cloned().collect();
-    Layout::apply(&mut [&mut keys], false);
+    Layout::apply(&mut [&mut keys], Copies::AsPlainKeys);
     let describe = |it: &Object| {
         let plane = it.plane.as_ref().map_or_else(|| "?".to_owned(), ToString::to_string);
         format!("{plane} {} {}", it.kind, it.namespace).trim_end().to_owned()
@@ -263,10 +263,8 @@ fn object_in_an_unknown_place_is_named_and_refused() {
 
 #[test]
 fn applications_copy_of_an_object_is_an_ordinary_key() {
-    assert_eq!(
-        undo(&[stored_object("/cache/17", "v1 Pod shop/web")], &[], &Filter::default()),
-        ["/cache/17"]
-    );
+    let from = [stored_object("/cache/17", "v1 Pod shop/web")];
+    assert_eq!(undo(&from, &[], &Filter::default()), ["/cache/17"]);
     let [old, new] = [1, 2].map(|status| {
         stored_object_with("/cache/17", "v1 Pod shop/web", &json!({"status": status}))
     });
@@ -321,10 +319,8 @@ fn alpha_version_needs_a_survivor_or_the_flag() {
     let from = [workload("a", "v1alpha2")];
 
     for live in [vec![], vec![workload("b", "v1")]] {
-        assert!(
-            undo(&from, &live, &shop())[0]
-                .ends_with("--api-server-version scheduling.k8s.io/v1alpha2")
-        );
+        let steps = undo(&from, &live, &shop());
+        assert!(steps[0].ends_with("--api-server-version scheduling.k8s.io/v1alpha2"));
     }
 
     assert_eq!(undo(&from, &[workload("b", "v1alpha2")], &shop()), ["workloads/shop/a"]);

@@ -91,7 +91,7 @@ fn shop() -> Filter {
 fn planned(from: &[Stored], live: &[Stored], filter: &Filter, options: &Options) -> Vec<String> {
     let (mut from, mut live): (Keys, Keys) =
         (from.iter().cloned().collect(), live.iter().cloned().collect());
-    Layout::apply(&mut [&mut from, &mut live], filter.is_about_objects());
+    Layout::apply(&mut [&mut from, &mut live], filter.copies());
     let trail = Trail::default();
     let plan = plan(States { from: &from, to: &live, live: &live, trail: &trail }, filter, options)
         .unwrap();
@@ -197,10 +197,8 @@ fn volume_returns_only_after_its_own_claim() {
     let from = [claim.clone(), volume("Delete", "Bound")];
     let volumes = kind("pv");
     assert_eq!(undo(&from, &[], &shop()), [CLAIM, "persistentvolumes/disk"]);
-    assert!(
-        undo(&from, &[], &volumes)[0]
-            .contains("select it too. Without it, Kubernetes could delete its disk")
-    );
+    let steps = undo(&from, &[], &volumes);
+    assert!(steps[0].contains("select it too. Without it, Kubernetes could delete its disk"));
 
     refuses(&from, &[successor(CLAIM)], "has another UID");
     for doomed in [terminating(CLAIM), owned(CLAIM, "gone")] {
