@@ -231,10 +231,11 @@ impl Prepared {
         let highest_revision = self.highest_revision.max(recovered.revision);
         // Only the beginning of the period is certain.
         let until = time.from;
-        let from =
-            self.timeline().map_or(RestoredFrom::Druid { until }, |Timeline { id, .. }| {
-                RestoredFrom::Backup { cluster: id.cluster, timeline: id.number, until }
-            });
+        let from = self.timeline().map_or(RestoredFrom::Druid { until }, |timeline| {
+            let id = timeline.id;
+            let imported = timeline.is_imported();
+            RestoredFrom::Backup { cluster: id.cluster, timeline: id.number, until, imported }
+        });
         Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2, from, plan })
     }
 

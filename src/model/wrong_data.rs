@@ -11,7 +11,7 @@ use super::surroundings::{begin, retire_source};
 use super::upkeep::CORRUPT;
 use super::world::World;
 use crate::base::member::comparison::{Comparison, Verdict};
-use crate::base::member::{Alarm, MemberId};
+use crate::base::member::{Alarm, Identity, MemberId};
 use crate::controller::way_out::{Action, Command};
 use crate::long::at_most;
 
@@ -22,6 +22,8 @@ pub(super) struct WrongData {
     hashes: BTreeMap<MemberId, u32>,
     /// The member that offers no hash.
     silent: Option<MemberId>,
+    /// The outvoted member that each volume has a note of.
+    pub(super) losers: BTreeMap<String, Option<Identity>>,
     /// Whether the agents report that they have left the corruption check off.
     pub(super) reports_hash_check: bool,
     /// The volumes whose etcd was last started without the corruption check.
@@ -143,6 +145,27 @@ fn outvoted_member_is_withdrawn_and_replaced() {
     }
 
     let found = replace_outvoted(Change::Nothing, "vote");
+    assert!(found.contains("main-1 serves wrong data"), "{found}");
+}
+
+#[test]
+fn outvoted_member_stays_withdrawn_in_a_new_pod() {
+    let recreate_pod = |without| {
+        let mut run = damage(&[Some(0), Some(1), Some(0)], without);
+        {
+            // No further vote is decided.
+            let world = &mut *run.world.borrow_mut();
+            let first = &world.sites[0].pods[&0].claim;
+            world.upkeep.wrong_data.silent = Some(world.volumes[first].log.unwrap().member);
+            world.sites[0].delete_pod(1);
+        }
+        until_quiet(&mut run, 25);
+        check_withdrawn(&run, &[1]);
+        violations(&run)
+    };
+
+    assert_eq!(recreate_pod(""), "");
+    let found = recreate_pod("stored vote");
     assert!(found.contains("main-1 serves wrong data"), "{found}");
 }
 

@@ -33,11 +33,23 @@ impl Vote {
         self.outvoted = outvoted;
     }
 
-    /// Forgets the result, unless etcd starts as the member that has lost.
-    pub(crate) fn keep_for(&mut self, member: Option<Identity>) {
-        if self.loser.is_none() || self.loser != member {
+    /// Forgets the result, unless etcd starts as the member that has lost. A new pod knows that
+    /// member only from its volume.
+    pub(crate) fn recall(&mut self, starting: Option<Identity>, on_volume: Option<Identity>) {
+        let Some(loser) = self.loser.or(on_volume).filter(|loser| Some(*loser) == starting) else {
             *self = Self::default();
+            return;
+        };
+
+        if self.loser.is_none() {
+            self.loser = Some(loser);
+            self.outvoted = Vec::from_iter(loser.id_in(loser.cluster()));
         }
+    }
+
+    /// Returns the agent's own member, if it is outvoted.
+    pub(crate) const fn loser(&self) -> Option<Identity> {
+        self.loser
     }
 
     /// Whether the agent's own member is outvoted.
@@ -125,8 +137,13 @@ mod tests {
         for (member, cluster, stays) in [(1, 9, true), (4, 9, false), (1, 10, false)] {
             let mut vote = Vote::default();
             count(&mut vote, &[&[1], &[2, 3]], 3);
-            vote.keep_for(Some(Identity::new(MemberId(member), ClusterId(cluster))));
-            assert_eq!(vote.is_lost(), stays);
+            let starting = Some(Identity::new(MemberId(member), ClusterId(cluster)));
+            let mut in_new_pod = Vote::default();
+            in_new_pod.recall(starting, vote.loser());
+            vote.recall(starting, None);
+
+            assert_eq!((vote.is_lost(), in_new_pod.is_lost()), (stays, stays));
+            assert_eq!(in_new_pod.outvoted(), vote.outvoted());
         }
     }
 }

@@ -34,6 +34,7 @@ impl Agent {
         let voters: Vec<MemberId> = voters.map(|voter| MemberId(voter.id)).collect();
         if let Some(comparison) = comparer.result(None) {
             self.vote.count(&comparison, &voters, (own, list.cluster));
+            self.store_vote();
         }
         self.publish_vote();
 
@@ -47,10 +48,18 @@ impl Agent {
 
     /// Lets an outvoted member's etcd start without clients.
     pub(crate) fn recall_vote(&mut self, record: &Record) {
-        self.vote.keep_for(record.membership.identity());
+        self.vote.recall(record.membership.identity(), self.context.volume.outvoted_member());
+        self.store_vote();
         self.publish_vote();
         if self.vote.is_lost() {
             self.set_withdrawal(Some(Withdrawal::Closed));
+        }
+    }
+
+    /// A damaged disk may reject the note, and the member must still leave the Service.
+    fn store_vote(&self) {
+        if let Err(error) = self.context.volume.note_outvoted(self.vote.loser()) {
+            tracing::warn!(%error, "can't note on the volume whether the member is outvoted");
         }
     }
 

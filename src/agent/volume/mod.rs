@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 mod claim;
+mod outvoted;
 pub(crate) mod record;
 pub(crate) mod succession;
 pub(crate) mod v2_store;

@@ -22,7 +22,15 @@ pub(crate) struct RestoredData {
 #[serde(rename_all = "camelCase")]
 pub(crate) enum RestoredFrom {
     /// A timeline in a store.
-    Backup { cluster: ClusterId, timeline: u64, until: Timestamp },
+    Backup {
+        cluster: ClusterId,
+        timeline: u64,
+        until: Timestamp,
+        /// The timeline is a snapshot file, and `until` only that file's date. The data may be
+        /// much older.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        imported: bool,
+    },
     /// Backups of etcd-druid, which name no cluster.
     Druid { until: Timestamp },
     /// The data directory of a member of this cluster.
@@ -47,6 +55,7 @@ mod tests {
         let until = "2026-11-29T19:00:00Z";
         for from in [
             json!({"backup": {"cluster": "7", "timeline": 2, "until": until}}),
+            json!({"backup": {"cluster": "7", "timeline": 2, "until": until, "imported": true}}),
             json!({"druid": {"until": until}}),
             json!({"volume": {"cluster": "7"}}),
         ] {

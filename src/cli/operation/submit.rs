@@ -97,8 +97,23 @@ pub(super) async fn submit_confirmed(
             return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
         }
         confirm(&named.name)?;
+        check_same_cluster(etcd, &named.etcd().await?)?;
     }
     submit(named, etcd, &flags.common, request).await
+}
+
+/// Fails if the plan that a person has confirmed was for an Etcd or a cluster that is gone by now.
+fn check_same_cluster(shown: &Etcd, present: &Etcd) -> Result<(), Failure> {
+    let was_known = |id: &str| shown.status.former_clusters.iter().any(|former| former.id == id);
+    let is_replaced = present.status.former_clusters.iter().any(|former| !was_known(&former.id));
+    if is_replaced || present.uid != shown.uid {
+        return Err(Failure::Failed(format!(
+            "the cluster of {} was replaced after this plan was made. Nothing was changed: run the \
+             command again for a new plan",
+            shown.name
+        )));
+    }
+    Ok(())
 }
 
 pub(super) async fn submit(
@@ -180,4 +195,24 @@ fn describe_dry_run(etcd: &Etcd, request: &OpRequest, effect: &str) -> String {
     let lines =
         [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);
     lines.map(|line| escaped(&line) + "\n").collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd::FormerCluster;
+
+    #[test]
+    fn confirmed_plan_holds_only_for_the_cluster_shown() {
+        let shown = Etcd::default();
+        assert!(check_same_cluster(&shown, &shown).is_ok());
+
+        let recreated = Etcd { uid: "new".to_owned(), ..shown.clone() };
+        let mut restored = shown.clone();
+        let former = FormerCluster { id: "7".to_owned(), ..FormerCluster::default() };
+        restored.status.former_clusters.push(former);
+        for present in [recreated, restored] {
+            assert!(check_same_cluster(&shown, &present).is_err());
+        }
+    }
 }

@@ -15,8 +15,8 @@ use crate::controller::safeguard::Safeguard;
 use crate::controller::typed::MetadataExt as _;
 use crate::etcd::json::own::{read_owned, without_nulls};
 use crate::etcd::{
-    BOOTSTRAPPED, ConditionStatus, ConditionType, MemberReadiness, Operation, OwnedCondition,
-    OwnedMemberStatus, OwnedStatus, SOURCES_LEFT, Upgrade,
+    BOOTSTRAPPED, ConditionStatus, ConditionType, DataOrigin, MemberReadiness, Operation,
+    OwnedCondition, OwnedMemberStatus, OwnedStatus, SOURCES_LEFT, Upgrade,
 };
 
 /// The annotation that holds the record.
@@ -172,6 +172,17 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
     })
 }
 
+/// Adds that the volumes may have been rolled back since the cluster has begun.
+fn note_recreation(origin: DataOrigin, etcd: &Etcd) -> DataOrigin {
+    let message = format!(
+        "{}. The Etcd was created again at {:.0}: if its volumes came from snapshots, later writes \
+         are lost",
+        origin.message,
+        etcd.created.unwrap_or_default()
+    );
+    DataOrigin { message, ..origin }
+}
+
 /// Returns what a restored or copied Etcd takes from the earlier Etcd: the facts about the data,
 /// and nothing that was under way.
 fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
@@ -185,7 +196,7 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
     if !is_copy {
         status.members = earlier.members;
         status.other_voters = earlier.other_voters;
-        status.data_origin = earlier.data_origin;
+        status.data_origin = earlier.data_origin.map(|origin| note_recreation(origin, etcd));
     }
 
     let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };

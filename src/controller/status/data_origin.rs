@@ -59,12 +59,17 @@ fn find_restored(
     let data = reported.find(|data| data.cluster == cluster)?;
 
     let origin = match data.from {
-        RestoredFrom::Backup { cluster, timeline, until } => {
+        RestoredFrom::Backup { cluster, timeline, until, imported } => {
             let id = TimelineId { cluster, number: timeline };
+            let origin = if imported {
+                describe_import(&data, id, time(until))
+            } else {
+                describe_backup(&data, &format!("the backup of cluster {id}"), time(until))
+            };
             DataOrigin {
                 from_cluster_id: Some(cluster.to_string()),
                 timeline: Some(timeline),
-                ..describe_backup(&data, &format!("the backup of cluster {id}"), time(until))
+                ..origin
             }
         }
         RestoredFrom::Druid { until } => {
@@ -79,6 +84,16 @@ fn describe_backup(data: &RestoredData, backup: &str, until: String) -> DataOrig
     let message = format!("restored from {backup}: revision {}, as of {until}", data.revision);
     let origin = new_origin(OriginType::Restored, data.cluster, time(data.restored_at), &message);
     DataOrigin { time: Some(until), ..origin }
+}
+
+fn describe_import(data: &RestoredData, id: TimelineId, file_date: String) -> DataOrigin {
+    let message = format!(
+        "restored from an imported snapshot of cluster {id}: revision {}. The file is of \
+         {file_date}, and its data may be older",
+        data.revision
+    );
+    let origin = new_origin(OriginType::Restored, data.cluster, time(data.restored_at), &message);
+    DataOrigin { time: Some(file_date), ..origin }
 }
 
 /// A member prepares a recovery and a revert alike, so only the operation tells them apart.

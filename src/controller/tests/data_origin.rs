@@ -18,7 +18,12 @@ fn backed_up() -> Value {
 }
 
 pub(super) fn backup() -> RestoredFrom {
-    RestoredFrom::Backup { cluster: ClusterId(7), timeline: 2, until: UNTIL.parse().unwrap() }
+    timeline_of(false)
+}
+
+fn timeline_of(imported: bool) -> RestoredFrom {
+    let until = UNTIL.parse().unwrap();
+    RestoredFrom::Backup { cluster: ClusterId(7), timeline: 2, until, imported }
 }
 
 /// Lets the first member report that it has restored cluster 9 a moment ago.
@@ -116,6 +121,28 @@ fn restore_is_told_once_and_outlasts_volume_and_status() {
         assert_eq!(announced(&mut world), [""; 0]);
         assert_eq!(world.etcd.status.data_origin, origin);
     }
+}
+
+#[test]
+fn imported_snapshot_promises_no_time() {
+    let mut world = at_rest(&three());
+    report_origin(&mut world, timeline_of(true));
+    let told = announced(&mut world).concat();
+    assert!(told.contains("its data may be older") && !told.contains("as of"), "{told}");
+}
+
+#[test]
+fn restored_namespace_is_told_from_its_original() {
+    let mut world = at_rest(&three());
+    report_origin(&mut world, backup());
+    announced(&mut world);
+    let Some(Write::RecordStatus { text, .. }) = world.decide().record else { panic!("no record") };
+    world.put_status_record(&text);
+
+    world.etcd.status = OwnedStatus::default();
+    "restored".clone_into(&mut world.etcd.uid);
+    let message = world.recall_status().unwrap().data_origin.unwrap().message;
+    assert!(message.starts_with(RESTORED) && message.contains("created again at"), "{message}");
 }
 
 #[test]

@@ -43,11 +43,10 @@ pub(crate) enum Edit {
 }
 
 impl Edit {
-    /// Whether the Etcd differs from its manifest afterwards, so that GitOps would undo the edit.
-    pub(super) const fn departs_from_manifest(&self) -> bool {
+    /// Whether the manifest has to change too, or else GitOps would undo the edit.
+    pub(super) const fn belongs_in_manifest(&self) -> bool {
         match self {
             Self::Scale(_)
-            | Self::AllowQuorumLoss
             | Self::AllowSourceRemoval(_)
             | Self::Restore(_)
             | Self::MoveBackups(_)
@@ -56,7 +55,10 @@ impl Edit {
             | Self::RecreateWithoutSource
             | Self::ImportAgain
             | Self::Rename => true,
-            Self::Recreate | Self::StartEmpty(_) | Self::JoinAgain(_) => false,
+            // In a manifest, this consent would also cover every later loss of the quorum.
+            Self::AllowQuorumLoss | Self::Recreate | Self::StartEmpty(_) | Self::JoinAgain(_) => {
+                false
+            }
         }
     }
 }

@@ -21,7 +21,7 @@ pub(crate) struct WayOut {
 impl WayOut {
     pub(crate) fn edit(etcd: &Etcd, edit: Edit) -> Self {
         // In a manifest, an edit that only ends a deletion would apply to the next Etcd.
-        let needs_manifest = edit.departs_from_manifest() && !etcd.is_terminating;
+        let needs_manifest = edit.belongs_in_manifest() && !etcd.is_terminating;
         Self { needs_manifest, ..Self::new(edit.text(etcd), Action::Edit(edit)) }
     }
 

@@ -21,8 +21,9 @@ owned! {
         "timeline" => timeline: u64?,
         /// The revision that the data had in that cluster.
         "revision" => revision: i64?,
-        /// The time of the backup's state. After a recovery or a revert: when that cluster was
-        /// replaced, and its last write may be older.
+        /// The time of the backup's state. For an imported snapshot, the file's date. After a
+        /// recovery or a revert, when that cluster was replaced. In both cases, the last write may
+        /// be older.
         "time" => time: Time?,
         /// The origin as a sentence, for people.
         "message" => message: String,

@@ -35,7 +35,15 @@ impl Agent {
     }
 
     pub(super) fn recall_vote(&mut self, record: &Record) {
-        self.vote.keep_for(record.membership.identity());
+        let world = self.world.borrow();
+        let on_volume = if world.lacks("stored vote") {
+            None
+        } else {
+            world.upkeep.wrong_data.losers.get(&self.volume).copied().flatten()
+        };
+        drop(world);
+
+        self.vote.recall(record.membership.identity(), on_volume);
         if self.vote.is_lost() {
             self.withdrawal = Some(Withdrawal::Closed);
         }
@@ -43,6 +51,8 @@ impl Agent {
     }
 
     fn publish_vote(&mut self) {
+        let volume = self.volume.clone();
+        self.world.borrow_mut().upkeep.wrong_data.losers.insert(volume, self.vote.loser());
         self.set_withdrawal(self.withdrawal);
         if let Some(report) = &mut self.report {
             report.stamp.keys.outvoted = self.vote.outvoted().to_vec();

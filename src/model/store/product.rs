@@ -116,6 +116,7 @@ impl Listing {
                         cluster: timeline.id.cluster,
                         timeline: timeline.id.number,
                         until: at(0),
+                        imported: timeline.is_imported(),
                     },
                     known: Some(RestorePlan {
                         snapshot,

@@ -51,6 +51,17 @@ fn member_with_wrong_data_leaves_the_service() {
     });
     main.until("AllMembersReady", "False", "main-1 has other data");
 
+    // Without the alarm, only the volume can tell a new pod that its member has wrong data.
+    main.etcdctl(0, &["alarm", "disarm"]).ok();
+    shop.kubectl(&["delete", "pod", "main-1"]).ok();
+    eventually(SOON, "etcd runs in the new pod", || {
+        let get = ["exec", "main-1", "--container=etcd", "--", "etcdctl", "get", "stock"];
+        shop.kubectl(&get).status.success()
+    });
+    let exec = ["exec", "main-0", "--container=etcd", "--", "sh", "-c", directly];
+    assert!(!shop.kubectl(&exec).status.success());
+    main.until("AllMembersReady", "False", "main-1 has other data");
+
     asked(&main, &["replace-member", "main", "main-1", "--yes", "--timeout=5m"]);
     main.until_ready();
     assert_eq!(main.get(1, "stock"), "count=1000");

@@ -1,6 +1,6 @@
 //! What must hold before a takeover or the way back begins. The commands print the same list.
 
-use super::{Takeover, has_agent, is_ready};
+use super::{DRUID_FINALIZER, Takeover, has_agent, has_druid_finalizer, is_ready};
 use crate::base::member::{Config, TlsFiles};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
@@ -57,9 +57,14 @@ impl Takeover<'_> {
         let foreign = foreign.map(|object| {
             format!("the {} {} has another owner: rename it", object.kind.name(), object.name)
         });
-        let druid = self.inventory.druid.as_ref();
-        let druid =
-            druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
+        // Anyone can give a pod etcd-druid's label, so it counts only with etcd-druid's finalizer.
+        let druid = self.inventory.druid.as_ref().filter(|_| has_druid_finalizer(self.etcd));
+        let druid = druid.map(|pod| {
+            format!(
+                "the pod {pod} runs: scale etcd-druid's Deployment to 0. If that pod isn't \
+                 etcd-druid, remove the finalizer {DRUID_FINALIZER}"
+            )
+        });
         let join = fault_unless(
             spec.source().is_none(),
             "the spec names members of others: end the join, and remove them from the spec",

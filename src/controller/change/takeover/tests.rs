@@ -113,6 +113,15 @@ fn decide(change: Change) -> Option<Next> {
 }
 
 #[test]
+fn pod_with_druids_label_counts_only_with_the_finalizer() {
+    let next = decide(|etcd, all| {
+        all.druid = Some("tenant/nginx".into());
+        etcd.finalizers.clear();
+    });
+    assert_eq!(next.unwrap().state, TakeoverState::InProgress);
+}
+
+#[test]
 fn failed_check_changes_nothing() {
     assert_eq!(decide(|_, _| {}).unwrap().state, TakeoverState::InProgress);
     let cases: [(Change, &str); 17] = [

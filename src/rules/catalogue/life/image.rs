@@ -63,7 +63,7 @@ fn check_voters(new: Minor, change: &Change<'_>) -> Option<Mistake> {
     if new <= version || !has_source(change) {
         return None;
     }
-    let fix = phrase!("write an image of etcd {}, and upgrade after the move", plain(old));
+    let fix = phrase!("write an image of etcd {}, and upgrade after the migration", plain(old));
     Some(Mistake::new("the minor stays until the source has left", fix))
 }
 

@@ -21,7 +21,12 @@ pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
     if view.bootstrap().is_some() {
         let draft = forbidden(RESTORE_FIELD)
             .because("a cluster that joins another one gets the data of that one");
-        report.add(draft.fix(phrase!("{}, or {}", removal("remove the annotation"), BOOTSTRAP)));
+        // During a migration, dropping the source makes its members leave for good.
+        report.add(draft.fix(phrase!(
+            "{}; only if the source's members have left already, remove {} instead",
+            removal("remove the annotation"),
+            BOOTSTRAP
+        )));
     } else if view.backup().is_some_and(|backup| backup.store.is_absent()) {
         report.add(
             required(STORE)
