@@ -2362,7 +2362,10 @@ spec:
                     format: date-time
                     type: string
                   time:
-                    description: "The time of the backup's state. After a recovery or a revert: when that cluster was replaced, and its last write may be older."
+                    description: >-
+                      The time of the backup's state. For an imported snapshot, the file's date.
+                      After a recovery or a revert, when that cluster was replaced. In both cases, the last
+                      write may be older.
                     format: date-time
                     type: string
                   timeline:
