@@ -39,9 +39,12 @@ struct PairKey {
 struct Arrival {
     key: PairKey,
     bytes: usize,
-    /// The value of [`Pairs::waited`] when the record arrived.
-    waited: Duration,
+    at: IdleTime,
 }
+
+/// A moment on a clock that runs only while the reader of followed logs waits for records. While
+/// the reader is busy, a partner may be among the unread records, so that time doesn't count.
+type IdleTime = Duration;
 
 /// Records of one stage, of which the oldest make room for new ones.
 #[derive(Debug, Default)]
@@ -52,11 +55,11 @@ struct UnpairedRecords {
 }
 
 impl UnpairedRecords {
-    fn add(&mut self, key: PairKey, recorded: Option<Recorded>, waited: Duration) {
+    fn add(&mut self, key: PairKey, recorded: Option<Recorded>, at: IdleTime) {
         let bytes =
             RECORD_BYTES + recorded.as_ref().map_or(0, |recorded| 2 * recorded.line().len());
         self.records.insert(key, recorded.map(Box::new));
-        self.order.push_back(Arrival { key, bytes, waited });
+        self.order.push_back(Arrival { key, bytes, at });
         self.bytes += bytes;
     }
 
@@ -103,11 +106,9 @@ pub(crate) struct Pairs {
     /// Records from before this time are a backlog. Their partners may be far behind in another
     /// log.
     started: Timestamp,
-    /// How long the reader of a followed log has waited for records. While it is busy, a partner
-    /// may be among the unread records, so that time doesn't count.
-    waited: Duration,
-    /// The value of `waited` at the last record of the backlog.
-    waited_at_backlog: Duration,
+    now: IdleTime,
+    /// When the last record of the backlog arrived.
+    backlog_read_at: IdleTime,
 }
 
 impl Pairs {
@@ -118,14 +119,14 @@ impl Pairs {
             found: UnpairedRecords::default(),
             decided: UnpairedRecords::default(),
             started,
-            waited: Duration::ZERO,
-            waited_at_backlog: Duration::ZERO,
+            now: IdleTime::ZERO,
+            backlog_read_at: IdleTime::ZERO,
         }
     }
 
     /// Notes that the reader has waited, since no followed log had a record.
     pub(super) fn add_wait(&mut self, time: Duration) {
-        self.waited += time;
+        self.now += time;
     }
 
     /// The two reviews of one request have different uids, and the API server changes the object in
@@ -152,7 +153,7 @@ impl Pairs {
     /// Adds a record. Returns the record, unless the decision is `found`.
     pub(crate) fn add(&mut self, mut recorded: Recorded) -> Option<Recorded> {
         if recorded.entry.time.at < self.started {
-            self.waited_at_backlog = self.waited;
+            self.backlog_read_at = self.now;
         }
         let is_decided_by_mutate =
             recorded.entry.stage == Stage::Mutate && recorded.entry.decision != Decision::Found;
@@ -166,13 +167,13 @@ impl Pairs {
                 recorded.shrink();
                 // A provisional record waits too, so that the matching record of `/validate` isn't
                 // paired with a wrong one.
-                self.found.add(key, (!recorded.is_provisional()).then_some(recorded), self.waited);
+                self.found.add(key, (!recorded.is_provisional()).then_some(recorded), self.now);
             }
             return None;
         }
 
         if !self.found.remove_partner(key, STAGE_GAP_MILLIS, CLOCK_SKEW_MILLIS) {
-            self.decided.add(key, None, self.waited);
+            self.decided.add(key, None, self.now);
             self.decided.drop_oldest(|_| false);
         }
         Some(recorded)
@@ -181,9 +182,13 @@ impl Pairs {
     /// Returns a record of `/mutate` without a partner. Before the end of the log, returns only a
     /// record whose partner is overdue, or that no longer fits in memory.
     pub(crate) fn next_alone(&mut self, is_end: bool) -> Option<Recorded> {
-        self.found.drop_oldest(|arrival| {
-            is_end || arrival.waited.max(self.waited_at_backlog) + PARTNER_TIMEOUT <= self.waited
-        })
+        let is_overdue = |arrival: &Arrival| {
+            // As long as a backlog is being read, the partner may be in it.
+            let waiting_since = arrival.at.max(self.backlog_read_at);
+            let deadline = waiting_since + PARTNER_TIMEOUT;
+            self.now >= deadline
+        };
+        self.found.drop_oldest(|arrival| is_end || is_overdue(arrival))
     }
 }
 
@@ -208,7 +213,7 @@ mod tests {
         let mut alone = Vec::new();
         for number in 0..5 {
             pairs.add(found(time, number));
-            pairs.waited += Duration::from_secs(1);
+            pairs.add_wait(Duration::from_secs(1));
             alone.extend(pairs.next_alone(false).map(|recorded| recorded.entry.object.name));
         }
         alone
@@ -225,7 +230,7 @@ mod tests {
         let mut pairs = Pairs::new(STARTED.parse().unwrap());
         assert_eq!(stream(&mut pairs, EARLIER), [""; 0]);
 
-        pairs.waited += PARTNER_TIMEOUT;
+        pairs.add_wait(PARTNER_TIMEOUT);
         assert_eq!(std::iter::from_fn(|| pairs.next_alone(false)).count(), 5);
     }
 }
