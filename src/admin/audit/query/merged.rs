@@ -1,5 +1,9 @@
 //! Merges several logs by time.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
 use super::item::{Recorded, Skipped};
 use super::log::{Log, LogError};
 
@@ -7,16 +11,15 @@ use super::log::{Log, LogError};
 /// log keep their order.
 #[derive(Debug, Default)]
 pub(super) struct Merged {
-    logs: Vec<MergedLog>,
+    logs: BTreeMap<LogNumber, Log>,
+    /// The next record of each log that has one, the oldest first.
+    ahead: BTreeMap<(Timestamp, LogNumber), Recorded>,
+    /// The logs to read next. A log that has had no record isn't read again until no log has one.
+    to_read: BTreeSet<LogNumber>,
 }
 
-#[derive(Debug)]
-struct MergedLog {
-    log: Log,
-    ahead: Option<Recorded>,
-    /// Whether the log has had no record, and isn't asked again until no log has one.
-    is_idle: bool,
-}
+/// A log's place in the order in which the logs were added.
+type LogNumber = u64;
 
 impl Merged {
     /// Adds a log, without the files that an earlier log has.
@@ -24,12 +27,16 @@ impl Merged {
         for earlier in self.logs() {
             log.leave_to(earlier);
         }
-        self.logs.push(MergedLog { log, ahead: None, is_idle: false });
+
+        let number = self.logs.last_key_value().map_or(0, |(last, _)| last + 1);
+        self.logs.insert(number, log);
+        self.to_read.insert(number);
     }
 
     /// Closes the logs that `keep` rejects.
     pub(super) fn retain(&mut self, keep: impl Fn(&Log) -> bool) {
-        self.logs.retain(|merged| merged.ahead.is_some() || keep(&merged.log));
+        let has_record = |number| self.ahead.keys().any(|(_, of_log)| *of_log == number);
+        self.logs.retain(|number, log| keep(log) || has_record(*number));
     }
 
     /// Returns the next record, or `None` if no log has one now. Passes the lines that are skipped
@@ -38,33 +45,30 @@ impl Merged {
         &mut self,
         skip: &mut dyn FnMut(Skipped),
     ) -> Result<Option<Recorded>, LogError> {
-        for merged in self.logs.iter_mut().filter(|it| it.ahead.is_none() && !it.is_idle) {
-            merged.ahead = next_record_of(&mut merged.log, skip)?;
-            merged.is_idle = merged.ahead.is_none();
+        while let Some(number) = self.to_read.pop_first() {
+            if let Some(log) = self.logs.get_mut(&number)
+                && let Some(recorded) = next_record_of(log, skip)?
+            {
+                self.ahead.insert((recorded.entry.time.at, number), recorded);
+            }
         }
 
-        let aheads = self.logs.iter_mut().map(|merged| &mut merged.ahead);
-        let first = aheads
-            .filter(|ahead| ahead.is_some())
-            .min_by_key(|ahead| ahead.as_ref().map(|recorded| recorded.entry.time.at));
-        if let Some(first) = first {
-            return Ok(first.take());
-        }
-
-        for merged in &mut self.logs {
-            merged.is_idle = false;
-        }
-        Ok(None)
+        let Some(((_, number), oldest)) = self.ahead.pop_first() else {
+            self.to_read.extend(self.logs.keys());
+            return Ok(None);
+        };
+        self.to_read.insert(number);
+        Ok(Some(oldest))
     }
 
     /// Returns the logs.
     pub(super) fn logs(&self) -> impl Iterator<Item = &Log> {
-        self.logs.iter().map(|merged| &merged.log)
+        self.logs.values()
     }
 
     /// Whether no log can have any more lines.
     pub(super) fn is_over(&self) -> bool {
-        self.logs.iter().all(|merged| merged.ahead.is_none() && merged.log.is_over())
+        self.ahead.is_empty() && self.logs().all(Log::is_over)
     }
 }
 
