@@ -12,7 +12,7 @@ use super::json::audit::{Content, Layout};
 use super::json::schema::Schema;
 use super::release::{EtcdFix, Minor, Release};
 use crate::base::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
-use crate::base::text::typos::count_typos;
+use crate::base::text::typos::has_typos_at_most;
 use crate::base::util::credentials::has_only_words;
 
 pub(crate) const HEARTBEAT: &str = "heartbeat-interval";
@@ -288,9 +288,9 @@ fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> M
 fn explain_unknown_setting(name: &str) -> Mistake {
     let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
-    let similar = SUPPORTED_SETTINGS
-        .iter()
-        .find(|(known, ..)| count_typos(&letters(bare), &letters(known)) <= 2);
+    let typed = letters(bare);
+    let similar =
+        SUPPORTED_SETTINGS.iter().find(|(known, ..)| has_typos_at_most(&typed, &letters(known), 2));
     let owned = AGENT_SETTINGS.iter().find(|(prefix, _)| bare.starts_with(prefix));
 
     match (owned, similar) {

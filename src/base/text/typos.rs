@@ -17,6 +17,16 @@ pub(crate) fn count_typos(typed: &str, known: &str) -> usize {
     strsim::osa_distance(typed, known)
 }
 
+/// Whether [`count_typos`] gives at most `most`. That is much quicker for most names.
+pub(crate) fn has_typos_at_most(typed: &str, known: &str, most: usize) -> bool {
+    // Counting takes a step for each pair of characters. But each character that the known name
+    // lacks is a typo, and so is each by which the lengths differ.
+    let foreign = typed.chars().filter(|character| !known.contains(*character));
+    typed.chars().count().abs_diff(known.chars().count()) <= most
+        && foreign.count() <= most
+        && count_typos(typed, known) <= most
+}
+
 /// Counts like [`count_typos`], but a swapped pair counts twice (Levenshtein distance).
 pub(crate) fn count_edits(typed: &str, known: &str) -> usize {
     strsim::levenshtein(typed, known)
@@ -69,7 +79,19 @@ pub(crate) fn nearest_with_score<'k>(
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #[test]
+        fn limit_agrees_with_the_count(typed in "[a-dé]{0,6}", known in "[b-eé]{0,6}") {
+            let typos = count_typos(&typed, &known);
+            for most in 0..4 {
+                prop_assert_eq!(has_typos_at_most(&typed, &known, most), typos <= most);
+            }
+        }
+    }
 
     #[test]
     fn swapped_pair_is_one_typo_and_two_edits() {
