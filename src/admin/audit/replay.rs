@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use serde_json::{Value, json};
 
-use crate::admin::audit::query::{Entry, Evidence};
+use crate::admin::audit::query::{Entry, Recorded};
 use crate::base::util::credentials::{REMOVED, REMOVED_OLD};
 use crate::base::util::tree::Tree;
 use crate::etcd::Operator;
@@ -104,19 +104,14 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
 pub(crate) struct ValueRemoved;
 
 /// Returns the decision of the current rules under a policy.
-pub(crate) fn decide_again(
-    entry: &Entry,
-    evidence: Evidence,
-    recorded_levels: &RecordedLevels,
-    policy: &Policy,
-) -> Result<Replayed, ValueRemoved> {
-    let body = match recreate_review(entry, evidence) {
-        Ok(body) => body,
+pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Replayed, ValueRemoved> {
+    let entry = &recorded.entry;
+    let mut sent = match recreate_review(recorded) {
+        Ok(review) => review,
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
     // Only a call that decides is known to have prepared the object as the API server does.
     let stage = if entry.decision == Decision::Found { Stage::Validate } else { entry.stage };
-    let mut sent = body.clone();
     fill_in_labels(&mut sent, entry);
     let found = match check_review(stage, sent.to_string().as_bytes(), policy, None) {
         Ok(found) => found,
@@ -129,6 +124,8 @@ pub(crate) fn decide_again(
         entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
     let now: ViolatedFields<'_> =
         found.violations().map(|found| (found.id, &*found.field)).collect();
+    // Few records need their objects as they were recorded.
+    let body = LazyCell::new(|| recreate_review(recorded).unwrap_or_default());
     let objects = LazyCell::new(|| OBJECTS.map(|object| Tree::from_value(at(&body, object))));
     // Any rule may read such a value, also for a violation at another field.
     let lacks_invalid_value = LazyCell::new(|| {
@@ -167,6 +164,7 @@ pub(crate) fn decide_again(
 
     // A rule that was off has never read the removed values.
     let rules = rejecting_rules(&found);
+    let recorded_levels = recorded.levels();
     let is_switched_on = |(rule, level): (&String, &String)| {
         if rule == WILDCARD {
             let ids = RULES.iter().map(|rule| rule.id);
@@ -228,7 +226,8 @@ fn fill_in_labels(value: &mut Value, entry: &Entry) {
 type ViolatedFields<'v> = HashSet<(&'v str, &'v str)>;
 
 /// Recreates the AdmissionReview of a record.
-fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {
+fn recreate_review(recorded: &Recorded) -> Result<Value, Missing> {
+    let entry = &recorded.entry;
     let subresource = entry.subresource.as_deref();
     if subresource == Some("scale") {
         return Err(Missing::ScaledEtcd);
@@ -240,6 +239,7 @@ fn recreate_review(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> 
         return Err(Missing::OtherEtcd);
     }
 
+    let evidence = recorded.evidence();
     let manifest = evidence.manifest.ok_or(Missing::Manifest)?;
     let (object, old_object) = match entry.operation.as_str() {
         "CREATE" => (manifest, Value::Null),

@@ -4,6 +4,7 @@ pub(crate) mod credentials;
 pub(crate) mod crypto;
 pub(crate) mod listen;
 pub(crate) mod moment;
+pub(crate) mod parallel;
 pub(crate) mod raw_json;
 pub(crate) mod signals;
 pub(crate) mod table;

@@ -4,9 +4,10 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 
 use clap::ValueEnum;
 
+use crate::admin::audit::parallel::print_in_parallel;
 use crate::admin::audit::query::{Entry, Follow, LogError, Newest, Reader, Recorded};
 use crate::base::text::printable_json;
-use crate::base::util::tree::parse_value;
+use crate::base::util::tree::Tree;
 use crate::cli::Failure;
 use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
@@ -70,8 +71,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut printer = Printer::new(args.output);
     match args.limit {
         Some(limit) => print_newest(&mut reader, &mut printer, limit)?,
-        None if args.follow => print_all(&mut printer, || reader.next_record())?,
-        None => print_all(&mut printer, || reader.next_by_time())?,
+        None if args.follow => printer.print_all(|| reader.next_record())?,
+        None => printer.print_all(|| reader.next_by_time())?,
     }
 
     while args.follow && !reader.is_over() {
@@ -79,7 +80,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         if reader_is_gone() {
             return Err(Failure::ReaderGone);
         }
-        print_all(&mut printer, || reader.next_record())?;
+        printer.print_all(|| reader.next_record())?;
     }
 
     reader.finish();
@@ -88,34 +89,19 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints the records that `next` returns, until none is left.
-fn print_all(
-    printer: &mut Printer,
-    mut next: impl FnMut() -> Result<Option<Recorded>, LogError>,
-) -> Result<(), Failure> {
-    while let Some(recorded) = next()? {
-        printer.print(&recorded)?;
-    }
-    written(printer.settle())
-}
-
 /// Prints the newest of the present records.
 fn print_newest(reader: &mut Reader, printer: &mut Printer, limit: usize) -> Result<(), Failure> {
     let mut newest = Newest::new(limit);
     reader.read_present(|recorded| newest.add(recorded))?;
-    for recorded in newest.kept() {
-        printer.print(recorded)?;
-    }
-    written(printer.settle())
+    let mut kept = newest.kept().cloned();
+    printer.print_all(|| Ok(kept.next()))
 }
 
 type Out = BufWriter<StdoutLock<'static>>;
 
 enum Printer {
-    Table(Table<Out>),
-    Wide(Table<Out>),
-    Json(Out),
-    Yaml(Out),
+    Rows { table: Table<Out>, to_row: fn(&Entry) -> AuditRow },
+    Records { out: Out, format: fn(&Recorded) -> Result<Vec<u8>, Failure> },
 }
 
 const TABLE_COLUMNS: &[Column] =
@@ -138,41 +124,48 @@ const WIDE_COLUMNS: &[Column] = &[
 impl Printer {
     fn new(output: Output) -> Self {
         let out = BufWriter::new(io::stdout().lock());
+        let table = |out, columns| Table::new(out, columns, terminal_width());
         match output {
-            Output::Table => Self::Table(Table::new(out, TABLE_COLUMNS, terminal_width())),
-            Output::Wide => Self::Wide(Table::new(out, WIDE_COLUMNS, terminal_width())),
-            Output::Json => Self::Json(out),
-            Output::Yaml => Self::Yaml(out),
+            Output::Table => Self::Rows { table: table(out, TABLE_COLUMNS), to_row: short_row },
+            Output::Wide => Self::Rows { table: table(out, WIDE_COLUMNS), to_row: wide_row },
+            Output::Json => Self::Records { out, format: |recorded| Ok(format_json(recorded)) },
+            Output::Yaml => Self::Records { out, format: format_yaml },
         }
     }
 
-    fn print(&mut self, recorded: &Recorded) -> Result<(), Failure> {
-        written(match self {
-            Self::Table(table) => table.row(short_row(&recorded.entry)),
-            Self::Wide(table) => table.row(wide_row(&recorded.entry)),
-            Self::Json(out) => out
-                .write_all(&printable_json(recorded.without_credentials().line()))
-                .and_then(|()| writeln!(out)),
-            Self::Yaml(out) => write!(
-                out,
-                "---
-{}",
-                document(&recorded.without_credentials())?
-            ),
-        })
-    }
-
-    fn settle(&mut self) -> io::Result<()> {
+    /// Prints the records that `next` returns, until none is left.
+    fn print_all(
+        &mut self,
+        mut next: impl FnMut() -> Result<Option<Recorded>, LogError>,
+    ) -> Result<(), Failure> {
         match self {
-            Self::Table(table) | Self::Wide(table) => table.settle(),
-            Self::Json(out) | Self::Yaml(out) => out.flush(),
+            Self::Rows { table, to_row } => {
+                while let Some(recorded) = next()? {
+                    written(table.row(to_row(&recorded.entry)))?;
+                }
+                written(table.settle())
+            }
+            Self::Records { out, format } => {
+                print_in_parallel(next, *format, |_, text| written(out.write_all(&text?)))?;
+                written(out.flush())
+            }
         }
     }
 }
 
-/// Returns the whole record as YAML.
+fn format_json(recorded: &Recorded) -> Vec<u8> {
+    [&*printable_json(recorded.without_credentials().line()), b"\n"].concat()
+}
+
+fn format_yaml(recorded: &Recorded) -> Result<Vec<u8>, Failure> {
+    document(&recorded.without_credentials()).map(String::into_bytes)
+}
+
+/// Returns the whole record as a YAML document, with its separator.
 pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
-    printable_yaml(&parse_value(&String::from_utf8_lossy(recorded.line())))
+    let line = String::from_utf8_lossy(recorded.line());
+    let record: Option<Tree<'_>> = serde_json::from_str(&line).ok();
+    Ok(format!("---\n{}", printable_yaml(&record)?))
 }
 
 fn short_row(entry: &Entry) -> AuditRow {

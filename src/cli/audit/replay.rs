@@ -5,7 +5,8 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 
 use clap::ValueEnum;
 
-use crate::admin::audit::query::Follow;
+use crate::admin::audit::parallel::print_in_parallel;
+use crate::admin::audit::query::{Follow, Recorded};
 use crate::admin::audit::replay::decide_again;
 use crate::admin::audit::replay_diff::{ChangeCounts, ChangedRecord, VALUE_REMOVED, VerdictChange};
 use crate::base::telemetry::warn;
@@ -88,18 +89,15 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut printer = ReplayPrinter::new(args.output);
     written(printer.begin())?;
 
-    while let Some(recorded) = reader.next_by_time()? {
-        let levels = recorded.levels();
-        let decide =
-            |settings| decide_again(&recorded.entry, recorded.evidence(), &levels, settings);
-        let now = decide(&settings);
-        if let Some(difference) = counts.add(&recorded, now) {
-            written(printer.print(&difference))?;
-            if settings.rules.controller_user.is_none() {
-                same_for_controller.add(&recorded, decide(&for_controller));
-            }
+    let decide = |recorded: &Recorded| decide_again(recorded, &settings);
+    let print = |recorded: &Recorded, now| {
+        let Some(difference) = counts.add(recorded, now) else { return Ok(()) };
+        if settings.rules.controller_user.is_none() {
+            same_for_controller.add(recorded, decide_again(recorded, &for_controller));
         }
-    }
+        written(printer.print(&difference))
+    };
+    print_in_parallel(|| reader.next_by_time(), decide, print)?;
 
     reader.finish();
     written(printer.end(&counts))?;

@@ -119,7 +119,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         let text = match args.output {
             Output::Text => format_record(recorded, is_by_crd, args.color)?,
             Output::Json => json_line(recorded.line()),
-            Output::Yaml => format!("---\n{}", document(recorded)?),
+            Output::Yaml => document(recorded)?,
         };
         written(out.write_all(text.as_bytes()))?;
     }

@@ -5,13 +5,13 @@ mod before;
 use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Mutex;
-use std::thread;
 
 use super::base::complete_base;
 use super::discovery::files::{Input, ReadError};
 use super::discovery::helm;
 use super::discovery::kustomize::Kustomizations;
 use super::{EtcdKey, Lint, Linted};
+use crate::base::util::parallel::map_in_parallel;
 use crate::lint::diagnostics::Source;
 
 pub(crate) use before::Before;
@@ -62,7 +62,9 @@ pub(crate) fn validate(
     inputs: &[Input],
     before: Before,
 ) -> BatchResult {
-    let checked = check_in_parallel(lint, inputs, &Kustomizations::near(inputs), &before);
+    let kustomizations = Kustomizations::near(inputs);
+    let checked =
+        map_in_parallel(inputs, |input| check_input(lint, input, &kustomizations, &before));
 
     let bases = checked.iter().filter(|file| file.is_base).count();
     let changed_kustomizations = before.changed_kustomizations(inputs);
@@ -78,32 +80,6 @@ pub(crate) fn validate(
         findings.into_iter().chain(former.into_iter().flatten()).collect()
     });
     BatchResult { files, before, bases, changed_kustomizations }
-}
-
-fn check_in_parallel(
-    lint: &Lint,
-    inputs: &[Input],
-    kustomizations: &Kustomizations,
-    before: &Before,
-) -> Vec<InputResult> {
-    let workers = thread::available_parallelism().map_or(1, usize::from);
-    let chunk_size = inputs.len().div_ceil(workers).max(1);
-    let check_chunk = move |chunk: &[Input]| -> Vec<InputResult> {
-        chunk.iter().map(|input| check_input(lint, input, kustomizations, before)).collect()
-    };
-
-    thread::scope(|scope| {
-        let started: Vec<_> = inputs
-            .chunks(chunk_size)
-            .map(|chunk| (chunk, scope.spawn(move || check_chunk(chunk))))
-            .collect();
-        // If a worker panicked, the worker's inputs are validated again here, where the panic is
-        // visible.
-        started
-            .into_iter()
-            .flat_map(|(chunk, worker)| worker.join().unwrap_or_else(|_| check_chunk(chunk)))
-            .collect()
-    })
 }
 
 fn check_input(
