@@ -109,7 +109,7 @@ tier_scripts() {
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/run tests/scripts/* tests/{alerts,browser}/run \
     tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/{build,contents,notices,train},chart/package} \
-    examples/demo{,-cluster.sh}
+    examples/demo{,-cluster.sh} benches/commands
   tests/scripts/json-schema
   tests/scripts/argo-health
   tests/scripts/verdict
