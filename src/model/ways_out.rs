@@ -231,7 +231,7 @@ fn reverted_restore_is_noticed_and_can_be_repeated() {
 
         await_stall(&mut run);
         let stall = run.world.borrow().sites[0].stall().unwrap().to_string();
-        assert!(stall.contains("was removed during the restore"), "{stall}");
+        assert!(stall.contains("was removed before the restore ended"), "{stall}");
         run
     };
     assert_eq!(take_each(prepare, World::is_complete).len(), 2);

@@ -159,6 +159,13 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     let members = initial_members(config, restore.as_ref());
     pods.truncate(usize::try_from(members).unwrap_or(usize::MAX));
 
+    if restore.is_some()
+        && let Some(pod) = pods.iter().find(|pod| needs_new_pod_to_restore(observed, pod))
+    {
+        let wait = format!("{} is replaced first, for access to the backup", pod.name);
+        return withhold_permits(observed, Progress::Waits(wait));
+    }
+
     let volumes: Vec<String> = pods.iter().filter_map(|pod| pod.claim_uid().cloned()).collect();
     let uid = &observed.etcd.uid;
     let recorded = observed.etcd.status.bootstrap_attempt.unwrap_or_default();
@@ -192,6 +199,13 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     } else {
         BootstrapPlan::Granted
     }
+}
+
+/// Whether a pod may lack the store's present credentials, which only the template mounts. No
+/// rollout replaces a pod with a permit, so such a pod gets none, and loses it if its restore fails.
+fn needs_new_pod_to_restore(observed: &Observed, pod: &Pod) -> bool {
+    let is_restoring = pod.permit.is_some() && pod.wait_reason() != Some(WaitReason::RestoreFailed);
+    !observed.is_current(pod) && !is_restoring
 }
 
 /// Waits, and first revokes the permits that were granted for another spec or another listing.

@@ -63,26 +63,19 @@ pub(super) fn choose(observed: &Derived) -> Result<Option<RestoreRequest>, Progr
     }
 }
 
-/// Says what has changed, if an attempt was recorded: the Etcd was allowed to start then, and
-/// GitOps may have reverted the edit that allowed it. The attempt's volumes show its kind, since
-/// one member restores a backup, and all members begin an empty cluster.
+/// Says what has changed, if the Etcd was allowed to start before: GitOps may have reverted the
+/// edit that allowed it.
 fn note_revert(observed: &Derived, stall: Stall) -> Progress {
     let etcd = &observed.etcd;
-    if etcd.status.bootstrap_attempt.is_none() {
+    let was_requested = etcd.status.restore_requested == Some(true);
+    let change = if was_requested && !etcd.annotations.contains_key(RESTORE) {
+        format!("the annotation {RESTORE} was removed before the restore ended: put it")
+    } else if etcd.status.bootstrap_attempt.is_none() {
         return stall.into();
-    }
-
-    let change = if etcd.status.bootstrap_volumes.len() > 1 {
-        "the store or its prefix has changed during the start: put your choice".to_owned()
-    } else if etcd.annotations.contains_key(RESTORE) {
+    } else if was_requested {
         "the annotations or the store have changed during the start: put your choice".to_owned()
-    } else if observed.target.pods > 1 {
-        format!("the annotation {RESTORE} was removed during the restore: put it")
     } else {
-        format!(
-            "the annotation {RESTORE} was removed, or the store has changed, during the start: put \
-             your choice"
-        )
+        "the store or its prefix has changed during the start: put your choice".to_owned()
     };
     stall.after(&format!("{change} in your manifest. Now ")).into()
 }

@@ -30,7 +30,9 @@ use super::render::selector;
 use super::safeguard::Safeguard;
 use crate::base::member::Authentication;
 use crate::etcd::desired::OwnSecret;
-use crate::etcd::{Binding, ConditionStatus, ConditionType, CrossVersionRef, OwnedStatus, Reason};
+use crate::etcd::{
+    Binding, ConditionStatus, ConditionType, CrossVersionRef, OwnedStatus, RESTORE, Reason,
+};
 pub use conditions::conditions_written;
 pub(super) use conditions::time_to_late_backup;
 pub(crate) use events::EtcdEvent;
@@ -79,6 +81,10 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.join = join.map(|join| join.summary(observed.target.pods));
     status.bootstrap_with_existing_cluster = observed.snapshot(time(observed.now));
     status.data_origin = data_origin::find(observed, &status);
+
+    let was_requested = etcd.status.restore_requested == Some(true);
+    let is_requested = was_requested || etcd.annotations.contains_key(RESTORE);
+    status.restore_requested = (is_requested && !observed.has_members).then_some(true);
 
     // Flux reads no condition of an earlier generation.
     if plan.is_applied || status.holds(ConditionType::Stalled) {

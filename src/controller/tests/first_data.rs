@@ -114,7 +114,7 @@ fn stall_after_revert(mut world: World, revert: Change) -> String {
 
 #[test]
 fn annotation_that_is_removed_during_the_restore_is_missed() {
-    for (replicas, words) in [(3, "was removed during the restore"), (1, "was removed, or the")] {
+    for replicas in [3, 1] {
         let mut world = listed(&[(RESTORE, "latest")], &backups());
         world.etcd.spec.replicas = replicas;
         world.pods.truncate(replicas as usize);
@@ -125,8 +125,38 @@ fn annotation_that_is_removed_during_the_restore_is_missed() {
             report_mut(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
             world.etcd.annotations.clear();
         });
-        assert!(message.contains(&format!("{RESTORE} {words}")), "{message}");
+        assert!(message.contains(&format!("{RESTORE} was removed")), "{message}");
         assert!(message.contains("in your manifest"), "{message}");
+    }
+}
+
+#[test]
+fn annotation_that_is_removed_before_the_permit_is_missed() {
+    let mut world = listed(&[(RESTORE, "latest")], &backups());
+    "old".clone_into(&mut world.pods[0].revision);
+    assert_eq!(start(&mut world), None);
+
+    world.etcd.annotations.clear();
+    world.make();
+    world.settle();
+    let message = world.condition("Stalled").message;
+    assert!(message.contains("was removed before the restore ended"), "{message}");
+}
+
+#[test]
+fn outdated_pod_keeps_its_permit_only_while_it_restores() {
+    for (reason, keeps) in [(WaitReason::Restoring, true), (WaitReason::RestoreFailed, false)] {
+        let mut world = listed(&[(RESTORE, "latest")], &backups());
+        let Write::GrantBootstrap(_, permit) = world.settle().remove(0) else {
+            panic!("no permit")
+        };
+        world.pods[0].permit = Some(HeldPermit::Valid(permit));
+        report_mut(&mut world.pods[0]).waiting = waits(reason);
+        "old".clone_into(&mut world.pods[0].revision);
+
+        let writes = world.settle();
+        let is_revoked = writes.iter().any(|write| matches!(write, Write::RevokeBootstrap(_)));
+        assert_eq!(is_revoked, !keeps, "{writes:?}");
     }
 }
 

@@ -74,6 +74,9 @@ resource! {
         /// these volumes.
         #[audit(OBJECT_NAME)]
         "bootstrapVolumes" => bootstrap_volumes: [String],
+        /// Whether the annotation etcd-warden.dev/restore has been set while the Etcd waits for its
+        /// cluster. It stays true if the annotation is removed before the restore ends.
+        "restoreRequested" => restore_requested: bool?,
         /// The operations that are queued or running, and the last ones that have ended.
         "operations" => operations: [Operation],
         /// The clusters that the present one has succeeded, by a restore or a recovery. The last
