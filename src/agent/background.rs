@@ -12,7 +12,7 @@ use crate::backup::replay::Progress;
 use crate::base::member::{LastEntry, TaskRequest};
 
 /// Why a task has failed. Only the message is reported.
-pub(super) type TaskFailure = Box<dyn Error + Send + Sync>;
+pub(super) type TaskError = Box<dyn Error + Send + Sync>;
 
 /// What a successful task reports.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl From<LastEntry> for TaskSuccess {
 }
 
 /// The result of a successful task, or the cause of its failure. Most results are only a message.
-pub(super) type TaskOutcome<T = String> = Result<T, TaskFailure>;
+pub(super) type TaskOutcome<T = String> = Result<T, TaskError>;
 
 /// The part of a task that needs nothing of the agent.
 pub(super) type DetachedWork<T = String> = BoxFuture<'static, TaskOutcome<T>>;

@@ -45,8 +45,8 @@ impl Agent {
         let transferee = leave::transferee(&live, own, &pods.config)?;
 
         let endpoint = self.context.local.endpoint()?.ok()?;
-        if let Err(fault) = endpoint.move_leader(transferee).await {
-            tracing::warn!(%fault, "keeps leading");
+        if let Err(error) = endpoint.move_leader(transferee).await {
+            tracing::warn!(fault = %error, "keeps leading");
             return None;
         }
 

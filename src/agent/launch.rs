@@ -9,14 +9,14 @@ use crate::agent::logins::LoginCheck;
 use crate::base::member::{TlsFiles, WaitReason};
 
 use crate::agent::copy::CopyWatch;
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::origin::OwnCluster;
 use crate::agent::membership::comparison::Comparer;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::join::has_foreign_voter;
+use crate::agent::membership::progress_deadline::ProgressDeadline;
 use crate::agent::membership::promotion::PromotionCheck;
-use crate::agent::membership::stall::StallDetector;
 use crate::agent::membership::{preflight, reach};
 use crate::agent::process::child::Child;
 use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_further};
@@ -42,8 +42,8 @@ impl Agent {
         stop: &CancellationToken,
     ) -> io::Result<AfterStep> {
         let Ok(binary) = self.context.binary.clone() else { return Ok(self.no_binary()) };
-        if let Some(blocked) = self.version_blocker(facts, &record, begin, binary.release).await {
-            return Ok(blocked.into());
+        if let Some(blocker) = self.version_blocker(facts, &record, begin, binary.release).await {
+            return Ok(blocker.into());
         }
 
         record.starts += 1;
@@ -54,7 +54,7 @@ impl Agent {
         let file = self.context.volume.root().join("etcd.conf.yaml");
         match self.render_settings(facts, begin, binary.release) {
             Ok(content) => std::fs::write(&file, content)?,
-            Err(blocked) => return Ok(blocked.into()),
+            Err(blocker) => return Ok(blocker.into()),
         }
 
         self.context.volume.record().write(&record)?;
@@ -70,7 +70,7 @@ impl Agent {
             Ok(child) => child,
             Err(error) => {
                 let message = format!("can't start etcd: {error}");
-                return Ok(Blocked::new(WaitReason::Configuration, message).into());
+                return Ok(Blocker::new(WaitReason::Configuration, message).into());
             }
         };
 
@@ -113,12 +113,12 @@ impl Agent {
         record: &Record,
         begin: &StartMode,
         own: Release,
-    ) -> Option<Blocked> {
+    ) -> Option<Blocker> {
         if matches!(begin, StartMode::Existing { .. })
             && let Some(live) = facts.live()
-            && let Some(blocked) = preflight::versions(live, own)
+            && let Some(blocker) = preflight::versions(live, own)
         {
-            return Some(blocked);
+            return Some(blocker);
         }
 
         // An earlier release matters only for the data that it has written.
@@ -151,7 +151,7 @@ impl Agent {
             id,
             copy: Some(copy),
             reported_at: None,
-            stall: StallDetector::new(self.context.patience + private),
+            deadline: ProgressDeadline::new(self.context.patience + private),
         })
     }
 
@@ -169,8 +169,8 @@ impl Agent {
         facts: &Facts,
         begin: &StartMode,
         release: Release,
-    ) -> Result<String, Blocked> {
-        let unusable = |fault: String| Blocked::new(WaitReason::Configuration, fault);
+    ) -> Result<String, Blocker> {
+        let unusable = |error: String| Blocker::new(WaitReason::Configuration, error);
         let mounted = &self.context.mounted;
         let client_paths = mounted.paths(&TlsFiles::CLIENT);
         let peer_paths = mounted.paths(&TlsFiles::PEER);

@@ -54,9 +54,9 @@ impl LoginCheck {
         }
 
         if let Some(auth_revision) = auth_revision
-            && let Err(fault) = self.update(api, own, auth_revision).await
+            && let Err(error) = self.update(api, own, auth_revision).await
         {
-            tracing::warn!(fault = fault.to_string(), "can't check the passwords");
+            tracing::warn!(fault = error.to_string(), "can't check the passwords");
         }
         Logins { has_stale_watches: self.roles.is_access_lost, ..self.last.clone() }
     }

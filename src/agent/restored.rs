@@ -3,7 +3,7 @@
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::peer::PeerMember;
 use crate::agent::decide::restored::{Restored, StoredVoters, shows_vote};
-use crate::agent::decide::{Blocked, Step, was_rolled_back};
+use crate::agent::decide::{Blocker, Step, was_rolled_back};
 use crate::agent::state::Agent;
 use crate::backup::data_dir::wal;
 use crate::base::member::stamp::RestoredVolume;
@@ -15,7 +15,7 @@ impl Agent {
         &mut self,
         facts: &Facts,
         step: &Step,
-    ) -> Result<Option<Step>, Blocked> {
+    ) -> Result<Option<Step>, Blocker> {
         let last = self.context.volume.last_claim();
         let claim = self.claim.get().cloned().flatten();
         let known = self.reporter()?.stamp().volume.restored.take();
@@ -70,10 +70,10 @@ impl Agent {
         claim: String,
         facts: &Facts,
         members: &[PeerMember],
-    ) -> Result<RestoredVolume, Blocked> {
+    ) -> Result<RestoredVolume, Blocker> {
         let last = wal::last_entry(&self.context.volume.data());
         let last = last
-            .map_err(|error| Blocked::new(WaitReason::DataLost, error.to_string()))?
+            .map_err(|error| Blocker::new(WaitReason::DataLost, error.to_string()))?
             .unwrap_or_default();
         let voters = members.iter().filter(|member| !member.learner);
         let voters: Vec<MemberId> = voters.map(|voter| MemberId(voter.id)).collect();

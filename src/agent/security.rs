@@ -90,7 +90,7 @@ impl Agent {
             match revision {
                 Ok(Some(_)) => Ok(Some(Authentication::Enabled)),
                 Ok(None) => Ok(Some(Authentication::Disabled)),
-                Err(fault) => Err(fault),
+                Err(error) => Err(error),
             }
         } else {
             let read = endpoint.read().await;
@@ -102,7 +102,7 @@ impl Agent {
 
         match found {
             Ok(found) => self.report_authentication(found),
-            Err(fault) if fault.is(Kind::Authentication) => {
+            Err(error) if error.is(Kind::Authentication) => {
                 self.report_authentication(Some(Authentication::Denied));
             }
             Err(_) => {}
@@ -122,7 +122,7 @@ impl Agent {
         let is_user = match found {
             Ok(is_enabled) => is_enabled,
             // Only root may ask.
-            Err(fault) if fault.is(Kind::Authentication) => true,
+            Err(error) if error.is(Kind::Authentication) => true,
             Err(_) => return,
         };
         if let Some(reporter) = &mut self.reporter {

@@ -8,11 +8,11 @@ use tokio::sync::oneshot;
 
 use crate::agent::background::VolumeTask;
 use crate::agent::copy::WriteCount;
-use crate::agent::decide::facts::{Facts, Unseen};
+use crate::agent::decide::facts::{Facts, MemberListError};
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::running::Withdrawal;
 use crate::agent::decide::vote::Vote;
-use crate::agent::decide::{Blocked, Step};
+use crate::agent::decide::{Blocker, Step};
 use crate::agent::etcd::local::Local;
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::etcd::prober::Prober;
@@ -71,7 +71,7 @@ pub(crate) struct Agent {
     /// How many times in a row etcd has exited soon after a start.
     pub(super) early_exits: u32,
     pub(super) last_decision: Option<Decision>,
-    pub(super) waiting: Option<(Blocked, Instant)>,
+    pub(super) waiting: Option<(Blocker, Instant)>,
     /// When the API server stopped answering.
     pub(super) unanswered_since: Option<Instant>,
     /// Lock that keeps other agents from using the volume.
@@ -100,7 +100,7 @@ pub(crate) struct Agent {
 /// What the agent observed before a decision, with the endpoints for the next step.
 pub(crate) struct Observation {
     pub(super) facts: Facts,
-    pub(super) seen: Result<CheckedLists<Seen>, Unseen>,
+    pub(super) seen: Result<CheckedLists<Seen>, MemberListError>,
 }
 
 /// A step, and the row of the table that has chosen the step.
@@ -115,19 +115,19 @@ pub(crate) enum AfterStep {
     /// Observe again at once.
     Now,
     /// Report what the agent waits for, and observe again after a while.
-    Wait(Blocked),
+    Wait(Blocker),
     /// Report what the agent waits for, and observe again after this time.
-    Pause(Blocked, Duration),
+    Pause(Blocker, Duration),
     /// etcd has exited: report why, and observe again after this time, even if the report gets no
     /// answer.
-    Restart(Blocked, Duration),
+    Restart(Blocker, Duration),
     /// Return, because the agent is shutting down.
     End,
 }
 
-impl From<Blocked> for AfterStep {
-    fn from(blocked: Blocked) -> Self {
-        Self::Wait(blocked)
+impl From<Blocker> for AfterStep {
+    fn from(blocker: Blocker) -> Self {
+        Self::Wait(blocker)
     }
 }
 
@@ -139,7 +139,7 @@ pub(super) enum CheckOutcome {
     /// etcd needs other settings.
     Stop,
     /// The join has failed for this reason, and the member was removed again.
-    Failed(Blocked),
+    Failed(Blocker),
 }
 
 /// The first start of a member that was added. As long as etcd has written no WAL, etcd has
@@ -194,27 +194,27 @@ impl Agent {
     }
 
     /// Observes the cluster of the member that runs.
-    pub(super) async fn observe_cluster(&mut self) -> Result<CheckedLists<Seen>, Unseen> {
+    pub(super) async fn observe_cluster(&mut self) -> Result<CheckedLists<Seen>, MemberListError> {
         let Some(evidence) = self.started_as else {
             let message = "waits for etcd to write its ids".to_owned();
-            return Err(Unseen { why: WaitReason::CatchingUp, message });
+            return Err(MemberListError { why: WaitReason::CatchingUp, message });
         };
         self.observer.observe_own(evidence).await
     }
 
     /// Reports what the agent waits for, if anything. If the report can't be written, a later
     /// report makes up for the failure.
-    pub(super) async fn report_wait(&mut self, blocked: Option<&Blocked>) {
+    pub(super) async fn report_wait(&mut self, blocker: Option<&Blocker>) {
         let Some(reporter) = &mut self.reporter else { return };
-        reporter.waits(blocked);
-        if let Err(fault) = reporter.write().await {
-            tracing::warn!(%fault, "the report can't be written");
+        reporter.waits(blocker);
+        if let Err(error) = reporter.write().await {
+            tracing::warn!(fault = %error, "the report can't be written");
         }
     }
 
     /// Reports that the agent waits for nothing. Returns an error if the API server hasn't
     /// confirmed the report.
-    pub(super) async fn confirm_report(&mut self) -> Result<(), Blocked> {
+    pub(super) async fn confirm_report(&mut self) -> Result<(), Blocker> {
         let reporter = self.reporter()?;
         reporter.waits(None);
         Ok(reporter.write().await?)
@@ -222,24 +222,24 @@ impl Agent {
 
     /// Returns the reporter, which must have confirmed something before etcd starts for the first
     /// time.
-    pub(super) fn reporter(&mut self) -> Result<&mut Reporter, Blocked> {
-        let missing = || Blocked::new(WaitReason::ApiServer, "nothing was reported yet");
+    pub(super) fn reporter(&mut self) -> Result<&mut Reporter, Blocker> {
+        let missing = || Blocker::new(WaitReason::ApiServer, "nothing was reported yet");
         self.reporter.as_mut().ok_or_else(missing)
     }
 
     /// Reports why etcd has ended, without a role, even if a report was written a moment ago.
-    pub(super) async fn report_wait_at_once(&mut self, blocked: &Blocked) {
+    pub(super) async fn report_wait_at_once(&mut self, blocker: &Blocker) {
         let Some(reporter) = &mut self.reporter else { return };
         reporter.role(None);
-        reporter.waits(Some(blocked));
-        if let Err(fault) = reporter.write_at_once().await {
-            tracing::warn!(%fault, "the report can't be written");
+        reporter.waits(Some(blocker));
+        if let Err(error) = reporter.write_at_once().await {
+            tracing::warn!(fault = %error, "the report can't be written");
         }
     }
 
     pub(super) fn no_binary(&self) -> AfterStep {
-        let fault = self.context.binary.as_ref().err().cloned().unwrap_or_default();
-        Blocked::new(WaitReason::Configuration, fault).into()
+        let error = self.context.binary.as_ref().err().cloned().unwrap_or_default();
+        Blocker::new(WaitReason::Configuration, error).into()
     }
 
     pub(super) fn set_withdrawal(&mut self, withdrawal: Option<Withdrawal>) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 pub(crate) use crate::base::member::testing::config;
 use crate::base::member::{ClusterId, MemberId, WaitReason};
 
-use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Unseen};
+use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, MemberListError};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 
 /// The cluster that tests use.
@@ -20,7 +20,7 @@ pub(crate) fn facts() -> Facts {
         data: Data::None,
         last_entry: None,
         record: RecordState::None,
-        cluster: Err(Unseen {
+        cluster: Err(MemberListError {
             why: WaitReason::Unreachable,
             message: "http://main-client:2379: rejected".to_owned(),
         }),

@@ -46,7 +46,7 @@ pub(super) fn authority(status: Arc<Status>, renaming: Option<String>) -> impl C
 /// admission still works.
 pub(super) fn watching(health: Arc<controller::Health>) -> impl Condition {
     Check("controller", move || {
-        health.fault().map_or(State::Good, |why| State::Degraded(why.into()))
+        health.error().map_or(State::Good, |why| State::Degraded(why.into()))
     })
 }
 

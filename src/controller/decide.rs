@@ -18,7 +18,7 @@ use super::etcd::Etcd;
 use super::kind::Kind;
 use super::observe::deadline::Waits;
 use super::observe::trial::trial_pod;
-use super::observe::{Derived, Inputs, Observed};
+use super::observe::{Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
 use super::status::stall::find_obstacle;
 use super::status::{
@@ -68,7 +68,7 @@ pub(crate) struct Reconciled {
     pub(super) waits: Waits,
     /// What the condition `Stalled` shows, for the model.
     #[cfg(test)]
-    pub(crate) hindrance: Option<super::status::stall::Hindrance>,
+    pub(crate) stalled_condition: Option<super::status::stall::StalledCondition>,
 }
 
 /// A pod template, with the pod for its dry run.
@@ -91,15 +91,15 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
         );
     }
 
-    let mut derived = Derived::new(inputs);
-    takeover::shape(&mut derived);
-    if let Some(outcome) = decide_takeover(&derived) {
+    let mut observed = Observed::new(inputs);
+    takeover::shape(&mut observed);
+    if let Some(outcome) = decide_takeover(&observed) {
         return outcome;
     }
-    if derived.etcd.is_terminating && !derived.etcd.has_finalizer() {
-        let status = derived.etcd.status.clone();
+    if observed.inputs.etcd.is_terminating && !observed.inputs.etcd.has_finalizer() {
+        let status = observed.inputs.etcd.status.clone();
         return Reconciled::new(
-            derived.into_etcd(),
+            observed.inputs.etcd,
             Plan::default(),
             status,
             Risk::Reversible,
@@ -107,18 +107,18 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
         );
     }
 
-    let observed = change::shape(derived);
+    let observed = change::shape(observed);
     let mut plan = change::plan(&observed);
     let obstacle = find_obstacle(&observed, &plan);
-    plan.time_waits(&observed, observed.security.changeover.is_some(), obstacle);
+    plan.time_waits(&observed, obstacle);
     #[cfg(test)]
-    let hindrance = super::status::stall::Hindrance::find(&observed, &plan);
+    let stalled_condition = super::status::stall::StalledCondition::find(&observed, &plan);
     let status = status(&observed, &plan);
 
     // Without the finalizer, the Etcd could be deleted before its members leave, whose objects have
     // no owner.
-    let first = if observed.etcd.has_finalizer() {
-        adoptions(&observed)
+    let first = if observed.inputs.etcd.has_finalizer() {
+        adoptions(&observed.inputs)
     } else {
         vec![Write::AddFinalizer]
     };
@@ -131,13 +131,13 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
 
     let events = events(&observed, &status, &plan);
     let (again, rest) = requeue_after(&observed, &plan, &status);
-    let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();
+    let stops_pods = observed.inputs.held_pods() == Some(0) && !observed.inputs.pods.is_empty();
     let least = if observed.security.is_changed || stops_pods {
         Risk::Irreversible
     } else {
         Risk::Reversible
     };
-    let risk = risk(&observed.etcd, &plan, &status).max(least);
+    let risk = risk(&observed.inputs.etcd, &plan, &status).max(least);
     let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
 
     Reconciled {
@@ -146,16 +146,17 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
         untried,
         rest,
         #[cfg(test)]
-        hindrance,
-        ..Reconciled::new(observed.derived.into_etcd(), plan, status, risk, again)
+        stalled_condition,
+        ..Reconciled::new(observed.inputs.etcd, plan, status, risk, again)
     }
 }
 
 /// Returns `None` for an Etcd that the controller runs like any other Etcd.
-fn decide_takeover(derived: &Derived) -> Option<Reconciled> {
+fn decide_takeover(observed: &Observed) -> Option<Reconciled> {
+    let inputs = &observed.inputs;
     // A status would stay, and say that a cluster was taken over which never was etcd-druid's.
-    if let Some(AwaitedMark { message, time_left }) = takeover::await_mark(derived) {
-        let etcd = derived.etcd.clone();
+    if let Some(AwaitedMark { message, time_left }) = takeover::await_mark(inputs) {
+        let etcd = inputs.etcd.clone();
         let status = etcd.status.clone();
         let event = EtcdEvent::new(&TakeoverState::DruidRuns.to_string(), "Takeover", message);
         return Some(Reconciled {
@@ -164,20 +165,19 @@ fn decide_takeover(derived: &Derived) -> Option<Reconciled> {
         });
     }
 
-    let (state, mut plan) = takeover::next(derived)?;
+    let (state, mut plan) = takeover::next(observed)?;
     if matches!(
         state,
         TakeoverState::DruidRuns | TakeoverState::InProgress | TakeoverState::HandingBack
     ) {
-        let changes_client_ca = false;
-        let obstacle = find_obstacle(derived, &plan);
-        plan.time_waits(derived, changes_client_ca, obstacle);
+        let obstacle = find_obstacle(observed, &plan);
+        plan.time_waits(observed, obstacle);
     }
 
-    let status = takeover_status(derived, &plan, state);
+    let status = takeover_status(observed, &plan, state);
     let mut events = Vec::new();
     if let Some(condition) = status.find(ConditionType::TakenOver)
-        && derived.etcd.status.find(ConditionType::TakenOver) != Some(condition)
+        && inputs.etcd.status.find(ConditionType::TakenOver) != Some(condition)
     {
         events.push(EtcdEvent::new(&condition.reason, "Takeover", condition.message.clone()));
     }
@@ -191,16 +191,16 @@ fn decide_takeover(derived: &Derived) -> Option<Reconciled> {
         TakeoverState::DruidRuns | TakeoverState::ChecksFailed => REQUEUE_WAITING,
         _ => REQUEUE_AT_WORK,
     };
-    let risk = risk(&derived.etcd, &plan, &status);
-    let untried = untried(derived, None, &plan, risk);
+    let risk = risk(&inputs.etcd, &plan, &status);
+    let untried = untried(observed, None, &plan, risk);
 
     // A watch's copy of the Etcd may still have the former direction.
     let least = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
     Some(Reconciled {
-        record: record_status(derived, &status),
+        record: record_status(observed, &status),
         events,
         untried,
-        ..Reconciled::new(derived.etcd.clone(), plan, status, risk.max(least), again)
+        ..Reconciled::new(inputs.etcd.clone(), plan, status, risk.max(least), again)
     })
 }
 
@@ -222,7 +222,7 @@ impl Reconciled {
             rest: None,
             waits,
             #[cfg(test)]
-            hindrance: None,
+            stalled_condition: None,
         }
     }
 }
@@ -247,8 +247,9 @@ fn stays_in_stage(operation: &Operation, after: &OwnedStatus) -> bool {
 
 /// Lists the templates that need a trial: before the template changes, before a pod may be deleted,
 /// and to explain a missing pod.
-fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<Untried> {
-    let is_needed = if observed.etcd.is_terminating {
+fn untried(observed: &Observed, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<Untried> {
+    let inputs = &observed.inputs;
+    let is_needed = if inputs.etcd.is_terminating {
         // A deletion changes the template and replaces pods only to let members leave.
         let applies = |write: &Write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. });
         plan.is_open(Mechanism::Deletion)
@@ -263,22 +264,22 @@ fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) ->
     if !is_needed {
         return Vec::new();
     }
-    let Some(set) = observed.stateful_set() else { return Vec::new() };
+    let Some(set) = inputs.stateful_set() else { return Vec::new() };
 
-    let all = next.into_iter().chain(observed.template());
-    let untried =
-        all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
+    let all = next.into_iter().chain(inputs.template());
+    let untried = all.filter(|template| inputs.trials.iter().all(|(tried, _)| tried != *template));
     untried
         .map(|template| Untried {
             template: template.clone(),
-            pod: trial_pod(&observed.etcd, set, template),
+            pod: trial_pod(&inputs.etcd, set, template),
         })
         .collect()
 }
 
 /// Whether a pod is missing. In a new Etcd, a pod counts as missing only once the StatefulSet has
 /// failed to create it for a while.
-fn lacks_pod(observed: &Derived) -> bool {
+fn lacks_pod(observed: &Observed) -> bool {
+    let inputs = &observed.inputs;
     if observed.missing_pod().is_none() {
         return false;
     }
@@ -286,13 +287,13 @@ fn lacks_pod(observed: &Derived) -> bool {
         return true;
     }
 
-    let status = observed.typed_set().and_then(|set| set.status.as_ref());
+    let status = inputs.typed_set().and_then(|set| set.status.as_ref());
     let created = status.and_then(|status| u32::try_from(status.replicas).ok()).unwrap_or_default();
-    let is_short = observed.revision().is_some() && created < observed.target.pods;
+    let is_short = inputs.revision().is_some() && created < observed.target.pods;
     let is_late = |ready: &OwnedCondition| {
-        observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
+        inputs.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
     };
-    is_short && observed.etcd.status.find(ConditionType::Ready).is_some_and(is_late)
+    is_short && inputs.etcd.status.find(ConditionType::Ready).is_some_and(is_late)
 }
 
 /// Returns when the Etcd is reconciled again, unless a watch brings a change before, and
@@ -302,6 +303,7 @@ fn requeue_after(
     plan: &Plan,
     status: &OwnedStatus,
 ) -> (Duration, Option<Duration>) {
+    let inputs = &observed.inputs;
     let of_mechanisms = plan.open().map(|(mechanism, progress)| match mechanism {
         Mechanism::Bootstrap | Mechanism::Return | Mechanism::Rollout if !observed.has_members => {
             REQUEUE_STARTING
@@ -319,27 +321,26 @@ fn requeue_after(
     let lacks_security =
         is_bad(ConditionType::TlsReady) || is_bad(ConditionType::AuthenticationReady);
     // Another Etcd that joins the same cluster changes no object that this Etcd watches.
-    if observed.is_joining() || has_written || lacks_security || !observed.broken_links().is_empty()
-    {
+    if inputs.is_joining() || has_written || lacks_security || !inputs.broken_links().is_empty() {
         times.push(REQUEUE_SOON);
     }
 
-    let has_trouble = !plan.problems.is_empty() || is_bad(ConditionType::AllMembersReady);
-    if has_trouble || plan.holds_evictions || is_verifying(observed) {
+    let has_trouble = !plan.errors.is_empty() || is_bad(ConditionType::AllMembersReady);
+    if has_trouble || plan.holds_evictions || is_verifying(inputs) {
         times.push(REQUEUE_WAITING);
     }
     if plan.holds_evictions {
-        times.extend(observed.pods.iter().filter_map(|pod| observed.time_to_reconnect(pod)));
+        times.extend(inputs.pods.iter().filter_map(|pod| inputs.time_to_reconnect(pod)));
     }
 
-    // No watch wakes an Etcd for the pods of a related one.
-    let is_settled = times.is_empty() && observed.related_etcds.is_empty();
+    // A change of a related Etcd's pods triggers no reconciliation of this Etcd.
+    let is_settled = times.is_empty() && inputs.related_etcds.is_empty();
 
     let deadlines = [
-        plan.waits.time_to_deadline(observed.now),
-        time_to_renewal(observed),
-        time_to_next_request(observed),
-        time_to_late_backup(observed),
+        plan.waits.time_to_deadline(inputs.now),
+        time_to_renewal(inputs),
+        time_to_next_request(inputs),
+        time_to_late_backup(inputs),
     ];
     times.extend(deadlines.into_iter().flatten().map(|left| left + REQUEUE_AT_WORK));
     // Maintenance windows are checked at least as often as one member reports.
@@ -347,7 +348,7 @@ fn requeue_after(
         is_settled.then(|| times.iter().copied().fold(RENEWED.unsigned_abs(), Duration::min));
 
     let expiries =
-        observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
+        inputs.pods.iter().filter_map(|pod| pod.time_to_expiry(inputs.now)?.try_into().ok());
     times.extend(expiries.map(|left: Duration| left + REQUEUE_AT_WORK));
     (times.into_iter().fold(REQUEUE_IDLE, Duration::min), rest)
 }

@@ -234,7 +234,7 @@ fn compare_in_any_order(
         let index = index.to_string();
         let keys = below(keys, &index);
         match all.iter().find(|one| wanted.get("name").is_some_and(|name| one["name"] == *name)) {
-            Some(namesake) => compare(wanted, namesake, &keys, found),
+            Some(counterpart) => compare(wanted, counterpart, &keys, found),
             None => found.push(Difference::new(&keys, existing)),
         }
     }
@@ -308,11 +308,12 @@ fn replace_edited_entries(keys: &[&str], wanted: &[Value], entries: &[Value]) ->
         }
 
         // A volume can be mounted at several paths.
-        let namesake = wanted.iter().find(|wanted| agree_on(&["name", "mountPath"], wanted, entry));
-        let namesake = namesake.unwrap_or(&Value::Null);
+        let counterpart =
+            wanted.iter().find(|wanted| agree_on(&["name", "mountPath"], wanted, entry));
+        let counterpart = counterpart.unwrap_or(&Value::Null);
         match wanted.iter().find(|wanted| is_edited_copy(keys, wanted, entry)) {
             Some(original) => originals.push(original),
-            None => kept.push(without_edits(&below(keys, ANY_INDEX), namesake, entry)),
+            None => kept.push(without_edits(&below(keys, ANY_INDEX), counterpart, entry)),
         }
     }
 

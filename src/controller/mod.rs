@@ -8,7 +8,7 @@
 //! | `stored_results` | the fields that the operations of an older status lack |
 //! | `etcd`, `kind`, `secret`, `ops_task` | an Etcd, the kinds of its objects, a Secret, and an `EtcdOpsTask` |
 //! | `typed` | Kubernetes' objects as k8s-openapi's types |
-//! | `problem`, `safeguard` | what failed, and the checks that the model switches off |
+//! | `sync_error`, `safeguard` | what failed, and the checks that the model switches off |
 //! | `render`, `diff` | the objects of a target, and whether an existing one is as rendered |
 //! | `observe` | the inputs of a decision, and what follows from them |
 //! | `way_out` | what a person can do about a wait |
@@ -30,7 +30,6 @@ pub(crate) mod kind;
 pub(crate) mod observe;
 pub(crate) mod ops_task;
 pub(crate) mod plan;
-pub(crate) mod problem;
 pub(crate) mod reconcile;
 pub(crate) mod render;
 pub(crate) mod safeguard;
@@ -39,13 +38,14 @@ pub(crate) mod sample;
 pub(crate) mod secret;
 pub(crate) mod status;
 mod stored_results;
+pub(crate) mod sync_error;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod typed;
 pub(crate) mod way_out;
 
 pub use apply::Metrics;
-pub(crate) use apply::{CollectError, find_refusal, preview, preview_takeover};
+pub(crate) use apply::{CollectError, find_blocker, preview, preview_takeover};
 pub(crate) use apply::{Controller, Health, etcds};
 pub(crate) use change::{operation, takeover};
 pub use etcd::Etcd;

@@ -16,12 +16,20 @@ use super::etcd::Etcd;
 use super::observe::Inputs;
 use super::observe::deadline::Waits;
 use super::observe::quota::Trial;
-use super::observe::setback::Setback;
+use super::observe::write_backoff::WriteBackoff;
 use super::plan::{Risk, Write};
-use super::problem::{Problem, ProblemCode};
 use super::safeguard::Safeguard;
 use super::status::EtcdEvent;
+use super::sync_error::{SyncError, SyncErrorCode};
 use crate::etcd::OwnedStatus;
+
+/// Where the inputs are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReadFrom {
+    /// The watches' cache, which may lag.
+    Cache,
+    ApiServer,
+}
 
 /// The API server, from the view of one Etcd's reconciliation.
 pub(crate) trait Environment {
@@ -29,9 +37,8 @@ pub(crate) trait Environment {
     /// Held while a voter is taken away.
     type Lock;
 
-    /// Reads the inputs from the watches, or with `is_fresh` from the API server. Returns `None` if
-    /// the Etcd is gone.
-    async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, Self::Error>;
+    /// Reads the inputs. Returns `None` if the Etcd is gone.
+    async fn read(&mut self, from: ReadFrom) -> Result<Option<Inputs>, Self::Error>;
     /// Calls `decide`, and gives the Etcd a turn for an upgrade if a turn is free.
     fn decide(&mut self, inputs: Inputs) -> Reconciled;
     /// Finds out whether a pod could be created and started.
@@ -43,12 +50,12 @@ pub(crate) trait Environment {
     fn covers(&self, _lock: &Self::Lock) -> bool {
         true
     }
-    /// Returns the problem if a part of the status wasn't kept.
+    /// Returns the error if a part of the status wasn't kept.
     async fn write_status(
         &mut self,
         etcd: &Etcd,
         status: &OwnedStatus,
-    ) -> Result<Option<Problem>, Self::Error>;
+    ) -> Result<Option<SyncError>, Self::Error>;
     async fn publish(&mut self, etcd: &Etcd, events: &[EtcdEvent]);
     /// Returns the stored object after an apply.
     async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError>;
@@ -68,11 +75,11 @@ pub(crate) enum WriteError {
 /// the writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Memory {
-    failures: Vec<Problem>,
-    setback: Option<Setback>,
+    write_errors: Vec<SyncError>,
+    backoff: Option<WriteBackoff>,
     conflicts: Conflicts,
-    secrets_fault: Option<String>,
-    verification_fault: Option<String>,
+    secrets_error: Option<String>,
+    verification_error: Option<String>,
     adjustments: Adjustments,
     waits: Waits,
 }
@@ -91,7 +98,7 @@ pub(crate) async fn reconcile<E: Environment>(
     environment: &mut E,
     memory: &mut Memory,
 ) -> Result<Again, E::Error> {
-    let Some(inputs) = environment.read(false).await? else { return Ok(Again::Never) };
+    let Some(inputs) = environment.read(ReadFrom::Cache).await? else { return Ok(Again::Never) };
     let now = inputs.now;
     let mut outcome = environment.decide(memory.recall(inputs));
 
@@ -111,7 +118,9 @@ pub(crate) async fn reconcile<E: Environment>(
             lock = Some(environment.lock().await);
         }
 
-        let Some(inputs) = environment.read(true).await? else { return Ok(Again::Never) };
+        let Some(inputs) = environment.read(ReadFrom::ApiServer).await? else {
+            return Ok(Again::Never);
+        };
         outcome = environment.decide(Inputs { trials: trials.clone(), ..memory.recall(inputs) });
         let is_locked = lock.as_ref().is_some_and(|lock| environment.covers(lock));
         is_provisional = outcome.risk == Risk::Disruptive && !is_locked;
@@ -129,12 +138,12 @@ pub(crate) async fn reconcile<E: Environment>(
 
     // A watch brings what was written to Secrets late, or not at all.
     let has_new_secrets =
-        memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
+        memory.secrets_error.is_none() && outcome.writes.iter().any(is_about_secrets);
     let urgent = memory
-        .failures
+        .write_errors
         .iter()
-        .filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
-    let urgent: Vec<&str> = urgent.map(|problem| problem.message.as_str()).collect();
+        .filter(|error| !matches!(error.code, SyncErrorCode::GrowVolume(_)));
+    let urgent: Vec<&str> = urgent.map(|error| error.message.as_str()).collect();
 
     // A new failure, and the end of a failure, are written into the status at once.
     Ok(if *memory != before || has_new_secrets {
@@ -161,9 +170,9 @@ async fn carry_out<E: Environment>(
     let Reconciled { etcd, status, writes, events, .. } = outcome;
     let unkept =
         if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
-    memory.failures = Vec::from_iter(unkept);
-    memory.secrets_fault = None;
-    memory.verification_fault = None;
+    memory.write_errors = Vec::from_iter(unkept);
+    memory.secrets_error = None;
+    memory.verification_error = None;
     let events_after = |write: Option<&Write>| -> Vec<EtcdEvent> {
         events.iter().filter(|event| event.write.as_ref() == write).cloned().collect()
     };
@@ -232,14 +241,14 @@ fn with_remedy(error: WriteError, etcd: &Etcd) -> WriteError {
 impl Memory {
     fn recall(&self, inputs: Inputs) -> Inputs {
         Inputs {
-            failures: self.failures.clone(),
-            setback: self.setback.clone(),
+            write_errors: self.write_errors.clone(),
+            backoff: self.backoff.clone(),
             waits: self.waits.clone(),
             adjustments: self.adjustments.clone(),
-            secrets_fault: inputs.secrets_fault.or_else(|| self.secrets_fault.clone()),
-            verification_fault: inputs
-                .verification_fault
-                .or_else(|| self.verification_fault.clone()),
+            secrets_error: inputs.secrets_error.or_else(|| self.secrets_error.clone()),
+            verification_error: inputs
+                .verification_error
+                .or_else(|| self.verification_error.clone()),
             ..inputs
         }
     }
@@ -252,7 +261,7 @@ impl Memory {
         answer: Option<&Value>,
     ) -> Result<Option<String>, WriteError> {
         self.conflicts.end(write);
-        self.setback.take_if(|setback| write.needs_grant() && setback.is_about(write.code()));
+        self.backoff.take_if(|backoff| write.needs_grant() && backoff.is_about(write.code()));
         let Some(answer) = answer else { return Ok(None) };
         match write {
             Write::Apply { object, .. }
@@ -275,20 +284,20 @@ impl Memory {
                     self.note(write, WriteError::Failed(lasting), now);
                 }
             }
-            WriteError::Unsupported(why) if write.code() == Some(ProblemCode::ResizePod) => {
-                self.failures.push(Problem::new(ProblemCode::ResizeUnsupported, why));
+            WriteError::Unsupported(why) if write.code() == Some(SyncErrorCode::ResizePod) => {
+                self.write_errors.push(SyncError::new(SyncErrorCode::ResizeUnsupported, why));
             }
             WriteError::Failed(why) | WriteError::Unsupported(why) => match write.code() {
                 Some(code) => {
-                    let problem = Problem::new(code, why);
+                    let error = SyncError::new(code, why);
                     if write.needs_grant() {
-                        self.setback =
-                            Some(Setback::after(self.setback.take(), problem.clone(), now));
+                        self.backoff =
+                            Some(WriteBackoff::after(self.backoff.take(), error.clone(), now));
                     }
-                    self.failures.push(problem);
+                    self.write_errors.push(error);
                 }
-                None if is_about_secrets(write) => self.secrets_fault = Some(why),
-                None => self.verification_fault = Some(why),
+                None if is_about_secrets(write) => self.secrets_error = Some(why),
+                None => self.verification_error = Some(why),
             },
         }
     }

@@ -67,7 +67,7 @@ pub(crate) enum Safeguard {
     EnableHashCheck,
     /// The budget counts the voters that the cluster lists, and not those of the join.
     CountListedVoters,
-    /// A version of etcd must fit all voters of the cluster, whoever runs them.
+    /// A version of etcd must fit all voters of the cluster, also those of other owners.
     JudgeAllVoters,
     /// A member id counts only in the cluster that it belongs to.
     MatchCluster,

@@ -77,7 +77,7 @@ pub(super) const DISCARD: Change = Change::Task("discard", "{}");
 pub(super) const ROTATE: Change = Change::Task("rotateCA", r#"{"overlapSeconds": 10}"#);
 pub(super) const SYNC: Change = Change::Task("syncAuthentication", "{}");
 /// The spec requests these two.
-pub(super) const MOVE: Change = Change::Task("replaceVolumes", "{}");
+pub(super) const REPLACE_VOLUMES: Change = Change::Task("replaceVolumes", "{}");
 pub(super) const DOWNGRADE: Change = Change::Task("downgrade", "{}");
 pub(super) const RESCUE: Change = Change::Task("rescueVolumes", "{}");
 pub(super) const REPLACE: Change = Change::Task("replaceMember", r#"{"member": "main-1"}"#);
@@ -100,7 +100,7 @@ pub(super) const CHANGES: &[Change] = &[
     DISCARD,
     ROTATE,
     SYNC,
-    MOVE,
+    REPLACE_VOLUMES,
     DOWNGRADE,
     Change::SwitchSecurity,
     Change::Update,
@@ -224,7 +224,7 @@ impl Change {
                 site.etcd.status = crate::etcd::OwnedStatus::default();
                 site.etcd.resource_version = number.to_string();
             }
-            MOVE => {
+            REPLACE_VOLUMES => {
                 // A hibernated Etcd has claims, and no replicas.
                 let moved = (0..=replicas).chain(site.claims.keys().copied());
                 world.upkeep.replaced.extend(moved.map(|ordinal| site.etcd.member(ordinal)));
@@ -313,7 +313,7 @@ impl Change {
             }
             Self::LoseDisk => world.lose_disk(at, 2),
             Self::Upgrade => world.upkeep.upgrades += 1,
-            // Admission rejects it. `mistaken_moves` has the upgrade during a move.
+            // Admission rejects it. `mistimed_changes` has the upgrade during a migration.
             Self::NextMinor if site.etcd.spec.source().is_some() => {}
             Self::NextMinor => {
                 world.upkeep.v2_until.get_or_insert(world.now + Duration::from_secs(15));

@@ -23,11 +23,11 @@ use crate::controller::observe::LiveObject;
 use crate::controller::observe::quota::{Trial, TrialError};
 use crate::controller::observe::{Inputs, RelatedEtcd, connected};
 use crate::controller::plan::Write;
-use crate::controller::problem::Problem;
-use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
+use crate::controller::reconcile::{Again, Environment, Memory, ReadFrom, WriteError, reconcile};
 use crate::controller::render::{Installation, Platform};
 use crate::controller::status::EtcdEvent;
-use crate::controller::status::stall::Hindrance;
+use crate::controller::status::stall::StalledCondition;
+use crate::controller::sync_error::SyncError;
 use crate::controller::{Etcd, Kind, OpsTask, ReportState};
 use crate::etcd::OwnedStatus;
 
@@ -41,7 +41,7 @@ struct Controller {
     /// What the watches have delivered last, for all Etcds.
     known: Vec<Kubernetes>,
     /// What the last decision shows in the condition `Stalled`.
-    hindrance: Option<Hindrance>,
+    stalled_condition: Option<StalledCondition>,
 }
 
 /// The lock of a controller. Dropping it releases the lock, however the work ends.
@@ -59,7 +59,7 @@ pub(super) async fn run(world: Shared, site: usize, disruption: Disruption) {
 
     let known = world.borrow().sites.clone();
     let (mut controller, mut memory) =
-        (Controller { world, site, disruption, known, hindrance: None }, Memory::default());
+        (Controller { world, site, disruption, known, stalled_condition: None }, Memory::default());
     let (mut seen, mut due) = (0, Duration::ZERO);
     loop {
         pause().await;
@@ -198,8 +198,8 @@ impl Environment for Controller {
     type Error = ();
     type Lock = Alone;
 
-    async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, ()> {
-        if is_fresh && !self.world.borrow().lacks("fresh_read") {
+    async fn read(&mut self, from: ReadFrom) -> Result<Option<Inputs>, ()> {
+        if from == ReadFrom::ApiServer && !self.world.borrow().lacks("fresh_read") {
             pause().await;
             self.refresh();
         }
@@ -208,10 +208,10 @@ impl Environment for Controller {
 
     fn decide(&mut self, inputs: Inputs) -> Reconciled {
         let outcome = decide(inputs.clone());
-        if let Some(Hindrance { stall, .. }) = &outcome.hindrance {
+        if let Some(StalledCondition { stall, .. }) = &outcome.stalled_condition {
             super::advice::assert_commands_accepted(&inputs, &outcome.status, stall);
         }
-        self.hindrance.clone_from(&outcome.hindrance);
+        self.stalled_condition.clone_from(&outcome.stalled_condition);
 
         self.world.borrow_mut().seen.extend(
             outcome.progress.iter().map(|(mechanism, _)| format!("mechanism {mechanism:?}")),
@@ -236,7 +236,7 @@ impl Environment for Controller {
         &mut self,
         etcd: &Etcd,
         status: &OwnedStatus,
-    ) -> Result<Option<Problem>, ()> {
+    ) -> Result<Option<SyncError>, ()> {
         pause().await;
         let world = &mut *self.world.borrow_mut();
         let (answer, is_checked) = (world.choices.choose(3), !world.lacks("preconditions"));
@@ -254,10 +254,11 @@ impl Environment for Controller {
     async fn publish(&mut self, etcd: &Etcd, _: &[EtcdEvent]) {
         let world = &mut *self.world.borrow_mut();
         let site = &mut world.sites[self.site];
-        let stall = self.hindrance.as_ref().map(|hindrance| &hindrance.stall);
+        let stall =
+            self.stalled_condition.as_ref().map(|stalled_condition| &stalled_condition.stall);
         let is_new = site.stall() != stall && site.etcd.generation == etcd.generation;
         site.followed.take_if(|followed| Some(&*followed) != stall);
-        site.hindrance.clone_from(&self.hindrance);
+        site.stalled_condition.clone_from(&self.stalled_condition);
 
         if is_new && let Some(stall) = stall {
             world.check_edits_admitted(self.site, stall);

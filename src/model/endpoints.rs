@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::etcd;
 use super::kubernetes::Kubernetes;
 use super::world::{SOURCE, World};
-use crate::agent::decide::facts::{Live, Member, Unseen};
+use crate::agent::decide::facts::{Live, Member, MemberListError};
 use crate::agent::decide::origin::{CheckedLists, ListAnswer, OwnCluster};
 use crate::base::member::{ClusterId, MemberId, WaitReason};
 
@@ -91,7 +91,7 @@ impl Endpoints {
         world: &World,
         replies: Vec<Reply>,
         evidence: OwnCluster<'_>,
-    ) -> Result<CheckedLists<Live>, Unseen> {
+    ) -> Result<CheckedLists<Live>, MemberListError> {
         let evidence = match evidence {
             OwnCluster::Member(own) if world.lacks("origin") => OwnCluster::Id(Some(own.cluster())),
             evidence => evidence,
@@ -100,7 +100,10 @@ impl Endpoints {
             |reply| ListAnswer { url: String::new(), live: self.describe(&reply), endpoint: reply };
         let own =
             evidence.select(replies.into_iter().map(answer).collect()).ok_or_else(|| {
-                Unseen { why: WaitReason::Unreachable, message: "no endpoint answers".to_owned() }
+                MemberListError {
+                    why: WaitReason::Unreachable,
+                    message: "no endpoint answers".to_owned(),
+                }
             })??;
 
         let reply = &own[0].endpoint;

@@ -54,6 +54,14 @@ pub(super) enum StartMode {
     },
 }
 
+/// Whether a member may be removed while it runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Consent {
+    /// The member itself requests its removal, or is no longer wanted.
+    Given,
+    Missing,
+}
+
 /// The result of a membership request.
 #[derive(Debug)]
 pub(super) enum Answer<T> {
@@ -416,9 +424,12 @@ impl World {
         }
     }
 
-    /// Removes a member. `own` is whether the member itself requests it, or the member is no longer
-    /// wanted.
-    pub(super) fn remove(&mut self, cluster: ClusterId, id: MemberId, own: bool) -> Answer<()> {
+    pub(super) fn remove(
+        &mut self,
+        cluster: ClusterId,
+        id: MemberId,
+        consent: Consent,
+    ) -> Answer<()> {
         let members = self.members(cluster);
         let Some(member) = members.iter().find(|member| member.id == id) else {
             return Answer::Rejected("member not found");
@@ -434,7 +445,7 @@ impl World {
                 return Answer::Rejected("unhealthy cluster");
             }
 
-            if runs(id) && !own {
+            if runs(id) && consent == Consent::Missing {
                 self.violation(format!("somebody else removes {}, a voter that runs", member.name));
             }
         }

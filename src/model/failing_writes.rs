@@ -11,8 +11,8 @@ use super::searches::{BOOTSTRAP, one};
 use super::surroundings::begin;
 use super::world::{SOURCE, World};
 use crate::controller::plan::Write;
-use crate::controller::problem::ProblemCode;
 use crate::controller::reconcile::WriteError;
+use crate::controller::sync_error::SyncErrorCode;
 use crate::long::at_most;
 
 /// Why the writes to pods fail.
@@ -25,7 +25,7 @@ pub(super) enum PodWrites {
 
 impl World {
     pub(super) fn hinder_write(&mut self, at: usize, write: &Write) -> Result<(), WriteError> {
-        if !matches!(write.code(), Some(ProblemCode::PatchPod | ProblemCode::ReplacePod)) {
+        if !matches!(write.code(), Some(SyncErrorCode::PatchPod | SyncErrorCode::ReplacePod)) {
             return Ok(());
         }
 

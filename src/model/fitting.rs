@@ -24,7 +24,7 @@ impl World {
             .autoscaling
             .as_ref()
             .and_then(|scaled| Quantity::read(scaled.quota.as_ref()?));
-        let faults = [
+        let checks = [
             (
                 all.iter()
                     .any(|[heartbeat, _]| all.iter().any(|[_, timeout]| *timeout < 5 * heartbeat)),
@@ -37,8 +37,8 @@ impl World {
             (quota > site.volumes[&pod.claim].capacity(), "the quota is larger than a volume"),
         ];
 
-        for (_, fault) in faults.into_iter().filter(|(applies, _)| *applies) {
-            self.violation(fault.to_owned());
+        for (_, violation) in checks.into_iter().filter(|(applies, _)| *applies) {
+            self.violation(violation.to_owned());
         }
     }
 

@@ -15,7 +15,7 @@ fn violations(run: &Run) -> String {
 }
 
 /// Joins three source members, and lets all but the first `kept` leave.
-fn moved(replicas: u32, kept: usize, without: &'static str) -> Run {
+fn migrated(replicas: u32, kept: usize, without: &'static str) -> Run {
     let mut run = begin(&one(3, replicas, None), without);
     assert!(settle(&mut run), "no cluster is joined");
     let is_admitted = run.world.borrow_mut().update(0, |manifest| {
@@ -40,7 +40,7 @@ fn moved(replicas: u32, kept: usize, without: &'static str) -> Run {
 
 /// A member is to leave while only the foreign cluster answers its agent.
 fn scale_in_next_to(foreign: ClusterId, without: &'static str) -> String {
-    let mut run = moved(3, 0, without);
+    let mut run = migrated(3, 0, without);
     {
         let world = &mut *run.world.borrow_mut();
         (world.foreign, world.has_broken_service) = (Some(foreign), true);
@@ -68,7 +68,7 @@ fn foreign_list_is_no_proof_that_a_voter_has_left() {
 #[test]
 fn member_without_data_joins_no_cluster_at_the_former_address() {
     let [unguarded, guarded] = ["sources_left", ""].map(|without| {
-        let mut run = moved(1, 0, without);
+        let mut run = migrated(1, 0, without);
         run.world.borrow_mut().foreign = Some(SOURCE);
         run.world.borrow_mut().upkeep.must_serve = false;
         run.world.borrow_mut().upkeep.must_keep_data = false;
@@ -84,7 +84,7 @@ fn member_without_data_joins_no_cluster_at_the_former_address() {
 
 /// A node is drained while the last of three source members is down.
 pub(super) fn drain_next_to_the_last_source(without: &'static str) -> String {
-    let mut run = moved(3, 1, without);
+    let mut run = migrated(3, 1, without);
     run.world.borrow_mut().stop("source-1");
     until_quiet(&mut run, 18);
 

@@ -18,17 +18,17 @@ use super::edits::{Cluster, Edit, Edits};
 use super::failing_writes::{PodWrites, delete_namespace};
 use super::former_source::drain_next_to_the_last_source;
 use super::incidents::{Act, Incident};
-use super::mistaken_moves::{take_back_join, upgrade_during_move};
+use super::mistimed_changes::{take_back_join, upgrade_during_migration};
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
 use super::repairs::repair;
 use super::run::{Fault, Run};
 use super::searches::{
-    BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, one, search, seeds,
+    BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, SAME_NAMES, TWO_ETCDS, one, search, seeds,
 };
 use super::surroundings::{Past, Surrounded, hibernate_former_source, hibernate_without_reports};
 use super::world::{Scenario, Wish};
-use super::wrong_data::{check_after_move, replace_outvoted};
+use super::wrong_data::{check_after_migration, replace_outvoted};
 use crate::controller::Kind;
 use crate::controller::kind::Resource;
 use crate::controller::safeguard::Safeguard;
@@ -221,7 +221,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 assert!(found.contains("wrong data isn't named"), "{found}");
             }
             Safeguard::EnableHashCheck => {
-                let found = check_after_move(guard.into());
+                let found = check_after_migration(guard.into());
                 assert!(found.contains("the corruption check stays off"), "{found}");
             }
             Safeguard::CountListedVoters => {
@@ -229,7 +229,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                 assert!(found.contains("has lost its quorum"), "{found}");
             }
             Safeguard::JudgeAllVoters => {
-                let found = upgrade_during_move(Enforcement::Deny, guard.into());
+                let found = upgrade_during_migration(Enforcement::Deny, guard.into());
                 assert!(found.contains("runs next to a voter of 3.5"), "{found}");
             }
             Safeguard::MatchCluster => {
@@ -262,7 +262,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
 /// The guards against what others do around an Etcd, each with a run and its violation without it.
 const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
     use Incident::{Object, RestoreNamespace};
-    use Past::{Formed, Moved};
+    use Past::{Formed, Migrated};
 
     let (claims, set) = (Object(Resource::Claim, Act::Delete), Resource::Object(Kind::StatefulSet));
     [
@@ -322,7 +322,13 @@ const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
             super::changes::SYNC,
             "doesn't trust the certificate",
         ),
-        ("ProveConnection", Moved, Incident::Stranger, RESTORE, "another namespace hinders a task"),
+        (
+            "ProveConnection",
+            Migrated,
+            Incident::Stranger,
+            RESTORE,
+            "another namespace hinders a task",
+        ),
         ("ReportsExpire", Formed(1), Incident::Mute, Change::Fill, "says condition Writable True"),
         (
             "Adopt statuses",
@@ -427,7 +433,7 @@ const GUARDS: [(&str, Scenario, &str, &str, u64); 12] = [
     ("never_had_a_log", BOOTSTRAP, "", "never comes about", 61),
     ("own_entry_prepared", JOIN_ONE, "Delete", "never comes about", 0),
     ("own_entry_voter", JOIN_THREE, "Lose", "never comes about", 6),
-    ("collision", NAMESAKES, "", "never comes about", 0),
+    ("collision", SAME_NAMES, "", "never comes about", 0),
     // The record of the bootstrapped cluster, and the members in the status.
     ("cluster_record RecallStatus", BOOTSTRAP, "Lose", "there are 2 clusters", 40),
     // Readiness and member lists need a quorum.

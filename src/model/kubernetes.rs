@@ -22,7 +22,7 @@ use crate::controller::observe::status_record::STATUS_RECORD;
 use crate::controller::observe::{self, Claim};
 use crate::controller::render::{RETENTION, annotation, storage};
 use crate::controller::secret::Secret;
-use crate::controller::status::stall::Hindrance;
+use crate::controller::status::stall::StalledCondition;
 use crate::controller::typed::Whole;
 use crate::controller::way_out::Stall;
 use crate::controller::{Etcd, Kind, ReportState};
@@ -82,7 +82,7 @@ pub(super) struct Kubernetes {
     pub(super) tasks: Vec<Value>,
     pub(super) secrets: Rc<Vec<Secret>>,
     /// What the condition `Stalled` was rendered from.
-    pub(super) hindrance: Option<Hindrance>,
+    pub(super) stalled_condition: Option<StalledCondition>,
     /// The stall whose way out a person has taken, until the status shows something else.
     pub(super) followed: Option<Stall>,
     last: u64,

@@ -12,7 +12,7 @@
 //! | `run`, `pairs`, `edits`, `choices` | runs with faults while a cluster forms, with two changes afterwards, and with random edits |
 //! | `surroundings` | runs in which other people and tools change the objects around an Etcd |
 //! | `advice`, `ways_out` | each way out is accepted, and ends its wait |
-//! | `mistaken_moves` | runs with an upgrade or an old manifest at the wrong moment of a move |
+//! | `mistimed_changes` | runs with an upgrade or an old manifest at the wrong moment of a migration |
 //! | `failing_writes` | runs in which the controller's writes to pods keep failing |
 //! | `wrong_data` | runs in which members have different keys |
 //! | `changes`, `obstacles`, `incidents`, `person` | what happens to a cluster, and what a user does |
@@ -53,7 +53,7 @@ mod incidents;
 mod kubernetes;
 mod last_to_leave;
 mod lost_source;
-mod mistaken_moves;
+mod mistimed_changes;
 mod namespace;
 mod obstacles;
 mod pairs;

@@ -125,15 +125,15 @@ impl Pair {
         }
 
         let world = &mut *run.world.borrow_mut();
-        if let Some(fault) = self.fault_in_stall(world).filter(|_| !world.is_over()) {
-            world.violation(fault);
+        if let Some(violation) = self.violation_in_stall(world).filter(|_| !world.is_over()) {
+            world.violation(violation);
         }
         for obstacle in std::mem::take(&mut world.obstacles) {
             obstacle.correct(world);
         }
     }
 
-    fn fault_in_stall(&self, world: &World) -> Option<String> {
+    fn violation_in_stall(&self, world: &World) -> Option<String> {
         let (site, status) = (&world.sites[0], &world.sites[0].etcd.status);
         let (ready, cost) = (
             site.pods.values().filter(|pod| pod.ready).count(),
@@ -154,7 +154,7 @@ impl Pair {
                 .condition(kind)
                 .is_some_and(|it| it.message.contains(words) && it.status != "Unknown")
         };
-        let fault = match self.changes {
+        let violation = match self.changes {
             _ if is_calm && self.is_gentle() && ready < needed => "healthy members were given up",
             [Change::Lasting(obstacle), Change::Nothing]
             | [Change::Lasting(obstacle @ (Obstacle::LoweredQuota | Obstacle::HiddenQuota)), _]
@@ -185,7 +185,7 @@ impl Pair {
             }
             _ => return None,
         };
-        Some(fault.to_owned())
+        Some(violation.to_owned())
     }
 
     fn check_end(&self, world: &mut World) {

@@ -7,6 +7,7 @@
 use serde_json::{Value, json};
 
 use super::changes::{RESCUE, from};
+use super::etcd::Consent;
 use super::kubernetes::{Kubernetes, task};
 use super::pairs::until;
 use super::run::Run;
@@ -223,7 +224,10 @@ pub(super) fn task_of(command: &Command) -> Option<Value> {
 impl Kubernetes {
     /// Returns what the condition `Stalled` shows.
     pub(super) fn stall(&self) -> Option<&Stall> {
-        self.hindrance.as_ref().filter(|_| !self.is_gone).map(|hindrance| &hindrance.stall)
+        self.stalled_condition
+            .as_ref()
+            .filter(|_| !self.is_gone)
+            .map(|stalled_condition| &stalled_condition.stall)
     }
 }
 
@@ -273,7 +277,7 @@ impl World {
                 return false;
             }
 
-            let _ = self.remove(cluster, id, /* own */ true);
+            let _ = self.remove(cluster, id, Consent::Given);
             return true;
         }
         false

@@ -39,7 +39,7 @@ pub(super) struct Pod {
     pub(super) removal_request: Option<RemovalRequest>,
     pub(super) eviction_request: Option<EvictionRequest>,
     pub(super) task_request: Option<TaskRequest>,
-    /// The occasion of a requested snapshot.
+    /// The request id of a requested snapshot.
     pub(super) snapshot_request: Option<String>,
     pub(super) report: Option<(u64, Report)>,
     pub(super) backup: Option<BackupReport>,

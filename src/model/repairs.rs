@@ -44,7 +44,7 @@ pub(super) fn repair(
 
     let is_repaired = settle(&mut run);
     let world = run.world.borrow();
-    let fault = match world.violations.first() {
+    let violation = match world.violations.first() {
         Some(violation) => violation,
         None if !is_repaired => "the repair waits",
         None if !is_named && steps.is_none() => "the status doesn't name the cause",
@@ -53,7 +53,7 @@ pub(super) fn repair(
     };
 
     Err(format!(
-        "{obstacle:?}, {change:?}, {steps:?}: {fault}\n{:?}\n{}",
+        "{obstacle:?}, {change:?}, {steps:?}: {violation}\n{:?}\n{}",
         world.sites[0].etcd.status,
         world.history.join("\n")
     ))

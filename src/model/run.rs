@@ -285,7 +285,7 @@ impl Run {
         if self.has_source && world.sites.iter().all(|site| site.is_gone) {
             let members = clusters.iter().flat_map(|cluster| world.members(*cluster));
             let is_left = |name: &String| {
-                !(name.starts_with("source") || name.is_empty() && world.left_unseen)
+                !(name.starts_with("source") || name.is_empty() && world.left_while_unreachable)
             };
             let left: Vec<String> = members.map(|member| member.name).filter(is_left).collect();
             if !left.is_empty() {

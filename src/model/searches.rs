@@ -43,7 +43,7 @@ pub(super) const TWO_ETCDS: Scenario =
     Scenario { sources: 3, etcds: &[(0, "main", 2), (0, "spare", 2)], wish: None };
 
 /// One manifest in two Kubernetes clusters, with the same names and URLs in both.
-pub(super) const NAMESAKES: Scenario =
+pub(super) const SAME_NAMES: Scenario =
     Scenario { sources: 3, etcds: &[(0, "main", 1), (1, "main", 1)], wish: None };
 
 /// The scenarios of the runs, by name.
@@ -614,8 +614,8 @@ fn no_write_that_is_rejected_while_a_cluster_forms_breaks_a_promise() {
             let world = run.finish();
             let world = world.borrow();
 
-            world.violations.first().map_or(Ok(()), |fault| {
-                Err(format!("{write}: {fault}\n{}", world.history.join("\n")))
+            world.violations.first().map_or(Ok(()), |violation| {
+                Err(format!("{write}: {violation}\n{}", world.history.join("\n")))
             })
         });
         assert!(found.is_none(), "{}", found.unwrap_or_default());

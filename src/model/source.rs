@@ -24,7 +24,7 @@ impl World {
                 .and_then(|pod| pod.stamp.keys.comparison.clone());
             if let Some(last) = last
                 && last.verdict == Verdict::Equal
-                && last.occasion.as_ref() == Some(&request.occasion)
+                && last.request_id.as_ref() == Some(&request.request_id)
             {
                 return last;
             }
@@ -47,7 +47,7 @@ impl World {
             };
 
             Comparison {
-                occasion: Some(request.occasion.clone()),
+                request_id: Some(request.request_id.clone()),
                 verdict,
                 scope: None,
                 groups: if all_run { groups } else { Vec::new() },

@@ -62,7 +62,7 @@ fn has_source_left(world: &World) -> bool {
 }
 
 /// Changes the source, and drops it from the spec. Returns whether a person had to remove a member.
-fn move_from_changed_source(run: &mut Run, change: OwnersChange, seed: u64) -> bool {
+fn migrate_from_changed_source(run: &mut Run, change: OwnersChange, seed: u64) -> bool {
     assert!(settle(run), "no cluster is joined");
     run.world.borrow_mut().change_source(change);
     // The controller may or may not have seen the change.
@@ -100,7 +100,7 @@ fn changed_source_leaves_by_itself_or_by_the_advised_command() {
     let cases = seeds.flat_map(|seed| [Remove, Replace, Rename, Move].map(|it| (it, seed)));
     let found = search(&cases.collect::<Vec<_>>(), |&(change, seed)| {
         let mut run = begin(&one(3, 3, None), "");
-        let needed_person = move_from_changed_source(&mut run, change, seed);
+        let needed_person = migrate_from_changed_source(&mut run, change, seed);
         conclude(&run, &format!("{change:?}, seed {seed}"))?;
         assert_eq!(needed_person, matches!(change, Rename | Move), "{change:?}, seed {seed}");
         Ok(())

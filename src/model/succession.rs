@@ -157,14 +157,14 @@ impl World {
 
     /// Checks that no task gives up the writes of a cluster that began after the task was created.
     fn check_consent(&mut self, cluster: ClusterId, token: &str) {
-        if let Some(unseen) = self.upkeep.unseen_clusters.get(token) {
-            self.violation(format!("{token} replaces {unseen}, which began after its request"));
+        if let Some(later) = self.upkeep.later_clusters.get(token) {
+            self.violation(format!("{token} replaces {later}, which began after its request"));
         }
 
         for site in self.sites.iter().filter(|site| token.starts_with(&site.etcd.uid)) {
             for task in &site.tasks {
                 let uid = task["metadata"]["uid"].as_str().unwrap();
-                self.upkeep.unseen_clusters.insert(format!("{}/{uid}", site.etcd.uid), cluster);
+                self.upkeep.later_clusters.insert(format!("{}/{uid}", site.etcd.uid), cluster);
             }
         }
     }

@@ -34,7 +34,7 @@ use crate::long::{by_depth, stride};
 pub(super) enum Past {
     Formed(u32),
     /// It has joined a source, whose members have left.
-    Moved,
+    Migrated,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -118,7 +118,7 @@ impl Surrounded {
         self.change.prepare(&mut run.world.borrow_mut().sites[0]);
 
         assert!(settle(&mut run), "no cluster is formed");
-        if self.past == Past::Moved {
+        if self.past == Past::Migrated {
             retire_source(&mut run.world.borrow_mut(), 0);
             assert!(settle(&mut run), "the source doesn't leave");
         }
@@ -212,7 +212,7 @@ fn is_done(world: &mut World) -> bool {
         || has_claims && !site.has_cost_policy && site.mute_since.is_none() && is_at_rest(world)
 }
 
-/// After a move from another Etcd, that one is hibernated. The new one must still restart.
+/// After a migration from another Etcd, that one is hibernated. The new one must still restart.
 pub(super) fn hibernate_former_source(without: &'static str) -> Result<BTreeSet<String>, String> {
     let mut run = begin(&Scenario { sources: 0, etcds: &[(0, "source", 1)], wish: None }, without);
     assert!(settle(&mut run), "no source is formed");
@@ -276,7 +276,7 @@ fn hibernated_former_source_blocks_nothing() {
 
 #[test]
 fn no_incident_alone_breaks_a_promise() {
-    let pasts = [Past::Formed(1), Past::Formed(3), Past::Moved];
+    let pasts = [Past::Formed(1), Past::Formed(3), Past::Migrated];
     let runs = Incident::all().into_iter().flat_map(|incident| {
         pasts.map(|past| Surrounded { past, incident, change: Change::Nothing })
     });

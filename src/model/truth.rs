@@ -14,7 +14,7 @@ use super::pod::{ETCD, Pod, TYPO};
 use super::world::{SOURCE, World};
 use crate::base::member::quorum;
 use crate::base::member::stamp::VALID;
-use crate::controller::observe::setback::PAUSE;
+use crate::controller::observe::write_backoff::PAUSE;
 use crate::controller::status::Phase;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
 

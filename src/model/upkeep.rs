@@ -48,7 +48,7 @@ pub(super) struct Upkeep {
     /// The clusters that are prepared, until they accept a write.
     pub(super) successors: BTreeMap<ClusterId, Successor>,
     /// The cluster that began after a task was created, by the token that the task would use.
-    pub(super) unseen_clusters: BTreeMap<String, ClusterId>,
+    pub(super) later_clusters: BTreeMap<String, ClusterId>,
     /// The tasks that a person creates once the loss of the quorum shows.
     pub(super) recoveries: Vec<Value>,
     /// The clusters that demand a user, each with the revision of the users that it has.
@@ -308,7 +308,7 @@ impl World {
     fn take_snapshots(&mut self, site: usize) {
         let is_due = |pod: &super::pod::Pod| {
             let taken =
-                pod.backup.as_ref().and_then(|backup| Some(&backup.requested.as_ref()?.occasion));
+                pod.backup.as_ref().and_then(|backup| Some(&backup.requested.as_ref()?.request_id));
             pod.runs() && pod.snapshot_request.is_some() && pod.snapshot_request.as_ref() != taken
         };
 
@@ -318,10 +318,10 @@ impl World {
 
         let version = self.sites[site].next();
         let pod = self.sites[site].pods.values_mut().find(|pod| is_due(pod)).unwrap();
-        let (kind, occasion, message) =
+        let (kind, request_id, message) =
             ("full".to_owned(), pod.snapshot_request.clone().unwrap(), "taken".to_owned());
         let requested =
-            Some(TaskResult { kind, occasion, message, failed: false, last_entry: None });
+            Some(TaskResult { kind, request_id, message, failed: false, last_entry: None });
         (pod.version, pod.backup.get_or_insert_default().requested) = (version, requested);
         self.upkeep.snapshots += 1;
     }

@@ -2,7 +2,7 @@
 
 use super::etcd::Log;
 use super::world::World;
-use crate::agent::decide::findings::StoredCluster;
+use crate::agent::decide::observations::StoredCluster;
 use crate::agent::decide::peer::PeerMember;
 use crate::base::member::{ClusterId, MemberId};
 use crate::etcd::Release;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::changes::from;
+use super::etcd::Consent;
 use super::obstacles::Obstacle;
 use super::pairs::{conclude, settle, until, until_quiet};
 use super::run::Run;
@@ -159,7 +160,7 @@ fn volume_of_a_removed_member_is_deleted_only_on_proof() {
     let remove = |run: &mut Run| {
         let world = &mut *run.world.borrow_mut();
         let member = world.members(SOURCE).into_iter().find(|it| it.name == "main-0").unwrap();
-        let _ = world.remove(SOURCE, member.id, /* own */ true);
+        let _ = world.remove(SOURCE, member.id, Consent::Given);
     };
 
     let taken = take_each(|| after(3, 3, remove), World::is_complete);

@@ -82,7 +82,7 @@ pub(super) struct World {
     pub(super) written: u64,
     /// Whether an Etcd was deleted while no cluster answered, so that nothing could see an entry
     /// without a name.
-    pub(super) left_unseen: bool,
+    pub(super) left_while_unreachable: bool,
     /// Whether two pods in two Kubernetes clusters start at one peer URL, which this project counts
     /// on not to happen.
     pub(super) shares_url: bool,
@@ -160,7 +160,7 @@ impl World {
             source: Vec::new(),
             without,
             written: 0,
-            left_unseen: false,
+            left_while_unreachable: false,
             shares_url: false,
             copies: BTreeMap::new(),
             damaged: BTreeSet::new(),

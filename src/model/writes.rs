@@ -67,7 +67,7 @@ impl World {
                 site.etcd.finalizers.retain(|finalizer| finalizer != LEAVE_FINALIZER);
                 site.is_gone = site.etcd.is_terminating;
                 let clusters: Vec<_> = self.clusters.keys().copied().collect();
-                self.left_unseen |=
+                self.left_while_unreachable |=
                     !clusters.into_iter().any(|cluster| self.leader(cluster).is_some());
             }
             Write::ClearQuorumLossPermission => {
@@ -131,7 +131,7 @@ impl World {
             Write::RevokeTask(pod) => self.patch(at, pod)?.task_request = None,
             Write::RequestSnapshot(pod, request) => {
                 self.patch(at, pod)?.snapshot_request =
-                    request.as_ref().map(|request| request.occasion.clone());
+                    request.as_ref().map(|request| request.request_id.clone());
             }
             Write::CreateOpsTask(name) => {
                 site.tasks.iter().all(|task| task["metadata"]["name"] != *name).then_some(())?;
@@ -212,7 +212,7 @@ impl World {
             .operations
             .iter()
             .any(|operation| operation.stage.as_deref() == Some("Switch"));
-        let fault = match write {
+        let violation = match write {
             Write::Delete { kind: Kind::ConfigMap, .. } if switches => None,
             Write::Delete { kind, .. } if *kind != Kind::StatefulSet && site.changes_hands() => {
                 None
@@ -263,8 +263,8 @@ impl World {
             _ => None,
         };
 
-        if let Some(fault) = fault {
-            self.violation(format!("{:.200}, although {fault}", format!("{write:?}")));
+        if let Some(violation) = violation {
+            self.violation(format!("{:.200}, although {violation}", format!("{write:?}")));
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Members have different keys, and etcd's alarm names none of them, as in etcd 3.5. A member
-//! leaves the Service if, and only if, it is outvoted. After a move, all members run the check.
+//! leaves the Service if, and only if, it is outvoted. After a migration, all members run the
+//! check.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -116,7 +117,7 @@ fn withdraw(hashes: &[Option<u32>], outvoted: &[u32], without: &'static str) -> 
 }
 
 /// Three members join a source, which then leaves.
-pub(super) fn check_after_move(without: &'static str) -> String {
+pub(super) fn check_after_migration(without: &'static str) -> String {
     let mut run = begin(&one(1, 3, None), without);
     run.world.borrow_mut().upkeep.wrong_data.reports_hash_check = true;
     assert!(settle(&mut run), "no cluster is joined");
@@ -164,6 +165,6 @@ fn only_a_majority_withdraws_members() {
 }
 
 #[test]
-fn corruption_check_is_on_after_a_move() {
-    assert_eq!(check_after_move(""), "");
+fn corruption_check_is_on_after_a_migration() {
+    assert_eq!(check_after_migration(""), "");
 }

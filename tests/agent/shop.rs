@@ -428,19 +428,24 @@ impl Shop {
 
     /// Asks a member to compare all voters, as the controller does. Returns the first result that
     /// decides something.
-    pub async fn compare(&self, ordinal: u32, occasion: &str) -> serde_json::Value {
-        self.compare_by("compareMembers", ordinal, occasion).await
+    pub async fn compare(&self, ordinal: u32, request_id: &str) -> serde_json::Value {
+        self.compare_by("compareMembers", ordinal, request_id).await
     }
 
-    pub async fn compare_by(&self, task: &str, ordinal: u32, occasion: &str) -> serde_json::Value {
-        let request = serde_json::json!({"occasion": occasion, "task": task});
+    pub async fn compare_by(
+        &self,
+        task: &str,
+        ordinal: u32,
+        request_id: &str,
+    ) -> serde_json::Value {
+        let request = serde_json::json!({"occasion": request_id, "task": task});
         self.api.annotate(
             &self.config.pod(ordinal),
             etcd_warden::internal::member::TASK_REQUEST,
             &encode(&request),
         );
         let is_decided = |result: serde_json::Value| {
-            result["occasion"] == occasion && result["verdict"] != "undecided"
+            result["occasion"] == request_id && result["verdict"] != "undecided"
         };
         self.until(ordinal, "compared the members", |_| is_decided(self.comparison(ordinal))).await;
         self.comparison(ordinal)

@@ -24,20 +24,20 @@ const QUOTA: u64 = 8 << 20;
 /// etcd's action that raises an alarm. The program never uses it.
 const ACTIVATE: i32 = 1;
 
-/// Gives a member a task, and returns its occasion.
+/// Gives a member a task, and returns its request id.
 fn give(shop: &Shop, ordinal: u32, task: &Value) -> String {
-    let occasion = format!("by {ordinal}, after {} writes", shop.api.writes());
-    let request = json!({"format": 1, "occasion": occasion, "task": task});
+    let request_id = format!("by {ordinal}, after {} writes", shop.api.writes());
+    let request = json!({"format": 1, "occasion": request_id, "task": task});
     shop.api.annotate(&format!("main-{ordinal}"), TASK_REQUEST, &request.to_string());
-    occasion
+    request_id
 }
 
 /// Gives a member a task, and returns the result.
 async fn carried_out(shop: &Shop, ordinal: u32, task: impl serde::Serialize) -> TaskResult {
-    let occasion = give(shop, ordinal, &json!(task));
-    let is_done = |report: &Report| report.result_of(&occasion).is_some();
+    let request_id = give(shop, ordinal, &json!(task));
+    let is_done = |report: &Report| report.result_of(&request_id).is_some();
     let report = shop.until(ordinal, "has done its task", is_done).await;
-    report.result_of(&occasion).unwrap().clone()
+    report.result_of(&request_id).unwrap().clone()
 }
 
 /// Writes until the quota is reached.
@@ -172,7 +172,7 @@ async fn an_agent_reports_during_a_long_task() {
 
     // Stops etcd in the middle of a defragmentation, and tries again if that was over too soon.
     let deadline = Instant::now() + 3 * SOON;
-    let mut occasion = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
+    let mut request_id = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
     loop {
         assert!(Instant::now() < deadline, "no defragmentation was caught");
         if has_copy() {
@@ -182,8 +182,8 @@ async fn an_agent_reports_during_a_long_task() {
                 break;
             }
             shop.signal(0, true, Signal::CONT);
-        } else if shop.report(0).is_some_and(|report| report.result_of(&occasion).is_some()) {
-            occasion = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
+        } else if shop.report(0).is_some_and(|report| report.result_of(&request_id).is_some()) {
+            request_id = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
         }
 
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -192,8 +192,8 @@ async fn an_agent_reports_during_a_long_task() {
     shop.until_waiting(0, WaitReason::Unhealthy, &["at work on the task defragment"]).await;
     shop.signal(0, true, Signal::CONT);
     let report =
-        shop.until(0, "has done its task", |report| report.result_of(&occasion).is_some()).await;
-    assert!(!report.result_of(&occasion).unwrap().failed, "{report:?}");
+        shop.until(0, "has done its task", |report| report.result_of(&request_id).is_some()).await;
+    assert!(!report.result_of(&request_id).unwrap().failed, "{report:?}");
 }
 
 /// Changes a value in the database of a running member.

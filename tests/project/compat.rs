@@ -107,14 +107,15 @@ mod tests {
 
     fn task_request() -> TaskRequest {
         TaskRequest {
-            occasion: text("request of 2026-12-20T18:00:00Z"),
+            request_id: text("request of 2026-12-20T18:00:00Z"),
             task: Task::Defragment { seconds: 900 },
         }
     }
 
     fn report_of_task() -> Report {
-        let (kind, occasion, message) = (text("defragment"), task_request().occasion, text("done"));
-        let result = TaskResult { kind, occasion, message, failed: true, last_entry: None };
+        let (kind, request_id, message) =
+            (text("defragment"), task_request().request_id, text("done"));
+        let result = TaskResult { kind, request_id, message, failed: true, last_entry: None };
         Report { tasks: vec![result], ..report() }
     }
 
@@ -187,24 +188,30 @@ mod tests {
             from: Some(text("2026-12-17T08:00:00Z")),
             until: Some(text("2026-12-18T08:00:00Z")),
             verified: None,
-            fault: Some(text("the store doesn't answer")),
-            fault_is_notice: false,
-            key_fault: None,
-            expiry_fault: None,
+            error: Some(text("the store doesn't answer")),
+            error_is_notice: false,
+            key_error: None,
+            expiry_error: None,
             requested: None,
             listing: None,
         }
     }
 
     fn snapshot_request() -> SnapshotRequest {
-        SnapshotRequest { occasion: text("EtcdOpsTask main-snapshot (5d1c)"), full: true }
+        SnapshotRequest { request_id: text("EtcdOpsTask main-snapshot (5d1c)"), full: true }
     }
 
     fn backup_report_of_request() -> BackupReport {
-        let (kind, occasion, message) =
-            (text("full"), snapshot_request().occasion, text("no space"));
+        let (kind, request_id, message) =
+            (text("full"), snapshot_request().request_id, text("no space"));
         BackupReport {
-            requested: Some(TaskResult { kind, occasion, message, failed: true, last_entry: None }),
+            requested: Some(TaskResult {
+                kind,
+                request_id,
+                message,
+                failed: true,
+                last_entry: None,
+            }),
             ..backup_report()
         }
     }

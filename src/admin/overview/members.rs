@@ -65,14 +65,15 @@ pub(crate) struct Votes {
     /// unhealthy.
     pub down: usize,
     /// Number of the other voters outside of this Etcd.
-    pub unseen: usize,
+    #[serde(rename = "unseen")]
+    pub external: usize,
 }
 
 impl Votes {
     /// Whether the members of this Etcd prove that the cluster has quorum: a member answered a
     /// linearizable read, and enough voters can be available.
     pub(crate) fn prove_quorum(&self) -> bool {
-        self.ready > 0 && self.ready + self.unseen >= self.needed
+        self.ready > 0 && self.ready + self.external >= self.needed
     }
 }
 
@@ -92,7 +93,7 @@ pub(super) fn members(etcd: &Etcd, pods: &[Pod]) -> Vec<Member> {
     members.extend(others);
 
     if list.is_empty() && !etcd.status.holds(ConditionType::SourcesLeft) {
-        members.extend(sources(etcd).map(unseen_source_member));
+        members.extend(sources(etcd).map(external_source_member));
     }
     members
 }
@@ -121,7 +122,7 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
         needed: quorum(voters.len()),
         ready: own().filter(|voter| voter.ready == Some(true)).count(),
         down: others().filter(|voter| voter.ready == Some(false)).count(),
-        unseen: others().filter(|voter| voter.ready != Some(false)).count(),
+        external: others().filter(|voter| voter.ready != Some(false)).count(),
     })
 }
 
@@ -170,15 +171,15 @@ fn own_member(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     let report = pod.and_then(Pod::report);
     let recorded = etcd.status.members.iter().find(|member| member.name == name);
     let id = report.and_then(|report| report.id).map(|id| id.to_string());
-    let doubt = pod.and_then(|pod| describe_doubt(pod, pods));
+    let suspected_down = pod.and_then(|pod| explain_suspected_down(pod, pods));
 
     Member {
         of: Of::Own,
         id: id.or_else(|| recorded.and_then(|recorded| recorded.id.clone())),
         role: pod.and_then(|pod| pod.role_among(pods)),
-        ready: doubt.is_none().then(|| pod.is_some_and(Pod::proves_quorum)),
+        ready: suspected_down.is_none().then(|| pod.is_some_and(Pod::proves_quorum)),
         etcd_version: report.and_then(|report| report.etcd_version.clone()),
-        trouble: trouble(etcd, ordinal, pod).or(doubt),
+        trouble: trouble(etcd, ordinal, pod).or(suspected_down),
         waiting: report.and_then(|report| report.waiting.clone()),
         progress: report.and_then(|report| report.progress),
         watches: None,
@@ -189,7 +190,7 @@ fn own_member(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
 /// Says that a ready pod may be down. A pod whose node has lost power stays ready for most of a
 /// minute, with its last report. A running member notices within seconds that another member has no
 /// quorum.
-fn describe_doubt(pod: &Pod, pods: &[Pod]) -> Option<String> {
+fn explain_suspected_down(pod: &Pod, pods: &[Pod]) -> Option<String> {
     if !pod.proves_quorum() {
         return None;
     }
@@ -237,11 +238,11 @@ fn listed_member(etcd: &Etcd, listed: &Listed, found: Option<&OtherMember>) -> M
         ready: is_known.then_some(!listed.unhealthy),
         etcd_version: found.and_then(|found| found.version.clone()),
         watches: found.and_then(|found| found.watches),
-        ..unseen_source_member(&listed.name)
+        ..external_source_member(&listed.name)
     }
 }
 
-fn unseen_source_member(source: &str) -> Member {
+fn external_source_member(source: &str) -> Member {
     Member {
         name: source.to_owned(),
         of: Of::Source,

@@ -60,7 +60,7 @@ impl Migration {
         let step = match (is_joined, names_source) {
             (false, false) => return None,
             (true, _) if has_left && etcd.is_terminating => return None,
-            // This Etcd may be the source of the next move, and its members must keep running.
+            // This Etcd may be the source of the next migration, and its members must keep running.
             (true, _) if has_left && !etcd.status.other_voters.is_empty() => return None,
             (true, _) if has_left => {
                 let left =

@@ -248,7 +248,7 @@ impl OutageCause {
         if self.members.is_empty() {
             return clean(text);
         }
-        let reason = self.reason.map_or_default(|reason| format!(" [{reason:?}]"));
+        let reason = self.reason.map_or_default(|reason| format!(" [{reason}]"));
         clean(&format!("{}{reason}: {text}", self.members.join(", ")))
     }
 }

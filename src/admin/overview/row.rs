@@ -17,15 +17,21 @@ use crate::etcd::{ConditionType, LastError, MemberReadiness, OwnedCondition};
 const PROBLEM_MAX: usize = 200;
 
 /// How much attention an Etcd needs, the most first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::Display)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum RowLevel {
+    #[strum(serialize = "Down")]
     Down,
+    #[strum(serialize = "Degraded")]
     Degraded,
     /// No controller has reported the Etcd's present state.
+    #[strum(serialize = "Unknown")]
     Unknown,
+    #[strum(serialize = "Changing")]
     Changing,
+    #[strum(serialize = "Healthy")]
     Healthy,
+    #[strum(serialize = "Hibernated")]
     Hibernated,
 }
 
@@ -148,15 +154,8 @@ pub(super) fn abridge(problem: &str) -> String {
 pub(crate) fn table(rows: &[Row]) -> Vec<Line> {
     let headings = ["NAMESPACE", "NAME", "STATE", "PHASE", "READY", "PROBLEM"].map(str::to_owned);
     let cells = rows.iter().map(|row| {
-        [
-            &row.namespace,
-            &row.name,
-            &format!("{:?}", row.level),
-            &row.phase,
-            &row.ready,
-            &row.problem,
-        ]
-        .map(|text| escaped(text))
+        [&row.namespace, &row.name, &row.level.to_string(), &row.phase, &row.ready, &row.problem]
+            .map(|text| escaped(text))
     });
     let texts =
         aligned(&[headings].into_iter().chain(cells).map(Vec::from).collect::<Vec<_>>(), &[]);

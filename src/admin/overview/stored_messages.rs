@@ -68,7 +68,7 @@ fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
 /// Whether the message of the condition `Stalled` quotes a member's wait reason or its trouble.
 pub(super) fn quotes_member(stall: &str, member: &Member) -> bool {
     if let Some(waiting) = &member.waiting
-        && stall.contains(&format!("[{:?}]", waiting.why))
+        && stall.contains(&format!("[{}]", waiting.why))
     {
         return true;
     }

@@ -55,7 +55,7 @@ pub(crate) struct Summary {
     /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events
     /// can't be listed.
     pub(crate) events: Option<Vec<Event>>,
-    /// How many more voters the cluster can lose, if all unseen voters are healthy. `None` unless
+    /// How many more voters the cluster can lose, if all external voters are healthy. `None` unless
     /// the cluster has a quorum.
     pub(crate) may_fail: Option<usize>,
     /// The conditions that show a problem.
@@ -129,7 +129,7 @@ impl Summary {
             events: events.map(latest_events),
             may_fail: votes
                 .filter(Votes::prove_quorum)
-                .map(|votes| votes.ready + votes.unseen - votes.needed),
+                .map(|votes| votes.ready + votes.external - votes.needed),
             operations: status.operations,
             former_clusters: status
                 .former_clusters

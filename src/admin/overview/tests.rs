@@ -195,7 +195,7 @@ fn unreported_members_have_no_role() {
 #[test]
 fn votes_exclude_learners() {
     let votes = Summary::new(joining(), &half_joined(), None).votes;
-    assert_eq!(votes, Some(Votes { voters: 2, needed: 2, ready: 1, down: 0, unseen: 1 }));
+    assert_eq!(votes, Some(Votes { voters: 2, needed: 2, ready: 1, down: 0, external: 1 }));
     let waiting: Vec<Pod> = vec![pod(1, &report(1, Role::Learner), false)];
     let votes = Summary::new(joining(), &waiting, None).votes.unwrap();
     assert_eq!((votes.ready, votes.needed), (0, 2));
@@ -278,7 +278,7 @@ fn set_condition(etcd: &mut Etcd, kind: &str, status: &str, reason: &str) {
 }
 
 #[test]
-fn each_step_of_a_move_names_the_next_command() {
+fn each_step_of_a_migration_names_the_next_command() {
     let mut etcd = joining();
     let pods = half_joined();
     let assert_shows = |etcd: &Etcd, step: &str, command: &str| {

@@ -85,7 +85,7 @@ impl Summary {
             conditions(self, ages),
             errors(self, ages),
             titled("steps in the manual", steps(self)),
-            titled("advice", advice(self, /* about_disaster */ false)),
+            titled("advice", advice(self, AdviceTopic::Other)),
             events(self, ages),
         ];
         join_parts(parts)
@@ -170,7 +170,7 @@ fn keys(agreement: &OwnedCondition) -> Option<Line> {
 }
 
 pub(super) fn votes(votes: Votes) -> Line {
-    let Votes { voters, needed, ready, down, unseen } = votes;
+    let Votes { voters, needed, ready, down, external } = votes;
     let (mark, proof) = if votes.prove_quorum() {
         (Mark::Good, "there is quorum")
     } else {
@@ -178,11 +178,12 @@ pub(super) fn votes(votes: Votes) -> Line {
     };
 
     let down = if down > 0 { format!(", not answering: {down}") } else { String::new() };
-    let unseen = if unseen > 0 { format!(", of other owners: {unseen}") } else { String::new() };
+    let external =
+        if external > 0 { format!(", of other owners: {external}") } else { String::new() };
     let all = counted(voters, "voter");
     line(
         mark,
-        format!("votes    {all}, {needed} needed; ready here: {ready}{down}{unseen}; {proof}"),
+        format!("votes    {all}, {needed} needed; ready here: {ready}{down}{external}; {proof}"),
     )
 }
 
@@ -244,7 +245,7 @@ fn details(member: &Member, ages: Ages) -> Vec<Line> {
         } else {
             format!(" since {}", since(&waiting.since, ages))
         };
-        format!("{} waits{since}: {} [{:?}]", member.name, clean(&waiting.message), waiting.why)
+        format!("{} waits{since}: {} [{}]", member.name, clean(&waiting.message), waiting.why)
     });
 
     let progress =
@@ -324,7 +325,7 @@ fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
     titled("conditions that aren't as they should be", bad)
 }
 
-/// Whether a condition only says that a move is under way, which has its own section.
+/// Whether a condition only says that a migration is under way, which has its own section.
 fn is_expected(summary: &Summary, condition: &OwnedCondition) -> bool {
     let Some(migration) = &summary.migration else { return false };
     !is_stalled(summary) && migration.causes(condition)
@@ -366,7 +367,7 @@ pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
 
 /// Returns the advice about a disaster, or else the way out of a lasting stall.
 fn next_step(summary: &Summary) -> Vec<Line> {
-    let disasters = advice(summary, /* about_disaster */ true);
+    let disasters = advice(summary, AdviceTopic::Disaster);
     let Some(way_out) = summary.way_out() else { return disasters };
     if !disasters.is_empty() {
         return disasters;
@@ -389,14 +390,20 @@ fn next_step(summary: &Summary) -> Vec<Line> {
     lines
 }
 
-/// Lists the advice about a disaster, or all other advice.
-fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AdviceTopic {
+    Disaster,
+    Other,
+}
+
+fn advice(summary: &Summary, wanted: AdviceTopic) -> Vec<Line> {
     let mut lines = Vec::new();
     for (at, text) in summary.advice.iter().enumerate() {
         let parts = summary.recommendations.get(at);
         let disaster =
             parts.and_then(|parts| DISASTERS.iter().find(|(kind, _)| *kind == parts.kind));
-        if disaster.is_some() == about_disaster && !parts.is_some_and(is_way_out) {
+        let topic = if disaster.is_some() { AdviceTopic::Disaster } else { AdviceTopic::Other };
+        if topic == wanted && !parts.is_some_and(is_way_out) {
             lines.push(line(Mark::Waiting, format!("  {}", clean(text))));
             let command = parts.map(|parts| format!("    {}", escaped(&parts.command)));
             let steps =

@@ -14,15 +14,15 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::etcd::observe::{Observer, Seen};
 use crate::agent::volume::Volume;
-use crate::base::member::stamp::Shortage;
+use crate::base::member::stamp::QuotaBlocker;
 use crate::base::member::{Identity, MemberId, WaitReason};
 use crate::base::text::size;
 use crate::etcd_client::Endpoint;
-use transfer::{SenderState, Transfer, has_shortage_ended};
+use transfer::{SenderState, Transfer, has_room_again};
 
 const READING_INTERVAL: Duration = Duration::from_millis(500);
 /// How long the leader's writes are counted before another attempt.
@@ -70,8 +70,8 @@ impl CopyWatch {
         self.state.borrow().as_ref().is_some_and(|transfer| transfer.awaits_backlog(Instant::now()))
     }
 
-    pub(crate) fn shortage(&self) -> Option<Shortage> {
-        self.state.borrow().as_ref()?.shortage(Instant::now())
+    pub(crate) fn quota_blocker(&self) -> Option<QuotaBlocker> {
+        self.state.borrow().as_ref()?.quota_blocker(Instant::now())
     }
 }
 
@@ -154,7 +154,7 @@ async fn follow_snapshots(
             transfer.received = file.len();
             publish.send_replace(Some(transfer.clone()));
             if let Some(alarm) = &alarm
-                && transfer.shortage(Instant::now()).is_some()
+                && transfer.quota_blocker(Instant::now()).is_some()
             {
                 return alarm.cancel();
             }
@@ -170,8 +170,9 @@ async fn follow_snapshots(
 }
 
 /// Explains why a learner was withdrawn, and when the member joins again.
-pub(crate) fn explain_shortage(shortage: Shortage) -> Blocked {
-    let fragmented = shortage.fragmented_bytes.filter(|bytes| *bytes >= shortage.needed_bytes / 4);
+pub(crate) fn explain_quota_blocker(quota_blocker: QuotaBlocker) -> Blocker {
+    let fragmented =
+        quota_blocker.fragmented_bytes.filter(|bytes| *bytes >= quota_blocker.needed_bytes / 4);
     let defragment = fragmented
         .map(|bytes| format!("defragment the source's members, which gains {}, ", size(bytes)));
     let message = format!(
@@ -179,10 +180,10 @@ pub(crate) fn explain_shortage(shortage: Shortage) -> Blocked {
          and fill its quota. It joins again once the quota has a quarter more room than that: \
          {}raise the source's --quota-backend-bytes, or let clients write much less. If the link \
          is faster now, delete this pod",
-        size(shortage.needed_bytes),
+        size(quota_blocker.needed_bytes),
         defragment.unwrap_or_default()
     );
-    Blocked::new(WaitReason::Unhealthy, message)
+    Blocker::new(WaitReason::Unhealthy, message)
 }
 
 /// The first reading of a measurement of the leader's write rate.
@@ -196,9 +197,9 @@ impl WriteCount {
         &mut self,
         observer: &Observer,
         seen: &CheckedLists<Seen>,
-        shortage: Shortage,
-    ) -> Option<Blocked> {
-        let Some(leader) = seen.leader() else { return Some(explain_shortage(shortage)) };
+        quota_blocker: QuotaBlocker,
+    ) -> Option<Blocker> {
+        let Some(leader) = seen.leader() else { return Some(explain_quota_blocker(quota_blocker)) };
         let own = OwnCluster::Member(Identity::new(leader, seen.live.cluster));
         let Some(now) = read_with_quota(observer, own).await else {
             let name = seen.live.member(leader).map_or("", |member| &member.name);
@@ -208,11 +209,11 @@ impl WriteCount {
         let earlier = *self.0.get_or_insert(now);
         if now.at - earlier.at >= WRITE_COUNT_DURATION {
             self.0 = None;
-            if has_shortage_ended(shortage, &earlier, &now) {
+            if has_room_again(quota_blocker, &earlier, &now) {
                 return None;
             }
         }
-        Some(explain_shortage(shortage))
+        Some(explain_quota_blocker(quota_blocker))
     }
 }
 
@@ -221,11 +222,11 @@ async fn read_with_quota(observer: &Observer, own: OwnCluster<'_>) -> Option<Sen
     reading.quota.is_some().then_some(reading)
 }
 
-fn explain_unread_leader(name: &str, id: MemberId) -> Blocked {
+fn explain_unread_leader(name: &str, id: MemberId) -> Blocker {
     let message = format!(
         "its learner is withdrawn, and the quota of the leader {name} ({id}) can't be read, so \
          nothing shows whether a copy fits now: let the pods reach that member's client port, or \
          let another member lead with etcdctl move-leader"
     );
-    Blocked::new(WaitReason::Unhealthy, message)
+    Blocker::new(WaitReason::Unhealthy, message)
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use jiff::SignedDuration;
 
-use crate::base::member::stamp::Shortage;
+use crate::base::member::stamp::QuotaBlocker;
 use crate::base::text::size;
 
 /// Rates are averaged over this time.
@@ -98,7 +98,7 @@ impl Transfer {
 
     /// Returns what the whole copy would need, once the learner has to withdraw. If the sender no
     /// longer answers, the database is assumed to keep growing at the same rate.
-    pub(super) fn shortage(&self, now: Instant) -> Option<Shortage> {
+    pub(super) fn quota_blocker(&self, now: Instant) -> Option<QuotaBlocker> {
         let first = self.readings.front()?;
         let last = self.readings.back()?;
 
@@ -112,7 +112,7 @@ impl Transfer {
             return None;
         }
 
-        Some(Shortage {
+        Some(QuotaBlocker {
             needed_bytes: growth(first.in_use, last.in_use, now - self.began + remaining),
             revisions_per_minute: last.revisions_per_minute(first),
             fragmented_bytes: Some(last.free()).filter(|free| file_reaches_quota && *free > 0),
@@ -152,17 +152,17 @@ impl Transfer {
 
 /// Whether another copy can succeed: the leader has a quarter more room than the present writes
 /// need. etcd commits in batches, so the need falls only once the writes have more than halved.
-pub(super) fn has_shortage_ended(
-    shortage: Shortage,
+pub(super) fn has_room_again(
+    quota_blocker: QuotaBlocker,
     earlier: &SenderState,
     now: &SenderState,
 ) -> bool {
-    let before = u128::from(shortage.revisions_per_minute.max(1));
+    let before = u128::from(quota_blocker.revisions_per_minute.max(1));
     let present = (2 * u128::from(now.revisions_per_minute(earlier))).min(before);
-    let needed = u128::from(shortage.needed_bytes) * present / before;
+    let needed = u128::from(quota_blocker.needed_bytes) * present / before;
 
     // A defragmentation takes these pages out of the file.
-    let unusable = shortage.fragmented_bytes.unwrap_or_default().min(now.free());
+    let unusable = quota_blocker.fragmented_bytes.unwrap_or_default().min(now.free());
     now.room(now.in_use + unusable).is_some_and(|room| u128::from(room) >= needed + needed / 4)
 }
 
@@ -181,14 +181,14 @@ mod tests {
 
     /// Returns the second in which a copy at 1 MiB/s is withdrawn, if its sender answers for so
     /// long.
-    fn withdraw(quota: u64, answers_for: u64) -> Option<(u64, Shortage)> {
+    fn withdraw(quota: u64, answers_for: u64) -> Option<(u64, QuotaBlocker)> {
         withdraw_from(answers_for, |began, second| reading(began, second, quota))
     }
 
     fn withdraw_from(
         answers_for: u64,
         read: impl Fn(Instant, u64) -> SenderState,
-    ) -> Option<(u64, Shortage)> {
+    ) -> Option<(u64, QuotaBlocker)> {
         let began = Instant::now();
         let mut transfer = Transfer::new(0, began);
         (0..100).find_map(|second| {
@@ -197,7 +197,7 @@ mod tests {
             if second < answers_for {
                 transfer.note(reading);
             }
-            Some((second, transfer.shortage(reading.at)?))
+            Some((second, transfer.quota_blocker(reading.at)?))
         })
     }
 
@@ -227,25 +227,25 @@ mod tests {
 
     #[test]
     fn fragmented_copy_is_repeated_after_a_defragmentation() {
-        let (_, shortage) = withdraw_from(100, fragmented).unwrap();
+        let (_, quota_blocker) = withdraw_from(100, fragmented).unwrap();
         let began = Instant::now();
         let unchanged = fragmented(began, 10);
         let defragmented = SenderState { bytes: unchanged.in_use, ..unchanged };
 
-        assert!(!has_shortage_ended(shortage, &fragmented(began, 0), &unchanged));
-        assert!(has_shortage_ended(shortage, &fragmented(began, 0), &defragmented));
+        assert!(!has_room_again(quota_blocker, &fragmented(began, 0), &unchanged));
+        assert!(has_room_again(quota_blocker, &fragmented(began, 0), &defragmented));
     }
 
     #[test]
     fn copy_is_repeated_with_more_room_or_fewer_writes() {
-        let (_, shortage) = withdraw(128, 100).unwrap();
+        let (_, quota_blocker) = withdraw(128, 100).unwrap();
         let began = Instant::now();
         for (quota, revision, is_repeated) in
             [(128, 500, false), (128, 400, false), (256, 500, true), (128, 50, true)]
         {
             let now = SenderState { revision, ..reading(began, 10, quota) };
             assert_eq!(
-                has_shortage_ended(shortage, &reading(began, 0, quota), &now),
+                has_room_again(quota_blocker, &reading(began, 0, quota), &now),
                 is_repeated,
                 "{quota} {revision}"
             );

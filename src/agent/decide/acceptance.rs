@@ -1,5 +1,5 @@
-//! Checks whether etcd would accept a membership change now, so that the agent doesn't ask for one
-//! in vain.
+//! Checks whether etcd would accept a membership change now, so that the agent doesn't request one
+//! that etcd rejects.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ pub(crate) const SETTLED: Duration = Duration::from_secs(5);
 
 /// Explains why an agent waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Blocked {
+pub(crate) struct Blocker {
     /// Kind of the reason.
     pub why: WaitReason,
     /// Message for a person: who waits for what, and how to fix it.
     pub message: String,
 }
 
-impl Blocked {
+impl Blocker {
     /// Creates a reason with its message.
     pub(crate) fn new(why: WaitReason, message: impl Into<String>) -> Self {
         Self { why, message: message.into() }
@@ -30,25 +30,26 @@ impl Blocked {
 }
 
 /// Returns why the agent must not add its member now, or `None` if nothing prevents the add.
-pub(crate) fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
+pub(crate) fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocker> {
     let is_joining = |member: &&Member| member.learner && entry::is_sibling(&facts.config, member);
     if let Some(sibling) = live.members.iter().find(is_joining) {
         let message = format!("{} is joining; members join one at a time", sibling.title());
-        return Some(Blocked::new(WaitReason::OtherLearner, message));
+        return Some(Blocker::new(WaitReason::OtherLearner, message));
     }
     obstacles_to_add(live).next()
 }
 
 /// Lists why a cluster accepts no new member now.
-pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocked> {
+pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocker> {
     let learners = live.members.iter().filter(|member| member.learner).map(other_learner);
+    let needed = if adds_with_quorum(live) { NeededVoters::Quorum } else { NeededVoters::All };
     // A voter needs to be healthy only once: etcd itself rejects an add that comes too early, and a
     // rejected add costs the agent nothing.
     learners.chain(raised_alarm(live)).chain(too_few_healthy_voters(
         live,
         None,
         Duration::ZERO,
-        adds_with_quorum(live),
+        needed,
     ))
 }
 
@@ -67,21 +68,20 @@ fn adds_with_quorum(live: &Live) -> bool {
 /// while enough voters are healthy, and the member without data counts against that: each would
 /// wait for the other. For the same reason, a quorum is enough even if etcd needs all voters for
 /// the add: another voter may have lost its data, too.
-pub(crate) fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocked> {
+pub(crate) fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocker> {
     let others = without_member(live, own.id);
     if others.voters().next().is_none() {
         let message = "it is the cluster's only voter, and its data is lost: restore a backup; or \
                        delete the Etcd and create it again, to start empty";
-        return Some(Blocked::new(WaitReason::DataLost, message));
+        return Some(Blocker::new(WaitReason::DataLost, message));
     }
     if let Some(other) = entry::collision(facts, &others) {
         let message = format!("its name or one of its URLs is also that of {}", other.title());
-        return Some(Blocked::new(WaitReason::Collision, message));
+        return Some(Blocker::new(WaitReason::Collision, message));
     }
 
-    let quorum_suffices = true;
     raised_alarm(live)
-        .or_else(|| too_few_healthy_voters(live, Some(own.id), SETTLED, quorum_suffices))
+        .or_else(|| too_few_healthy_voters(live, Some(own.id), SETTLED, NeededVoters::Quorum))
 }
 
 /// Returns the cluster as it would be after a member's removal.
@@ -91,35 +91,42 @@ fn without_member(live: &Live, id: MemberId) -> Live {
     rest
 }
 
-fn raised_alarm(live: &Live) -> Option<Blocked> {
+fn raised_alarm(live: &Live) -> Option<Blocker> {
     if live.alarms.is_empty() {
         return None;
     }
     let alarms = live.alarms.join(", ");
     let message =
         format!("the cluster has raised {alarms}: fix the cause, then run etcdctl alarm disarm");
-    Some(Blocked::new(WaitReason::Unhealthy, message))
+    Some(Blocker::new(WaitReason::Unhealthy, message))
 }
 
-fn other_learner(learner: &Member) -> Blocked {
+fn other_learner(learner: &Member) -> Blocker {
     let message = format!(
         "{} is a learner, and a cluster takes one at a time: wait for its promotion, or remove it \
          if it isn't needed: etcdctl member remove {}",
         learner.title(),
         learner.id
     );
-    Blocked::new(WaitReason::OtherLearner, message)
+    Blocker::new(WaitReason::OtherLearner, message)
+}
+
+/// The voters that must be healthy before etcd accepts an add.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NeededVoters {
+    All,
+    /// A quorum of the larger cluster.
+    Quorum,
 }
 
 /// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as
-/// etcd does before an add: etcd needs a quorum of the larger cluster if `quorum_suffices`, and
-/// otherwise all voters.
+/// etcd does before an add.
 fn too_few_healthy_voters(
     live: &Live,
     without: Option<MemberId>,
     healthy_for: Duration,
-    quorum_suffices: bool,
-) -> Option<Blocked> {
+    needed_voters: NeededVoters,
+) -> Option<Blocker> {
     let voters: Vec<&Member> = live
         .members
         .iter()
@@ -127,7 +134,7 @@ fn too_few_healthy_voters(
         .collect();
     let needed = match voters.len() {
         0 | 1 => voters.len(),
-        number if quorum_suffices => quorum(number + 1),
+        number if needed_voters == NeededVoters::Quorum => quorum(number + 1),
         number => number,
     };
 
@@ -141,7 +148,7 @@ fn too_few_healthy_voters(
         voters.len(),
         describe_awaited(&voters, healthy_for)
     );
-    Some(Blocked::new(WaitReason::Unhealthy, message))
+    Some(Blocker::new(WaitReason::Unhealthy, message))
 }
 
 #[cfg(test)]
@@ -150,7 +157,7 @@ mod tests {
     use crate::agent::testing::{facts, learner, live, others};
 
     fn wait_reason(live: &Live) -> Option<WaitReason> {
-        blocker_of_add(&facts(), live).map(|blocked| blocked.why)
+        blocker_of_add(&facts(), live).map(|blocker| blocker.why)
     }
 
     fn voters_with(count: u64, release: &str) -> Vec<Member> {
@@ -213,16 +220,16 @@ mod tests {
     #[test]
     fn add_with_foreign_learner_names_removal_command() {
         let learner = learner(0xbeef, "", &["http://stale:2380"]);
-        let blocked = blocker_of_add(&facts(), &live(vec![others(1), learner])).unwrap();
-        assert_eq!(blocked.why, WaitReason::OtherLearner);
-        assert!(blocked.message.contains("etcdctl member remove beef"), "{}", blocked.message);
+        let blocker = blocker_of_add(&facts(), &live(vec![others(1), learner])).unwrap();
+        assert_eq!(blocker.why, WaitReason::OtherLearner);
+        assert!(blocker.message.contains("etcdctl member remove beef"), "{}", blocker.message);
     }
 
     #[test]
     fn add_with_own_learner_waits() {
         let learner = learner(7, "", &["http://main-1.main-peer.shop.svc:2380"]);
-        let blocked = blocker_of_add(&facts(), &live(vec![others(1), learner])).unwrap();
-        assert!(!blocked.message.contains("etcdctl"), "{}", blocked.message);
+        let blocker = blocker_of_add(&facts(), &live(vec![others(1), learner])).unwrap();
+        assert!(!blocker.message.contains("etcdctl"), "{}", blocker.message);
     }
 
     #[test]

@@ -50,7 +50,7 @@ fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
     let live = match &facts.cluster {
         Ok(live) if live.cluster == cluster => live,
         Ok(_) => return None,
-        Err(unseen) => return Some(wait(unseen.why, unseen.message.clone())),
+        Err(error) => return Some(wait(error.why, error.message.clone())),
     };
 
     let mut unstarted = live.members.iter().filter(|member| member.never_started());

@@ -1,11 +1,11 @@
 //! What the rows of the decision table share.
 
 use super::facts::{Facts, Live};
-use super::{Blocked, Step};
+use super::{Blocker, Step};
 use crate::base::member::{MemberId, WaitReason};
 
 pub(super) fn wait(why: WaitReason, message: impl Into<String>) -> Step {
-    Step::Wait(Blocked::new(why, message))
+    Step::Wait(Blocker::new(why, message))
 }
 
 /// Returns the WAL's member id and the running cluster, if the WAL belongs to that cluster, and

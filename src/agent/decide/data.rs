@@ -112,7 +112,7 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
 pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     let identity = facts.identity()?;
     let cluster = identity.cluster();
-    let unseen = facts.cluster.as_ref().err()?;
+    let error = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
 
     // The cluster may have no quorum without this very member, so one peer that lists the member is
@@ -125,10 +125,10 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
         let message = format!(
             "{}; {} holds {identity} already: it is started once another member of that cluster \
              answers at its peer URL",
-            unseen.message,
+            error.message,
             describe_pvc(facts)
         );
-        return Some(wait(unseen.why, message));
+        return Some(wait(error.why, message));
     }
 
     let needed = quorum(usize::try_from(facts.config.replicas).unwrap_or(usize::MAX));
@@ -171,20 +171,20 @@ pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
     match &facts.cluster {
         Ok(_) if without_log => Some(Step::SetAside),
         Ok(live) if is_unreadable && is_learner(live) => Some(Step::SetAside),
-        Err(unseen) if without_log && facts.own_record().is_some() => {
-            Some(wait(unseen.why, unseen.message.clone()))
+        Err(error) if without_log && facts.own_record().is_some() => {
+            Some(wait(error.why, error.message.clone()))
         }
         _ => None,
     }
 }
 
 pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
-    let fault = match (&facts.data, &facts.record) {
-        (Data::Unreadable(fault), _) => fault.clone(),
+    let error = match (&facts.data, &facts.record) {
+        (Data::Unreadable(error), _) => error.clone(),
         // If the cluster answers, an empty volume has lost its data, whatever the record contained.
-        (Data::None, RecordState::Unreadable(fault)) if facts.live().is_none() => {
+        (Data::None, RecordState::Unreadable(error)) if facts.live().is_none() => {
             let message = format!(
-                "{} has no data, and its record can't be read ({fault}), so it may have been a \
+                "{} has no data, and its record can't be read ({error}), so it may have been a \
                  member's",
                 describe_pvc(facts)
             );
@@ -195,7 +195,7 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
     };
 
     let message = format!(
-        "{} holds what can't be read ({fault}), and nothing was changed",
+        "{} holds what can't be read ({error}), and nothing was changed",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))

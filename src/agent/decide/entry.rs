@@ -45,7 +45,7 @@ pub(crate) fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
 
 /// Whether an entry has been listed without a first start for longer than a join may make no
 /// progress. Either this member added the entry and then lost the volume with the record of the
-/// add, or a namesake in another Kubernetes cluster added the entry and can join again.
+/// add, or a pod of the same name in another Kubernetes cluster added the entry and can join again.
 fn is_abandoned(facts: &Facts, member: &Member) -> bool {
     member.never_started() && member.listed_for >= facts.patience
 }
@@ -58,12 +58,12 @@ pub(crate) fn added<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
         .find(|member| member.never_started() && is_of(&facts.config, facts.ordinal, member))
 }
 
-/// Whether an entry that looks like this member's own can't belong to a namesake in another
-/// Kubernetes cluster.
+/// Whether an entry that looks like this member's own can't belong to a pod of the same name in
+/// another Kubernetes cluster.
 fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
     // The controller records a cluster only once all members of this Etcd have joined. If the
-    // controller knows this member by another id, a namesake may have joined since that id was
-    // removed.
+    // controller knows this member by another id, a pod of the same name may have joined since that
+    // id was removed.
     let is_recorded = facts
         .controller_view()
         .is_some_and(|view| view.formed == Some(live.cluster) && view.starts_seen.is_empty());
@@ -189,7 +189,7 @@ mod tests {
 
     /// The same manifest results in the same names in another Kubernetes cluster.
     #[test]
-    fn own_excludes_namesake_of_other_kubernetes_cluster() {
+    fn own_excludes_same_name_in_other_kubernetes_cluster() {
         let cluster = |name: &str| live(vec![voter(7, name, &[OWN])]);
         let owns = |facts: &Facts, name: &str| own(facts, &cluster(name)).is_some();
         assert!(!owns(&facts(), "main-0"));

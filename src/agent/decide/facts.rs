@@ -29,7 +29,7 @@ pub(crate) struct Facts {
     pub record: RecordState,
     /// The cluster that answers at the client endpoints, or why there is no linearizable member
     /// list.
-    pub cluster: Result<Live, Unseen>,
+    pub cluster: Result<Live, MemberListError>,
     /// Answers from the peer URLs of the joined cluster, which need no quorum. The agent asks the
     /// peers only if the volume has a WAL and there is no linearizable member list.
     pub peers: Vec<Peer>,
@@ -108,9 +108,17 @@ impl Sibling {
     }
 }
 
+/// Whether the agent's etcd runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EtcdProcess {
+    Running,
+    Stopped,
+}
+
 /// Explains why there is no list of the cluster's members.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Unseen {
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct MemberListError {
     /// Kind of the reason.
     pub why: member::WaitReason,
     /// Message for a person.
@@ -201,7 +209,7 @@ impl Member {
     /// Identifies the member for a person, and explains why the member is unhealthy.
     pub(crate) fn trouble(&self) -> String {
         match &self.unhealthy {
-            Some(fault) => format!("{}: {fault}", self.title()),
+            Some(error) => format!("{}: {error}", self.title()),
             None => self.title(),
         }
     }
@@ -213,8 +221,8 @@ pub(crate) fn describe_awaited(voters: &[&Member], time: Duration) -> String {
     let mut awaited = voters.iter().filter(|voter| !voter.is_healthy_for(time));
     let troubles: Vec<String> = awaited.clone().map(|voter| voter.trouble()).collect();
 
-    let has_fault = awaited.any(|voter| voter.unhealthy.is_some());
-    let advice = if has_fault {
+    let has_unhealthy = awaited.any(|voter| voter.unhealthy.is_some());
+    let advice = if has_unhealthy {
         ". If a named member runs, check the network from this pod to it"
     } else {
         ""

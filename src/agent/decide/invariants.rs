@@ -9,7 +9,7 @@ use proptest::sample::select;
 
 use crate::agent::decide::acceptance::SETTLED;
 use crate::agent::decide::common::own_cluster;
-use crate::agent::decide::facts::{ControllerView, Data, Live, Member, Sibling, Unseen};
+use crate::agent::decide::facts::{ControllerView, Data, Live, Member, MemberListError, Sibling};
 use crate::agent::decide::record::{MembershipState, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
@@ -137,7 +137,10 @@ fn controller_view() -> impl Strategy<Value = ControllerView> {
 
 fn facts() -> impl Strategy<Value = Facts> {
     let cluster = option::of(live()).prop_map(|live| {
-        live.ok_or_else(|| Unseen { why: WaitReason::Unreachable, message: "rejected".to_owned() })
+        live.ok_or_else(|| MemberListError {
+            why: WaitReason::Unreachable,
+            message: "rejected".to_owned(),
+        })
     });
     let view = option::weighted(0.9, controller_view())
         .prop_map(|view| view.ok_or_else(|| "away".to_owned()));
@@ -226,7 +229,7 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     let is_permitted = permit.is_some_and(|permit| permit.member(&facts.name()) == Some(id));
     assert!(
         is_known || is_recorded || is_permitted || own.name.is_empty(),
-        "a namesake's: {own:?}"
+        "the entry of another pod: {own:?}"
     );
 
     let runs = own.healthy_for.is_some() && !own.never_started();
@@ -248,7 +251,7 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
 
 /// Asserts that the removed entry is a learner beyond the replicas, or one that never started:
 /// since another pod of this Etcd added it, according to this volume's record; or since it has this
-/// member's URL, and no namesake runs it.
+/// member's URL, and no pod of the same name runs it.
 fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
     let live = facts.live().unwrap();
     let member = live.member(id).unwrap();
@@ -370,7 +373,7 @@ proptest! {
             Step::Add => assert_add_is_safe(&facts),
             Step::SetAside => assert!(facts.data != Data::None && facts.cluster.is_ok()),
             Step::Forget => assert_forget_is_safe(&facts),
-            Step::Wait(blocked) => assert!(!blocked.message.is_empty()),
+            Step::Wait(blocker) => assert!(!blocker.message.is_empty()),
         }
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
         return None;
     }
 
-    let unseen = facts.cluster.as_ref().err()?;
+    let error = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
 
     let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
@@ -63,7 +63,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
 
     let lost = match view.starts_seen.iter().max_by_key(|seen| seen.starts) {
         Some(lost) if facts.recorded_identity().is_none() => lost,
-        _ => return Some(wait(unseen.why, unseen.message.clone())),
+        _ => return Some(wait(error.why, error.message.clone())),
     };
 
     let remedy = if facts.sibling_data().next().is_some() {
@@ -75,7 +75,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     let message = format!(
         "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if \
          most volumes are lost, {remedy}",
-        unseen.message,
+        error.message,
         describe_pvc(facts),
         lost.member
     );
@@ -104,8 +104,8 @@ fn entry_without_data(facts: &Facts) -> Option<(&Live, &Member)> {
     Some((live, entry::own(facts, live)?))
 }
 
-/// Protects a member that answers, although this volume has no data. That member belongs to a
-/// namesake, whose name and URL look like this member's.
+/// Protects a member that answers, although this volume has no data. That member runs in another
+/// Kubernetes cluster, with the same name and URL as this member.
 pub(super) fn runs_elsewhere(facts: &Facts) -> Option<Step> {
     let (_, own) = entry_without_data(facts)?;
     if !answers_elsewhere(own) {
@@ -141,8 +141,8 @@ pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
     }
 
     let is_known = facts.recorded_id(live) == Some(own.id) || facts.seen(own.id).is_some();
-    // A namesake in another Kubernetes cluster may have added the entry, and may still start its
-    // etcd. So the entry's id doesn't become this member's.
+    // A pod of the same name in another Kubernetes cluster may have added the entry, and may still
+    // start its etcd. So the entry's id doesn't become this member's.
     Some(if is_known { Step::RemoveOwn(own.id) } else { Step::RemoveStray(own.id) })
 }
 

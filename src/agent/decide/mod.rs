@@ -8,8 +8,8 @@ mod common;
 mod data;
 pub(crate) mod entry;
 pub(crate) mod facts;
-pub(crate) mod findings;
 mod join;
+pub(crate) mod observations;
 pub(crate) mod origin;
 pub(crate) mod peer;
 pub(crate) mod record;
@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use crate::base::member::{BootstrapPermit, Identity, MemberId, WaitReason};
 
-pub(crate) use acceptance::{Blocked, obstacles_to_add};
+pub(crate) use acceptance::{Blocker, obstacles_to_add};
 use common::wait;
 use facts::Facts;
 pub(crate) use removal::note_of_removal;
@@ -38,7 +38,7 @@ pub(crate) const START_WITHOUT_API_SERVER: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// Do nothing, report why, and decide again.
-    Wait(Blocked),
+    Wait(Blocker),
     /// Remove this member from the cluster for good, by this id.
     Leave(Identity),
     /// Start etcd on the existing data.
@@ -88,7 +88,7 @@ pub(crate) type Row = fn(&Facts) -> Option<Step>;
 /// | `awaits_permit` | an empty volume, no source and no recorded cluster | waits for a permit |
 /// | `unreachable` | no member list of the cluster that this member belongs to | waits, and says what doesn't answer; never starts with state `new` |
 /// | `another_cluster_answers` | another cluster than the recorded one at the endpoints | waits |
-/// | `runs_elsewhere` | an empty volume, and a member with this member's name and URL that answers | waits: a namesake in another Kubernetes cluster runs that member |
+/// | `runs_elsewhere` | an empty volume, and a member with this member's name and URL that answers | waits: a pod of the same name in another Kubernetes cluster runs that member |
 /// | `own_entry_prepared` | this member's entry, for which etcd never ran | starts etcd with state `existing` |
 /// | `own_entry_learner` | this member's entry, a learner, and no data | removes the entry, to join again |
 /// | `own_entry_voter` | this member's entry, a voter, and no data: the disk was lost | removes the entry, to join again, if the cluster would accept a replacement now; otherwise waits |
@@ -139,14 +139,14 @@ pub(crate) fn decide_by<'a>(
     facts: &Facts,
 ) -> (&'static str, Step) {
     let matched = rows.into_iter().find_map(|(name, row)| Some((*name, row(facts)?)));
-    let Err(fault) = &facts.controller_view else {
+    let Err(error) = &facts.controller_view else {
         return matched.unwrap_or_else(|| ("no_row", no_row()));
     };
 
     match matched {
         Some((_, Step::Start)) if facts.unanswered_for < START_WITHOUT_API_SERVER => {
             let message = format!(
-                "{fault}; only the API server knows whether this volume was put back to an older \
+                "{error}; only the API server knows whether this volume was put back to an older \
                  state: etcd starts without its answer after {} s",
                 START_WITHOUT_API_SERVER.as_secs()
             );
@@ -154,7 +154,7 @@ pub(crate) fn decide_by<'a>(
         }
         Some(row @ (_, Step::Start | Step::Wait(_))) => row,
         // Only a start on existing data is safe without what the API server knows.
-        _ => ("api_server", wait(WaitReason::ApiServer, fault.clone())),
+        _ => ("api_server", wait(WaitReason::ApiServer, error.clone())),
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 
-use super::facts::{Facts, Live, Sibling, Unseen};
+use super::facts::{Facts, Live, MemberListError, Sibling};
 use super::record::MembershipState;
 use crate::base::member::{ClusterId, Identity, MemberId, Starts, Volume, WaitReason};
 
@@ -67,11 +67,11 @@ impl OwnCluster<'_> {
     pub(crate) fn select<E>(
         self,
         mut answers: Vec<ListAnswer<E>>,
-    ) -> Option<Result<CheckedLists<Vec<ListAnswer<E>>>, Unseen>> {
-        let mut doubt = None;
+    ) -> Option<Result<CheckedLists<Vec<ListAnswer<E>>>, MemberListError>> {
+        let mut rejection = None;
         answers.retain(|answer| {
             let Some(message) = self.explain_stranger(&answer.live) else { return true };
-            doubt.get_or_insert(Unseen { why: WaitReason::Unreachable, message });
+            rejection.get_or_insert(MemberListError { why: WaitReason::Unreachable, message });
             false
         });
 
@@ -86,11 +86,11 @@ impl OwnCluster<'_> {
                 "the endpoints lead to several clusters: {}: correct them",
                 each.join(", ")
             );
-            return Some(Err(Unseen { why: WaitReason::SourceMismatch, message }));
+            return Some(Err(MemberListError { why: WaitReason::SourceMismatch, message }));
         }
 
         let ids = |live: &Live| live.members.iter().map(|member| member.id).collect();
-        let Some(first) = answers.first() else { return doubt.map(Err) };
+        let Some(first) = answers.first() else { return rejection.map(Err) };
         let listed: BTreeSet<MemberId> = ids(&first.live);
         answers.retain(|answer| ids(&answer.live) == listed);
         Some(Ok(CheckedLists(answers)))
@@ -160,7 +160,7 @@ fn explain_stranger_by_volume(
         Some(held) => {
             facts.controller_view().is_none_or(|view| view.formed == Some(held.cluster()))
         }
-        None => return explain_doubt(facts, live, starts),
+        None => return explain_unconfirmed_cluster(facts, live, starts),
     };
 
     is_stranger.then(|| {
@@ -173,7 +173,7 @@ fn explain_stranger_by_volume(
 }
 
 /// Explains why a member without data must not join yet: other pods may have the real cluster.
-fn explain_doubt(facts: &Facts, live: &Live, starts: &Starts) -> Option<String> {
+fn explain_unconfirmed_cluster(facts: &Facts, live: &Live, starts: &Starts) -> Option<String> {
     let view = facts.controller_view()?;
     let is_rejoin = view.formed == Some(live.cluster) && facts.config.wants(facts.ordinal);
     // A first join goes to the source that the spec names, and a deletion needs the list.
@@ -234,7 +234,7 @@ mod tests {
     }
 
     /// Returns the endpoints whose answers count.
-    fn select(evidence: OwnCluster<'_>, lists: &[Live]) -> Result<Vec<String>, Unseen> {
+    fn select(evidence: OwnCluster<'_>, lists: &[Live]) -> Result<Vec<String>, MemberListError> {
         let kept = evidence.select(answers(lists)).unwrap()?;
         Ok(kept.iter().map(|answer| answer.url.clone()).collect())
     }
@@ -244,7 +244,7 @@ mod tests {
         facts: &Facts,
         starts: &Starts,
         is_removed: impl Fn(MemberId) -> bool + Sync,
-    ) -> Option<Unseen> {
+    ) -> Option<MemberListError> {
         let evidence = OwnCluster::Volume { facts, starts, is_removed: &is_removed };
         let lists = Vec::from_iter(facts.live().cloned());
         assert_eq!(lists.len(), 1);
@@ -270,7 +270,7 @@ mod tests {
     }
 
     /// Decides for a volume that records no removal. The controller has seen `main-1` run.
-    fn find_without_removals(facts: &Facts) -> Option<Unseen> {
+    fn find_without_removals(facts: &Facts) -> Option<MemberListError> {
         let mut starts = Starts::default();
         starts.note("main-1", SeenStarts { member: MemberId(8), starts: 1, committed: 0 });
         find_stranger(facts, &starts, |_| false)
@@ -351,7 +351,7 @@ mod tests {
         assert_eq!(find_stranger(&unlisted_member(), &Starts::default(), is_removed), None);
     }
 
-    /// A pod's report of a removal may rest on the very list that is in doubt.
+    /// A pod's report of a removal may rest on the very list whose origin isn't confirmed.
     #[test]
     fn empty_volume_waits_for_pod_that_may_have_a_member() {
         let unreadable = Volume::Unreadable("permission denied".to_owned());
@@ -361,9 +361,9 @@ mod tests {
             (Some(unreadable), None),
             (None, None),
         ] {
-            let unseen = find_without_removals(&next_to_sibling(volume, why)).unwrap();
+            let error = find_without_removals(&next_to_sibling(volume, why)).unwrap();
 
-            assert!(unseen.message.starts_with("waits for main-1:"), "{}", unseen.message);
+            assert!(error.message.starts_with("waits for main-1:"), "{}", error.message);
         }
     }
 

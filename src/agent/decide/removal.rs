@@ -115,7 +115,7 @@ fn after_leaving_earlier_etcd(facts: &Facts, left: Identity) -> Step {
 
 fn forget_once_unlisted(facts: &Facts, left: Identity, message_while_listed: String) -> Step {
     match &facts.cluster {
-        Err(unseen) => wait(unseen.why, unseen.message.clone()),
+        Err(error) => wait(error.why, error.message.clone()),
         Ok(live) if live.has_removed(left) => Step::Forget,
         Ok(live) if live.cluster == left.cluster() => {
             wait(WaitReason::Removed, message_while_listed)
@@ -181,13 +181,13 @@ pub(super) fn removed_by_somebody(facts: &Facts) -> Option<Step> {
 
     // A source that was created again has the same id, and lists no member of this Etcd either.
     let has_sibling = live.members.iter().any(|other| entry::is_sibling(&facts.config, other));
-    let doubt = if has_sibling {
+    let caveat = if has_sibling {
         ""
     } else {
         ". If the source was created again, keep the PVC, and stop that source"
     };
     let message = format!(
-        "member {member} was removed from cluster {}, and {} still has its data{doubt}",
+        "member {member} was removed from cluster {}, and {} still has its data{caveat}",
         live.cluster,
         describe_pvc(facts)
     );

@@ -5,9 +5,9 @@ use crate::base::member::{Config, Source, WaitReason};
 use crate::etcd::MemberUrl;
 use crate::etcd::source_names::needs_alias;
 
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::entry::{is_sibling, urls};
-use crate::agent::decide::facts::{Live, Member, Unseen};
+use crate::agent::decide::facts::{Live, Member, MemberListError};
 
 /// How to correct the spec before the join is complete: the admission rules freeze the part about
 /// the source cluster.
@@ -16,7 +16,7 @@ const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
 
 /// Returns why the observed cluster is not the cluster to join, or `None`. The cluster must have a
 /// member of the spec, recognised by URL: names alone prove nothing.
-pub(crate) fn another_cluster(config: &Config, live: &Live) -> Option<Blocked> {
+pub(crate) fn another_cluster(config: &Config, live: &Live) -> Option<Blocker> {
     let source = config.source.as_ref()?;
     let named = urls(source.members.values().flatten());
     let is_named = |member: &Member| !urls(&member.peer_urls).is_disjoint(&named);
@@ -39,25 +39,25 @@ pub(crate) fn another_cluster(config: &Config, live: &Live) -> Option<Blocked> {
         has.join(", "),
         spec.join(", ")
     );
-    Some(Blocked::new(WaitReason::SourceMismatch, message))
+    Some(Blocker::new(WaitReason::SourceMismatch, message))
 }
 
 /// Returns what the spec has wrong about its source. Only a new Etcd can correct that.
-pub(crate) fn mistake_in_source(config: &Config, live: &Live) -> Option<Blocked> {
+pub(crate) fn blocker_in_source(config: &Config, live: &Live) -> Option<Blocker> {
     another_cluster(config, live).or_else(|| check_source_members(config, live))
 }
 
 /// Checks that the spec has every member of the source cluster. This must hold until the join is
 /// complete.
-pub(crate) fn check_source_members(config: &Config, live: &Live) -> Option<Blocked> {
+pub(crate) fn check_source_members(config: &Config, live: &Live) -> Option<Blocker> {
     let source = config.source.as_ref()?;
     let mut others = live.members.iter().filter(|member| !is_sibling(config, member));
-    let fault = others.find_map(|member| describe_member_mistake(source, member))?;
-    Some(Blocked::new(WaitReason::SourceMismatch, format!("{fault}{RECREATE_ETCD}")))
+    let mismatch = others.find_map(|member| describe_member_mismatch(source, member))?;
+    Some(Blocker::new(WaitReason::SourceMismatch, format!("{mismatch}{RECREATE_ETCD}")))
 }
 
 /// Describes what the spec has wrong about a live member.
-fn describe_member_mistake(source: &Source, member: &Member) -> Option<String> {
+fn describe_member_mismatch(source: &Source, member: &Member) -> Option<String> {
     let live = urls(&member.peer_urls);
     let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live));
     match (source.members.get(&member.name), by_url) {
@@ -91,21 +91,21 @@ fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
 
 /// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port
 /// instead of a client port.
-pub(crate) fn with_port_hint(config: &Config, unseen: Unseen) -> Unseen {
-    let has_answered = unseen.why == WaitReason::SourceMismatch;
+pub(crate) fn with_port_hint(config: &Config, error: MemberListError) -> MemberListError {
+    let has_answered = error.why == WaitReason::SourceMismatch;
     if has_answered {
-        return unseen;
+        return error;
     }
 
-    match describe_peer_port_mistake(config) {
-        Some(mistake) => Unseen { message: format!("{} ({mistake})", unseen.message), ..unseen },
-        None => unseen,
+    match peer_port_hint(config) {
+        Some(hint) => MemberListError { message: format!("{} ({hint})", error.message), ..error },
+        None => error,
     }
 }
 
 /// Describes the first endpoint that is a peer URL of the spec, or else the first endpoint with the
 /// port of such a URL. The endpoint of a Service has another host than the members.
-fn describe_peer_port_mistake(config: &Config) -> Option<String> {
+fn peer_port_hint(config: &Config) -> Option<String> {
     let source = config.source.as_ref()?;
     let mut peer_urls = Vec::new();
     for (name, urls) in &source.members {
@@ -155,9 +155,9 @@ mod tests {
     #[test]
     fn cluster_without_spec_members_is_rejected() {
         let config = config(3, SOURCE);
-        let blocked =
+        let blocker =
             another_cluster(&config, &live(vec![voter(8, "o1-0", &["http://o1-0:2380"])])).unwrap();
-        assert_eq!(blocked.why, WaitReason::SourceMismatch);
+        assert_eq!(blocker.why, WaitReason::SourceMismatch);
 
         for words in [
             "another cluster, c1,",
@@ -165,12 +165,12 @@ mod tests {
             "c1-1 (",
             "correct clientEndpoints",
         ] {
-            assert!(blocked.message.contains(words), "{words:?} is not in {:?}", blocked.message);
+            assert!(blocker.message.contains(words), "{words:?} is not in {:?}", blocker.message);
         }
 
         // Two clusters may have members with the same name.
-        let namesake = voter(8, "c1-0", &["http://c1-0.c1-peer.other.svc:2380"]);
-        assert!(another_cluster(&config, &live(vec![namesake])).is_some());
+        let same_name = voter(8, "c1-0", &["http://c1-0.c1-peer.other.svc:2380"]);
+        assert!(another_cluster(&config, &live(vec![same_name])).is_some());
     }
 
     #[test]
@@ -188,7 +188,7 @@ mod tests {
     fn explain(endpoint: &str, why: WaitReason) -> String {
         let mut config = config(3, SOURCE);
         config.source.as_mut().unwrap().client_endpoints.push(endpoint.to_owned());
-        with_port_hint(&config, Unseen { why, message: "waits".to_owned() }).message
+        with_port_hint(&config, MemberListError { why, message: "waits".to_owned() }).message
     }
 
     #[test]

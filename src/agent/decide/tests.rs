@@ -1,7 +1,7 @@
 //! Tests each row of the decision table in situations from practice.
 
 use crate::agent::decide::acceptance::SETTLED;
-use crate::agent::decide::facts::{ControllerView, Data, Live, Member, Sibling, Unseen};
+use crate::agent::decide::facts::{ControllerView, Data, Live, Member, MemberListError, Sibling};
 use crate::agent::decide::record::{MembershipState, Record, RecordState};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
@@ -24,10 +24,10 @@ fn decides(facts: &Facts, row: &str, step: &Step) {
 #[track_caller]
 fn waits(facts: &Facts, row: &str, why: WaitReason, words: &[&str]) {
     let (matched, step) = decide(facts);
-    let Step::Wait(blocked) = step else { panic!("{matched}: {step:?}") };
-    assert_eq!((matched, blocked.why), (row, why), "{}", blocked.message);
+    let Step::Wait(blocker) = step else { panic!("{matched}: {step:?}") };
+    assert_eq!((matched, blocker.why), (row, why), "{}", blocker.message);
     for word in words {
-        assert!(blocked.message.contains(word), "{word:?} is not in {:?}", blocked.message);
+        assert!(blocker.message.contains(word), "{word:?} is not in {:?}", blocker.message);
     }
 }
 
@@ -35,7 +35,7 @@ fn controller_view(facts: &mut Facts) -> &mut ControllerView {
     facts.controller_view.as_mut().unwrap()
 }
 
-fn unseen() -> Result<Live, Unseen> {
+fn no_member_list() -> Result<Live, MemberListError> {
     facts().cluster
 }
 
@@ -198,7 +198,7 @@ fn member_never_leaves_by_an_id_of_another_etcd() {
 /// Two Etcds of one name, in two Kubernetes clusters, have joined the same cluster one after the
 /// other.
 #[test]
-fn running_member_of_a_namesake_stays() {
+fn running_member_of_the_same_name_stays() {
     let mut facts = lost_disk();
     let own = Member { healthy_for: Some(Duration::from_secs(7)), ..own_voter() };
     facts.cluster = Ok(live(vec![others(1), others(2), own]));
@@ -231,7 +231,7 @@ fn claim_of_member_that_left_joins_once_it_is_unlisted() {
     decides(&facts, "leave", &Step::Forget);
     facts.cluster.as_mut().unwrap().members.push(own_voter());
     waits(&facts, "leave", WaitReason::Removed, &["PVC of pod main-0", "an earlier Etcd"]);
-    facts.cluster = unseen();
+    facts.cluster = no_member_list();
     waits(&facts, "leave", WaitReason::Unreachable, &["rejected"]);
 
     // Without a source, there is no cluster to ask.
@@ -285,7 +285,7 @@ fn missing_or_unreadable_record_starts_existing_data() {
         decides(&facts, "own_data", &Step::Start);
 
         // No other member answers, but the API server knows this one.
-        facts.cluster = unseen();
+        facts.cluster = no_member_list();
         controller_view(&mut facts).formed = Some(CLUSTER);
         decides(&facts, "own_data", &Step::Start);
         controller_view(&mut facts).starts_seen = Vec::new();
@@ -304,7 +304,7 @@ fn starts_of_earlier_member_id_are_ignored() {
 
 #[test]
 fn rolled_back_volume_without_quorum_waits() {
-    let mut facts = Facts { cluster: unseen(), ..restarted() };
+    let mut facts = Facts { cluster: no_member_list(), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
     set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), None]);
     let words = ["PVC of pod main-0", "3 times", "4 times in all", "must not vote"];
@@ -317,7 +317,7 @@ fn rolled_back_volume_without_quorum_waits() {
 
 #[test]
 fn rollback_of_all_volumes_explains_recovery() {
-    let mut facts = Facts { cluster: unseen(), ..restarted() };
+    let mut facts = Facts { cluster: no_member_list(), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
     set_siblings(&mut facts, [Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     controller_view(&mut facts).siblings[0].why = Some(WaitReason::RolledBack);
@@ -361,13 +361,13 @@ fn unstarted_entry_of_other_pod_is_removed() {
         // The entry has a name now, so another process has started etcd for it.
         facts.cluster.as_mut().unwrap().members[3].name = "main-1".to_owned();
         decides(&facts, "never_had_a_log", &Step::Forget);
-        facts.cluster = unseen();
+        facts.cluster = no_member_list();
         waits(&facts, "never_had_a_log", WaitReason::Unreachable, &["rejected"]);
     }
 }
 
-/// Either this member added the entry and lost its volume, or a namesake in another Kubernetes
-/// cluster did, which can join again.
+/// Either this member added the entry and lost its volume, or a pod of the same name in another
+/// Kubernetes cluster did, which can join again.
 #[test]
 fn unstarted_entry_is_removed_after_patience() {
     let mut facts = joiner();
@@ -404,7 +404,7 @@ fn swapped_claim_without_record_is_found_by_member_list() {
 
 #[test]
 fn cloned_claim_is_found_by_member_id_of_sibling() {
-    let mut facts = Facts { record: RecordState::None, cluster: unseen(), ..restarted() };
+    let mut facts = Facts { record: RecordState::None, cluster: no_member_list(), ..restarted() };
     set_siblings(&mut facts, [Some(data_of(OWN.0, CLUSTER)), None]);
     waits(&facts, "another_members_data", WaitReason::ForeignData, &["main-1"]);
 }
@@ -412,7 +412,7 @@ fn cloned_claim_is_found_by_member_id_of_sibling() {
 #[test]
 fn restart_needs_neither_api_server_nor_quorum() {
     let mut facts =
-        Facts { controller_view: Err("away".to_owned()), cluster: unseen(), ..restarted() };
+        Facts { controller_view: Err("away".to_owned()), cluster: no_member_list(), ..restarted() };
     waits(&facts, "api_server", WaitReason::ApiServer, &["away", "put back", "after 10 s"]);
     facts.unanswered_for = START_WITHOUT_API_SERVER;
     decides(&facts, "own_data", &Step::Start);
@@ -421,7 +421,7 @@ fn restart_needs_neither_api_server_nor_quorum() {
 /// Only the API server knew of the rollback, and it doesn't answer any more.
 #[test]
 fn recorded_rollback_waits_without_api_server() {
-    let mut facts = Facts { cluster: unseen(), ..restarted() };
+    let mut facts = Facts { cluster: no_member_list(), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
     let note = note_of_rollback(&facts).unwrap();
     facts.record = RecordState::Record(Box::new(note));
@@ -502,7 +502,7 @@ fn join_with_data_of_other_cluster_waits() {
 }
 
 /// Returns a join on the volume of an earlier Etcd that had a cluster of its own.
-fn mistaken_join(membership: MembershipState) -> Facts {
+fn join_of_wrong_source(membership: MembershipState) -> Facts {
     let record =
         RecordState::Record(Box::new(Record { etcd: "uid-0".into(), ..record(membership) }));
     Facts { data: Data::Log(Identity::new(OWN, OTHER_CLUSTER)), record, ..joiner() }
@@ -512,7 +512,7 @@ fn mistaken_join(membership: MembershipState) -> Facts {
 fn data_of_other_cluster_neither_leaves_nor_is_forgotten() {
     let (id, cluster) = (OWN, OTHER_CLUSTER);
     for state in [MembershipState::Running { id, cluster }, MembershipState::Left { id, cluster }] {
-        let mut facts = mistaken_join(state);
+        let mut facts = join_of_wrong_source(state);
         let words = ["of cluster c2", "nothing was changed"];
         waits(&facts, "another_clusters_data", WaitReason::ForeignData, &words);
 
@@ -528,7 +528,8 @@ fn data_of_other_cluster_neither_leaves_nor_is_forgotten() {
 /// The member's volume was replaced after the join.
 #[test]
 fn listed_member_leaves_without_a_trace_on_foreign_data() {
-    let mut facts = mistaken_join(MembershipState::Running { id: OWN, cluster: OTHER_CLUSTER });
+    let mut facts =
+        join_of_wrong_source(MembershipState::Running { id: OWN, cluster: OTHER_CLUSTER });
     let listed = Member { id: MemberId(0xa2), ..own_voter() };
     controller_view(&mut facts).formed = Some(CLUSTER);
     controller_view(&mut facts).removal_request = Some(RemovalRequest { member: listed.id });
@@ -542,9 +543,10 @@ fn listed_member_leaves_without_a_trace_on_foreign_data() {
 #[test]
 fn departure_from_a_cluster_that_was_never_joined_is_void() {
     let created_again = |left_cluster| {
-        let mut facts = mistaken_join(MembershipState::Left { id: OWN, cluster: left_cluster });
+        let mut facts =
+            join_of_wrong_source(MembershipState::Left { id: OWN, cluster: left_cluster });
         facts.record = facts.record.without_false_departure(facts.data.identity());
-        Facts { config: config(1, &[]), cluster: unseen(), ..facts }
+        Facts { config: config(1, &[]), cluster: no_member_list(), ..facts }
     };
     decides(&created_again(CLUSTER), "former_cluster", &Step::Start);
     waits(&created_again(OTHER_CLUSTER), "leave", WaitReason::Removed, &["an earlier Etcd"]);
@@ -552,7 +554,7 @@ fn departure_from_a_cluster_that_was_never_joined_is_void() {
 
 #[test]
 fn data_of_unrecorded_cluster_waits() {
-    let mut facts = Facts { cluster: unseen(), ..restarted() };
+    let mut facts = Facts { cluster: no_member_list(), ..restarted() };
     controller_view(&mut facts).formed = Some(OTHER_CLUSTER);
     waits(&facts, "another_clusters_data", WaitReason::ForeignData, &["c1", "c2"]);
 }
@@ -651,7 +653,7 @@ fn damaged_data_of_voter_waits_for_a_person() {
         Facts { data: Data::None, record: RecordState::Unreadable("half".to_owned()), ..facts };
     controller_view(&mut facts).formed = Some(CLUSTER);
     decides(&facts, "own_entry_voter", &Step::RemoveOwn(OWN));
-    facts.cluster = unseen();
+    facts.cluster = no_member_list();
     waits(&facts, "unreadable", WaitReason::DataLost, &["half"]);
 }
 
@@ -663,7 +665,7 @@ fn data_without_log_waits_for_cluster() {
 
 #[test]
 fn join_with_unreachable_source_ignores_permit() {
-    let mut facts = Facts { cluster: unseen(), ..joiner() };
+    let mut facts = Facts { cluster: no_member_list(), ..joiner() };
     controller_view(&mut facts).permit = Some(permit(1));
     waits(&facts, "unreachable", WaitReason::Unreachable, &["main-client"]);
 }
@@ -727,7 +729,7 @@ fn voter_without_data_removes_its_entry() {
 /// The same manifest was applied in another Kubernetes cluster, whose member has this member's name
 /// and URL.
 #[test]
-fn namesake_of_other_kubernetes_cluster_stays_listed() {
+fn same_name_in_other_kubernetes_cluster_stays_listed() {
     let mut facts = joiner();
     facts.cluster.as_mut().unwrap().members.push(own_voter());
     let words = ["main-0 (a0", "another Kubernetes cluster", "create it under another name"];
@@ -808,7 +810,7 @@ fn join_while_etcd_is_deleted_waits() {
     let mut facts = joiner();
     facts.config.ending = true;
     waits(&facts, "ending", WaitReason::Terminating, &["deleted"]);
-    facts.cluster = unseen();
+    facts.cluster = no_member_list();
     waits(&facts, "ending", WaitReason::Terminating, &["deleted"]);
 
     // A member that was added already removes its entry.
@@ -879,7 +881,7 @@ fn permit_used_by_others_joins_only_their_bootstrap() {
     // The permit is that of another attempt.
     controller_view(&mut facts).permit = Some(permit(2));
     assert_ne!(decide(&facts).0, "form");
-    facts.cluster = unseen();
+    facts.cluster = no_member_list();
     waits(&facts, "awaits_permit", WaitReason::AwaitingBootstrap, &["main-1 has data already"]);
 }
 

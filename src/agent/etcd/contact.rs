@@ -127,14 +127,14 @@ impl Contact {
 
         if let Ok(client) = &self.client {
             match client.endpoint.comparable_hash(revision).await {
-                Err(fault) if matches!(fault.class(), Kind::Authentication | Kind::Learner) => {}
+                Err(error) if matches!(error.class(), Kind::Authentication | Kind::Learner) => {}
                 answer => return answer.map(Some),
             }
         }
 
         match &self.peer {
             // The port may answer the next time.
-            Err(fault) if !fault.is(Kind::Certificate) => Err(fault.clone()),
+            Err(error) if !error.is(Kind::Certificate) => Err(error.clone()),
             _ => Ok(None),
         }
     }

@@ -132,7 +132,7 @@ impl Local {
     pub(crate) async fn status(&self) -> Option<Result<StatusResponse, EtcdError>> {
         match self.endpoint()? {
             Ok(endpoint) => Some(endpoint.status().await),
-            Err(fault) => Some(Err(fault)),
+            Err(error) => Some(Err(error)),
         }
     }
 
@@ -148,10 +148,10 @@ impl Local {
         let is_learner = match endpoint.status().await {
             Ok(status) if status.leader == 0 => return Err(ReadinessError::NoLeader),
             Ok(status) => status.is_learner,
-            Err(fault) if fault.is(Kind::Authentication) => {
+            Err(error) if error.is(Kind::Authentication) => {
                 self.role_without_user().await? == Role::Learner
             }
-            Err(fault) => return Err(fault.into()),
+            Err(error) => return Err(error.into()),
         };
         if is_learner {
             return Err(ReadinessError::Learner);
@@ -181,10 +181,10 @@ impl Local {
 
         match endpoint.write_nothing().await {
             // An agent without a user can't check writes.
-            Err(fault) if fault.is(Kind::Authentication) => Ok(()),
+            Err(error) if error.is(Kind::Authentication) => Ok(()),
             // An alarm rejects the writes of all members. If no member were ready, the cluster
             // couldn't be repaired.
-            Err(fault) if fault.is(Kind::Corrupt) => Ok(()),
+            Err(error) if error.is(Kind::Corrupt) => Ok(()),
             written => written.map_err(ReadinessError::WriteCheck),
         }
     }

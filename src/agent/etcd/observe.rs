@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use crate::base::member::{Alarm, ClusterId, Config, MemberId, Scheme, WaitReason};
 
 use crate::agent::decide::entry::has_other_members;
-use crate::agent::decide::facts::{Live, Member, Unseen};
+use crate::agent::decide::facts::{Live, Member, MemberListError};
 use crate::agent::decide::origin::{CheckedLists, ListAnswer, OwnCluster};
 use crate::agent::etcd::contact::{AtClientPort, AtPeerPort};
 use crate::agent::etcd::local::Local;
@@ -127,7 +127,7 @@ impl Seen {
         let mut rejected = EtcdError::odd("the service endpoints", "none of them");
         for endpoint in &self.endpoints {
             match ask(endpoint).await {
-                Err(fault) if fault.is(Kind::Unhealthy) => rejected = fault,
+                Err(error) if error.is(Kind::Unhealthy) => rejected = error,
                 answered => return answered,
             }
         }
@@ -177,11 +177,11 @@ enum Probe {
 impl Probe {
     /// Returns why the member is unhealthy, or `None` for a healthy member. Alarms are read
     /// separately.
-    fn fault(&self) -> Option<String> {
+    fn error(&self) -> Option<String> {
         match self {
             Self::Answers(status) => why_unhealthy(status),
             Self::PeerOnly(_) => None,
-            Self::Silent(fault) => Some(fault.clone()),
+            Self::Silent(error) => Some(error.clone()),
         }
     }
 
@@ -274,7 +274,7 @@ impl Observer {
     pub(crate) async fn observe_own(
         &mut self,
         evidence: OwnCluster<'_>,
-    ) -> Result<CheckedLists<Seen>, Unseen> {
+    ) -> Result<CheckedLists<Seen>, MemberListError> {
         let replies = self.ask_all().await;
         self.complete(replies, evidence).await
     }
@@ -303,18 +303,18 @@ impl Observer {
         &self,
         Replies(replies): Replies,
         evidence: OwnCluster<'_>,
-    ) -> Result<CheckedLists<(List, Vec<AtClientPort>)>, Unseen> {
+    ) -> Result<CheckedLists<(List, Vec<AtClientPort>)>, MemberListError> {
         if let Some(origin) = &self.copied_from {
-            return Err(Unseen {
+            return Err(MemberListError {
                 why: WaitReason::ForeignData,
                 message: format!("it is a copy from {origin}"),
             });
         }
 
-        let faults = replies.iter().filter_map(|reply| reply.as_ref().err().cloned()).collect();
+        let errors = replies.iter().filter_map(|reply| reply.as_ref().err().cloned()).collect();
         let selected = evidence.select(replies.into_iter().flatten().collect());
-        let own = selected.unwrap_or_else(|| Err(explain_no_answer(faults, self.has_past)))?;
-        let list = own.first().ok_or_else(|| combine_faults(&[]))?.endpoint.list.clone();
+        let own = selected.unwrap_or_else(|| Err(explain_no_answer(errors, self.has_past)))?;
+        let list = own.first().ok_or_else(|| combine_errors(&[]))?.endpoint.list.clone();
         Ok(own.map(|own| (list, own.into_iter().map(|answer| answer.endpoint.client).collect())))
     }
 
@@ -324,12 +324,12 @@ impl Observer {
         &mut self,
         replies: Replies,
         evidence: OwnCluster<'_>,
-    ) -> Result<CheckedLists<Seen>, Unseen> {
+    ) -> Result<CheckedLists<Seen>, MemberListError> {
         let own = self.select(replies, evidence)?;
         let (list, known) = &*own;
         let mut probes = self.probe_all(list).await;
         let endpoints: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
-        let Some(endpoint) = endpoints.first() else { return Err(combine_faults(&[])) };
+        let Some(endpoint) = endpoints.first() else { return Err(combine_errors(&[])) };
 
         for known in known {
             // The members that returned a list are reachable, even if their advertised client URLs
@@ -337,7 +337,7 @@ impl Observer {
             insert_status(&mut probes, known.status.clone());
         }
 
-        let alarms = endpoint.alarms().await.map_err(|fault| combine_faults(&[fault]))?;
+        let alarms = endpoint.alarms().await.map_err(|error| combine_errors(&[error]))?;
         self.remember(&probes, list);
 
         let live = self.describe(list, &probes, &alarms);
@@ -387,8 +387,8 @@ impl Observer {
         }
 
         match seen.promote(learner).await {
-            Err(fault) if fault.is(Kind::Unknown) => Err(EtcdError::of_answer(
-                &fault.to_string(),
+            Err(error) if error.is(Kind::Unknown) => Err(EtcdError::of_answer(
+                &error.to_string(),
                 "with authentication, the leader itself must be asked for a promotion, and it \
                  answers at no known client URL. Run etcdctl move-leader to a member in \
                  clientEndpoints",
@@ -411,7 +411,7 @@ impl Observer {
         for url in leading.map_or_default(|member| member.client_urls) {
             match async { ask(self.dial(&url)?).await }.await {
                 Ok(()) => return Ok(()),
-                Err(fault) => rejected = fault,
+                Err(error) => rejected = error,
             }
         }
 
@@ -441,7 +441,7 @@ impl Observer {
             .filter(|member| !member.is_learner)
             .map(|member| MemberId(member.id));
         let unhealthy_voters = voters
-            .filter(|id| probes.get(id).is_none_or(|probe| probe.fault().is_some()))
+            .filter(|id| probes.get(id).is_none_or(|probe| probe.error().is_some()))
             .collect();
         MemberCheck { unhealthy_voters, others: self.describe_others(config, list, &probes).await }
     }
@@ -456,7 +456,7 @@ impl Observer {
         let mut with_client_port = Vec::new();
         for member in list.members.iter().filter(|it| config.ordinal_of(&it.name).is_none()) {
             let id = MemberId(member.id);
-            let Some(probe) = probes.get(&id).filter(|probe| probe.fault().is_none()) else {
+            let Some(probe) = probes.get(&id).filter(|probe| probe.error().is_none()) else {
                 continue;
             };
             healthy.push((id, probe));
@@ -485,13 +485,13 @@ impl Observer {
     }
 
     async fn probe(&self, member: &etcdserverpb::Member, cluster: ClusterId) -> Probe {
-        let fault = match AtClientPort::find(&self.mounted, cluster, member, &[]).await {
+        let error = match AtClientPort::find(&self.mounted, cluster, member, &[]).await {
             Ok(client) => return Probe::Answers(Box::new(client.status)),
-            Err(fault) => fault,
+            Err(error) => error,
         };
         match AtPeerPort::find(&self.mounted, cluster, member).await {
             Ok(peer) => Probe::PeerOnly(peer.answer),
-            Err(at_peer_port) => Probe::Silent(format!("{fault}; {at_peer_port}")),
+            Err(at_peer_port) => Probe::Silent(format!("{error}; {at_peer_port}")),
         }
     }
 
@@ -501,7 +501,7 @@ impl Observer {
         let since = |id| (id, self.listed_since.get(&id).copied().unwrap_or(now));
         self.listed_since = listed.map(since).collect();
 
-        let healthy = probes.iter().filter(|(_, probe)| probe.fault().is_none()).map(|(id, _)| *id);
+        let healthy = probes.iter().filter(|(_, probe)| probe.error().is_none()).map(|(id, _)| *id);
         let since = |id| (id, self.healthy_since.get(&id).copied().unwrap_or(now));
         self.healthy_since = healthy.map(since).collect();
     }
@@ -523,7 +523,7 @@ impl Observer {
             peer_urls: member.peer_urls.clone(),
             learner: member.is_learner,
             healthy_for: self.healthy_since.get(&id).map(Instant::elapsed),
-            unhealthy: probe.and_then(Probe::fault),
+            unhealthy: probe.and_then(Probe::error),
             release: probe.and_then(Probe::release),
             listed_for: self.listed_since.get(&id).map_or_default(Instant::elapsed),
         }
@@ -546,29 +546,29 @@ pub(crate) fn why_unhealthy(status: &StatusResponse) -> Option<String> {
     leaderless.then(|| "it knows no leader".to_owned())
 }
 
-/// Explains why no endpoint returned a member list. The first fault is that of this Etcd's own
-/// Service. The message names that fault last, since no person configured the Service as an
+/// Explains why no endpoint returned a member list. The first error is that of this Etcd's own
+/// Service. The message names that error last, since no person configured the Service as an
 /// endpoint. Before the first join no member can answer there, so the Service's silence is left
 /// out.
-fn explain_no_answer(mut faults: Vec<EtcdError>, has_past: bool) -> Unseen {
-    if faults.len() > 1 {
-        let own = faults.remove(0);
+fn explain_no_answer(mut errors: Vec<EtcdError>, has_past: bool) -> MemberListError {
+    if errors.len() > 1 {
+        let own = errors.remove(0);
         let is_silent = matches!(own.class(), Kind::Unreachable | Kind::Unknown);
         if has_past || !is_silent {
-            faults.push(own);
+            errors.push(own);
         }
     }
-    combine_faults(&faults)
+    combine_errors(&errors)
 }
 
-/// Combines the faults of all endpoints: the most telling fault gives the reason, and the message
-/// lists every fault.
-fn combine_faults(faults: &[EtcdError]) -> Unseen {
+/// Combines the errors of all endpoints: the most telling error gives the reason, and the message
+/// lists every error.
+fn combine_errors(errors: &[EtcdError]) -> MemberListError {
     const TELLING_KINDS: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
 
-    let telling = TELLING_KINDS.iter().find_map(|kind| faults.iter().find(|fault| fault.is(*kind)));
-    let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    Unseen {
+    let telling = TELLING_KINDS.iter().find_map(|kind| errors.iter().find(|error| error.is(*kind)));
+    let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
+    MemberListError {
         why: telling.map_or(WaitReason::Unreachable, EtcdError::why),
         message: format!("waits for {}", messages.join("; ")),
     }
@@ -652,13 +652,13 @@ mod tests {
                     let at = endpoint.url().contains("source-2").into();
                     match texts[if endpoint.url().contains("source-3") { 2 } else { at }] {
                         "" => Ok(()),
-                        fault => Err(EtcdError::of_status(
+                        error => Err(EtcdError::of_status(
                             endpoint.url(),
-                            &tonic::Status::unavailable(fault),
+                            &tonic::Status::unavailable(error),
                         )),
                     }
                 };
-                (seen.ask_in_turn(answer).await.map_err(|fault| fault.class()), asked.get())
+                (seen.ask_in_turn(answer).await.map_err(|error| error.class()), asked.get())
             }
         };
 
@@ -670,12 +670,12 @@ mod tests {
     }
 
     #[test]
-    fn fault_of_own_service_comes_last_or_is_left_out() {
+    fn error_of_own_service_comes_last_or_is_left_out() {
         let (own, source) = ("http://main-client:2379", "http://source-1:2379");
         let rejected =
             |url| EtcdError::of_status(url, &tonic::Status::unavailable("Connection refused"));
         let message =
-            |faults: Vec<EtcdError>, has_past| explain_no_answer(faults, has_past).message;
+            |errors: Vec<EtcdError>, has_past| explain_no_answer(errors, has_past).message;
         let (of_own, of_source) =
             (format!("{own}: Connection refused"), format!("{source}: Connection refused"));
         assert_eq!(
@@ -707,9 +707,9 @@ mod tests {
         };
 
         let private = Probe::PeerOnly(peer);
-        assert_eq!((private.fault(), private.release()), (None, "3.5.33".parse().ok()));
+        assert_eq!((private.error(), private.release()), (None, "3.5.33".parse().ok()));
         let leaderless = Probe::Answers(Box::default());
-        assert!(leaderless.fault().unwrap().contains("leader"));
-        assert_eq!(Probe::Silent("rejected".to_owned()).fault().unwrap(), "rejected");
+        assert!(leaderless.error().unwrap().contains("leader"));
+        assert_eq!(Probe::Silent("rejected".to_owned()).error().unwrap(), "rejected");
     }
 }

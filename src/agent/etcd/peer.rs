@@ -68,7 +68,7 @@ pub(super) async fn may_run_at(mounted: &Mounted, url: &str, cluster: ClusterId)
     let Ok(port) = PeerPort::from_pod(mounted, url) else { return true };
     match timeout(ANSWER_TIMEOUT, port.send("/members", String::new(), ANSWER_BYTES_MAX)).await {
         Ok(Ok(answer)) => cluster_id_from_headers(answer.headers()) == Some(cluster),
-        Ok(Err(fault)) => !fault.is(Kind::Unreachable),
+        Ok(Err(error)) => !error.is(Kind::Unreachable),
         Err(_) => false,
     }
 }
@@ -267,27 +267,27 @@ mod tests {
     #[tokio::test]
     async fn error_names_url_that_is_no_peer() {
         let client_port = serve(Router::new()).await;
-        let fault = ask(&nothing_mounted(), &client_port).await.unwrap_err().to_string();
-        assert!(fault.contains(&client_port), "{fault}");
-        assert!(fault.contains("404"), "{fault}");
-        let fault =
+        let error = ask(&nothing_mounted(), &client_port).await.unwrap_err().to_string();
+        assert!(error.contains(&client_port), "{error}");
+        assert!(error.contains("404"), "{error}");
+        let error =
             ask(&nothing_mounted(), &serve(members("")).await).await.unwrap_err().to_string();
-        assert!(fault.contains("cluster's id"), "{fault}");
+        assert!(error.contains("cluster's id"), "{error}");
     }
 
     #[tokio::test]
     async fn silent_and_closed_ports_are_unreachable() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let fault = ask(&nothing_mounted(), &url).await.unwrap_err();
-        assert!(fault.to_string().contains("no answer within 3 s"), "{fault}");
+        let error = ask(&nothing_mounted(), &url).await.unwrap_err();
+        assert!(error.to_string().contains("no answer within 3 s"), "{error}");
 
         drop(listener);
-        let fault = ask(&nothing_mounted(), &url).await.unwrap_err();
+        let error = ask(&nothing_mounted(), &url).await.unwrap_err();
         assert_eq!(
-            (fault.class(), fault.why()),
+            (error.class(), error.why()),
             (Kind::Unreachable, WaitReason::Unreachable),
-            "{fault}"
+            "{error}"
         );
     }
 
@@ -308,8 +308,8 @@ mod tests {
 
     #[tokio::test]
     async fn missing_certificate_error_names_the_file() {
-        let fault = ask(&nothing_mounted(), "https://127.0.0.1:1").await.unwrap_err();
-        assert_eq!(fault.why(), WaitReason::Certificate);
-        assert!(fault.to_string().contains("peer/ca/ca.crt"), "{fault}");
+        let error = ask(&nothing_mounted(), "https://127.0.0.1:1").await.unwrap_err();
+        assert_eq!(error.why(), WaitReason::Certificate);
+        assert!(error.to_string().contains("peer/ca/ca.crt"), "{error}");
     }
 }

@@ -86,10 +86,10 @@ pub(crate) fn member_that_probes(report: &Report) -> Option<(MemberId, ClusterId
     let why = report.waiting.as_ref()?.why;
     let member::Volume::Data { member, cluster, .. } = report.volume else { return None };
 
-    let findings = &report.stamp.volume;
+    let observations = &report.stamp.volume;
     let is_outside = report.left
-        || findings.is_foreign
-        || findings.copied_from.is_some()
+        || observations.is_foreign
+        || observations.copied_from.is_some()
         || matches!(why, WaitReason::Removed | WaitReason::ForeignData);
     let is_copying = report.role == Some(Role::Learner) && why == WaitReason::CatchingUp;
     (!is_outside && !is_copying).then_some((member, cluster))

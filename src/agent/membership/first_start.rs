@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::base::member::{BootstrapPermit, WaitReason};
 
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::membership::restore::RecoveryState;
 use crate::agent::membership::{preflight, reach};
@@ -22,7 +22,7 @@ const FIRST_STARTS_MAX: u32 = 5;
 
 impl FirstStart {
     /// Whether the same start is repeated. The error says what to wait for if that isn't known yet.
-    pub(crate) fn is_repeated(self, facts: &Facts) -> Result<bool, Blocked> {
+    pub(crate) fn is_repeated(self, facts: &Facts) -> Result<bool, Blocker> {
         let removal_requested =
             facts.controller_view().is_some_and(|view| view.removal_request.is_some());
         if !matches!(facts.data, Data::Half | Data::None) || removal_requested {
@@ -32,7 +32,7 @@ impl FirstStart {
         let live = facts
             .cluster
             .as_ref()
-            .map_err(|error| Blocked::new(error.why, error.message.clone()))?;
+            .map_err(|error| Blocker::new(error.why, error.message.clone()))?;
         Ok(self.tries < FIRST_STARTS_MAX && live.is_learner(self.id))
     }
 }
@@ -49,8 +49,8 @@ impl Agent {
     ) -> io::Result<AfterStep> {
         // Whatever can be checked is checked before the permit is used up.
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
-        if let Some(blocked) = preflight::own_release(binary.release) {
-            return Ok(blocked.into());
+        if let Some(blocker) = preflight::own_release(binary.release) {
+            return Ok(blocker.into());
         }
 
         let recovered = if let Some(request) = &permit.restore {
@@ -66,8 +66,8 @@ impl Agent {
         let record =
             facts.next_record(MembershipState::Bootstrapping { token: permit.token.clone() });
         self.context.volume.record().write(&record)?;
-        if let Err(blocked) = self.mark_permit_used(&permit).await {
-            return Ok(blocked.into());
+        if let Err(blocker) = self.mark_permit_used(&permit).await {
+            return Ok(blocker.into());
         }
         if let Some(recovered) = recovered {
             // From now on, the volume has a member's data, and the next decision is an ordinary
@@ -82,10 +82,10 @@ impl Agent {
 
     /// Marks the permit as used, unless the report does so already. The mark counts only once the
     /// API server has confirmed the write.
-    async fn mark_permit_used(&mut self, permit: &BootstrapPermit) -> Result<(), Blocked> {
+    async fn mark_permit_used(&mut self, permit: &BootstrapPermit) -> Result<(), Blocker> {
         let pod = self.context.api.own_pod().await?;
         if pod.permit() != Some(permit) {
-            return Err(Blocked::new(
+            return Err(Blocker::new(
                 WaitReason::AwaitingBootstrap,
                 "the controller took its permit back before it was used",
             ));
@@ -106,8 +106,8 @@ impl Agent {
     ) -> io::Result<AfterStep> {
         let FirstStart { id, tries } = first;
         let Some(live) = facts.live() else { return Ok(AfterStep::Now) };
-        if let Some(blocked) = reach::lags_behind_add(&self.context.mounted, live, id).await {
-            return Ok(blocked.into());
+        if let Some(blocker) = reach::lags_behind_add(&self.context.mounted, live, id).await {
+            return Ok(blocker.into());
         }
 
         let begin = StartMode::Existing {
@@ -117,9 +117,9 @@ impl Agent {
 
         // If the volume is lost a moment later, only the report shows whose entry in the member
         // list this is.
-        if let Err(blocked) = self.confirm_report().await {
+        if let Err(blocker) = self.confirm_report().await {
             self.first_start = Some(first);
-            return Ok(blocked.into());
+            return Ok(blocker.into());
         }
 
         self.first_start = Some(FirstStart { id, tries: tries + 1 });
@@ -137,9 +137,9 @@ impl Agent {
         match first.is_repeated(&observation.facts) {
             Ok(true) => self.start_learner(&observation.facts, first, shutdown).await.map(Some),
             Ok(false) => Ok(None),
-            Err(blocked) => {
+            Err(blocker) => {
                 self.first_start = Some(first);
-                Ok(Some(blocked.into()))
+                Ok(Some(blocker.into()))
             }
         }
     }

@@ -36,10 +36,10 @@ impl Handshakes {
             }
             if !etcd.is_reached_by(id) {
                 return not_reached(std::slice::from_ref(&voter.name), etcd.rejected().as_deref())
-                    .map(|blocked| blocked.message);
+                    .map(|blocker| blocker.message);
             }
-            if let Err(fault) = dial(mounted, &voter.peer_urls).await {
-                return Some(format!("it can't dial {}: {fault}", voter.name));
+            if let Err(error) = dial(mounted, &voter.peer_urls).await {
+                return Some(format!("it can't dial {}: {error}", voter.name));
             }
 
             self.0.insert(id);
@@ -58,8 +58,8 @@ pub(crate) async fn find_unreached(
     let voters =
         list.members.iter().filter(|member| !member.is_learner && Some(MemberId(member.id)) != own);
     let checks = voters.map(async |voter| {
-        let fault = dial(mounted, &voter.peer_urls).await.err()?;
-        matches!(fault.class(), Kind::Unreachable | Kind::Unknown).then_some(MemberId(voter.id))
+        let error = dial(mounted, &voter.peer_urls).await.err()?;
+        matches!(error.class(), Kind::Unreachable | Kind::Unknown).then_some(MemberId(voter.id))
     });
     join_all(checks).await.into_iter().flatten().collect()
 }

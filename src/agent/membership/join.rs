@@ -9,7 +9,7 @@ use crate::base::member::{MemberId, Owner, WaitReason};
 
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::CheckedLists;
-use crate::agent::decide::{Blocked, entry};
+use crate::agent::decide::{Blocker, entry};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::preflight::{Joiner, Room};
 use crate::agent::membership::{preflight, reach};
@@ -33,13 +33,13 @@ impl Agent {
         let Some(seen) = seen else { return Ok(self.no_binary()) };
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
 
-        if let Some(blocked) = self.run_preflight(facts, &seen, binary.release).await? {
-            return Ok(blocked.into());
+        if let Some(blocker) = self.run_preflight(facts, &seen, binary.release).await? {
+            return Ok(blocker.into());
         }
         if has_foreign_voter(facts, &seen.live)
-            && let Some(blocked) = self.blocker_of_copy(facts, &seen).await
+            && let Some(blocker) = self.blocker_of_copy(facts, &seen).await
         {
-            return Ok(blocked.into());
+            return Ok(blocker.into());
         }
 
         let private = seen.private();
@@ -64,16 +64,16 @@ impl Agent {
                 )?;
                 Ok(AfterStep::Now)
             }
-            Err(fault) => {
+            Err(error) => {
                 // The next member list shows whether the member was added, unless etcd itself
                 // rejected the request.
-                if fault.is_rejection() {
+                if error.is_rejection() {
                     match facts.record() {
                         Some(before) => file.write(before)?,
                         None => file.forget()?,
                     }
                 }
-                Ok(Blocked::new(fault.why(), fault.to_string()).into())
+                Ok(Blocker::new(error.why(), error.to_string()).into())
             }
         }
     }
@@ -85,10 +85,10 @@ impl Agent {
         facts: &Facts,
         seen: &CheckedLists<Seen>,
         own: Release,
-    ) -> io::Result<Option<Blocked>> {
+    ) -> io::Result<Option<Blocker>> {
         let room = Room { database: seen.database_bytes(), free: self.context.volume.free()? };
-        if let Some(blocked) = preflight::mistake_in_spec(&facts.config, &seen.live, own) {
-            return Ok(Some(blocked));
+        if let Some(blocker) = preflight::blocker_in_spec(&facts.config, &seen.live, own) {
+            return Ok(Some(blocker));
         }
 
         let mut candidate = Joiner::new(&facts.config, &seen.live, own, room);
@@ -96,18 +96,18 @@ impl Agent {
             candidate.finds_v2_keys = V2Keys::find(&seen.endpoints).await == V2Keys::Present;
         }
 
-        if let Some(mut blocked) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
-            let lacks_room = blocked.why == WaitReason::Space && !room.suffices();
+        if let Some(mut blocker) = preflight::obstacles(&seen.live, &candidate).into_iter().next() {
+            let lacks_room = blocker.why == WaitReason::Space && !room.suffices();
             if lacks_room && self.room_without_aside(seen)?.suffices() {
                 let Owner { name, namespace, .. } = &facts.config.owner;
-                blocked.message = format!(
+                blocker.message = format!(
                     "{}. Or delete the data that it has set aside: \
                      etcd-warden discard {name} -n {namespace}",
-                    blocked.message
+                    blocker.message
                 );
             }
 
-            return Ok(Some(blocked));
+            return Ok(Some(blocker));
         }
 
         Ok(reach::blocker(&self.context.mounted, facts, &seen.live, own).await)
@@ -121,10 +121,10 @@ impl Agent {
     ) -> io::Result<AfterStep> {
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
         if let Some(seen) = seen
-            && let Some(blocked) =
+            && let Some(blocker) =
                 preflight::blocker_of_rejoin(facts, binary.release, self.room_without_aside(seen)?)
         {
-            return Ok(blocked.into());
+            return Ok(blocker.into());
         }
 
         self.context.volume.set_aside()?;
@@ -172,25 +172,25 @@ impl Agent {
         &mut self,
         facts: &Facts,
         seen: &CheckedLists<Seen>,
-    ) -> Option<Blocked> {
-        let Some(shortage) = self.reporter.as_mut()?.stamp().cluster.shortage else {
+    ) -> Option<Blocker> {
+        let Some(quota_blocker) = self.reporter.as_mut()?.stamp().cluster.quota_blocker else {
             let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
                 Ok(siblings) => siblings,
-                Err(fault) => return Some(fault.into()),
+                Err(error) => return Some(error.into()),
             };
             let (sibling, _) =
-                siblings.iter().find(|(_, stamp)| stamp.cluster.shortage.is_some())?;
+                siblings.iter().find(|(_, stamp)| stamp.cluster.quota_blocker.is_some())?;
             let message = format!(
                 "waits for {}, whose copy would have filled the leader's quota",
                 sibling.pod
             );
-            return Some(Blocked::new(WaitReason::OtherLearner, message));
+            return Some(Blocker::new(WaitReason::OtherLearner, message));
         };
 
-        if let Some(blocked) = self.write_count.blocker(&self.observer, seen, shortage).await {
-            return Some(blocked);
+        if let Some(blocker) = self.write_count.blocker(&self.observer, seen, quota_blocker).await {
+            return Some(blocker);
         }
-        self.reporter.as_mut()?.stamp().cluster.shortage = None;
+        self.reporter.as_mut()?.stamp().cluster.quota_blocker = None;
         None
     }
 }
@@ -202,7 +202,7 @@ pub(crate) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
 }
 
 /// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft drops
-/// the second of two simultaneous changes, whose sender then waits in vain until the timeout.
+/// the second of two simultaneous changes, whose sender then gets no answer until the timeout.
 async fn wait_for_pods_before(facts: &Facts, seen: &CheckedLists<Seen>) -> Option<AfterStep> {
     let before = pods_before(facts, &seen.live);
     if before == 0 {
@@ -229,7 +229,7 @@ pub(crate) async fn remove(seen: Option<CheckedLists<Seen>>, id: MemberId) -> Af
     match seen.has_changed(id).await {
         Ok(false) => {}
         Ok(true) => return AfterStep::Now,
-        Err(fault) => return Blocked::new(fault.why(), fault.to_string()).into(),
+        Err(error) => return Blocker::new(error.why(), error.to_string()).into(),
     }
 
     match seen.remove(id).await {
@@ -237,8 +237,8 @@ pub(crate) async fn remove(seen: Option<CheckedLists<Seen>>, id: MemberId) -> Af
             tracing::info!(member = %id, "removed");
             AfterStep::Now
         }
-        Err(fault) if fault.is(Kind::NotFound) => AfterStep::Now,
-        Err(fault) => Blocked::new(fault.why(), fault.to_string()).into(),
+        Err(error) if error.is(Kind::NotFound) => AfterStep::Now,
+        Err(error) => Blocker::new(error.why(), error.to_string()).into(),
     }
 }
 

@@ -3,16 +3,16 @@
 
 use crate::agent::decide::facts::{Live, Member};
 pub(crate) use crate::agent::decide::running::removal::blocker_of_leave;
-use crate::agent::decide::{Blocked, entry};
+use crate::agent::decide::{Blocker, entry};
 use crate::agent::etcd::observe::Seen;
 use crate::base::member::{Config, Identity, MemberId, WaitReason};
 use crate::etcd_client::{EtcdError, Kind};
 
 /// Returns the id by which a member leaves. Fails if the list is another cluster's.
-pub(crate) fn id_to_remove(live: &Live, own: Identity) -> Result<MemberId, Blocked> {
+pub(crate) fn id_to_remove(live: &Live, own: Identity) -> Result<MemberId, Blocker> {
     own.id_in(live.cluster).ok_or_else(|| {
         let message = format!("is to leave as {own}, and only cluster {} answers", live.cluster);
-        Blocked::new(WaitReason::Unreachable, message)
+        Blocker::new(WaitReason::Unreachable, message)
     })
 }
 
@@ -26,10 +26,10 @@ pub(crate) enum Removal {
 }
 
 /// Removes this pod's member, if the member is still listed and the others keep quorum.
-pub(crate) async fn remove_if_listed(seen: &Seen, own: Identity) -> Result<Removal, Blocked> {
+pub(crate) async fn remove_if_listed(seen: &Seen, own: Identity) -> Result<Removal, Blocker> {
     let id = id_to_remove(&seen.live, own)?;
-    if let Some(blocked) = blocker_of_leave(&seen.live, id) {
-        return Err(blocked);
+    if let Some(blocker) = blocker_of_leave(&seen.live, id) {
+        return Err(blocker);
     }
     if !seen.live.lists(id) {
         return Ok(Removal::Confirmed);
@@ -40,24 +40,24 @@ pub(crate) async fn remove_if_listed(seen: &Seen, own: Identity) -> Result<Remov
 }
 
 /// Requests a member's removal. Returns `Ok` if the cluster has committed it.
-pub(crate) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Blocked> {
+pub(crate) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Blocker> {
     match seen.remove(id).await {
         Ok(()) => {
             tracing::info!(member = %id, "removed");
             Ok(())
         }
         // The result is unknown, since a member that lags gives this answer too.
-        Err(fault) if fault.is(Kind::NotFound) => Err(awaits_list()),
-        Err(fault) => Err(blocked_by(&fault)),
+        Err(error) if error.is(Kind::NotFound) => Err(awaits_list()),
+        Err(error) => Err(blocker_from_error(&error)),
     }
 }
 
-pub(crate) fn awaits_list() -> Blocked {
-    Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it")
+pub(crate) fn awaits_list() -> Blocker {
+    Blocker::new(WaitReason::Removed, "was removed, and waits for the list that shows it")
 }
 
-fn blocked_by(fault: &EtcdError) -> Blocked {
-    Blocked::new(fault.why(), format!("is to leave, and can't yet: {fault}"))
+fn blocker_from_error(error: &EtcdError) -> Blocker {
+    Blocker::new(error.why(), format!("is to leave, and can't yet: {error}"))
 }
 
 /// Returns the voter that leadership is transferred to: a healthy voter other than `from`. Prefers
@@ -87,7 +87,7 @@ mod tests {
             })
             .collect();
         members[0].learner = learner;
-        blocker_of_leave(&live(members), MemberId(0x51)).map(|blocked| blocked.why)
+        blocker_of_leave(&live(members), MemberId(0x51)).map(|blocker| blocker.why)
     }
 
     #[test]

@@ -6,9 +6,9 @@ pub(crate) mod join;
 pub(crate) mod leave;
 mod peer_scheme;
 pub(crate) mod preflight;
+pub(crate) mod progress_deadline;
 pub(crate) mod promotion;
 pub(crate) mod reach;
 pub(super) mod restore;
-pub(crate) mod stall;
 
 pub(super) mod handshake;

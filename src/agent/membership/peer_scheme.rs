@@ -96,10 +96,10 @@ impl Agent {
             let has_switched =
                 other.peer_urls.iter().all(|url| Scheme::from_url(url) == Scheme::Https);
             if has_switched
-                && let Err(fault) = dial(&self.context.mounted, &other.peer_urls).await
-                && fault.is(Kind::Certificate)
+                && let Err(error) = dial(&self.context.mounted, &other.peer_urls).await
+                && error.is(Kind::Certificate)
             {
-                return Err(fault);
+                return Err(error);
             }
         }
         Ok(())

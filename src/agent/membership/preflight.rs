@@ -5,9 +5,9 @@ use crate::base::member::{Config, WaitReason};
 
 use crate::agent::decide::entry::is_sibling;
 use crate::agent::decide::facts::{Facts, Live, Member};
-use crate::agent::decide::findings::StoredCluster;
+use crate::agent::decide::observations::StoredCluster;
 use crate::agent::decide::source::{another_cluster, check_source_members};
-use crate::agent::decide::{Blocked, obstacles_to_add};
+use crate::agent::decide::{Blocker, obstacles_to_add};
 use crate::etcd::{EtcdFix, Minor, Release};
 
 /// The size of the cluster's data, and the space that this pod has for the data.
@@ -54,12 +54,12 @@ impl Joiner {
 
 /// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent
 /// waits until the list is empty.
-pub(crate) fn obstacles(live: &Live, candidate: &Joiner) -> Vec<Blocked> {
+pub(crate) fn obstacles(live: &Live, candidate: &Joiner) -> Vec<Blocker> {
     obstacles_to_add(live).chain(misfits(live, candidate)).collect()
 }
 
 /// Returns why a voter must keep its data for now: without the data, the voter couldn't join again.
-pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Option<Blocked> {
+pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Option<Blocker> {
     let live = facts.live()?;
     let member = facts.identity()?.id_in(live.cluster)?;
     live.voters().find(|voter| voter.id == member)?;
@@ -69,11 +69,11 @@ pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Opti
         "its volume counts as restored, and keeps its data until the member can join again: {}",
         misfit.message
     );
-    Some(Blocked::new(misfit.why, message))
+    Some(Blocker::new(misfit.why, message))
 }
 
 /// Lists what etcd would accept, although the join would fail.
-fn misfits(live: &Live, candidate: &Joiner) -> Vec<Blocked> {
+fn misfits(live: &Live, candidate: &Joiner) -> Vec<Blocker> {
     let mut all = Vec::new();
     if candidate.begins_join {
         all.extend(live.voters().filter_map(unusable_source_member));
@@ -90,33 +90,33 @@ fn misfits(live: &Live, candidate: &Joiner) -> Vec<Blocked> {
         let message = "the source has keys of the v2 API, which new members don't serve: move \
                        their clients to v3 (Patroni: the section etcd3), delete the keys that \
                        ETCDCTL_API=2 etcdctl ls shows, and join with etcd 3.5";
-        all.push(Blocked::new(WaitReason::SourceMismatch, message));
+        all.push(Blocker::new(WaitReason::SourceMismatch, message));
     }
 
     all.extend(check_space(candidate));
     all
 }
 
-fn unusable_source_member(voter: &Member) -> Option<Blocked> {
+fn unusable_source_member(voter: &Member) -> Option<Blocker> {
     if voter.name.is_empty() {
         let message = format!(
             "the source has {}: start it, or run etcdctl member remove {}",
             voter.title(),
             voter.id
         );
-        return Some(Blocked::new(WaitReason::SourceMismatch, message));
+        return Some(Blocker::new(WaitReason::SourceMismatch, message));
     }
 
     // Earlier minors have no learners.
     let release = voter.release.filter(|release| release.minor < Minor::new(3, 4))?;
-    Some(Blocked::new(
+    Some(Blocker::new(
         WaitReason::Version,
         format!("{} runs etcd {release}: update it to 3.4 or newer", voter.title()),
     ))
 }
 
 /// Returns what is wrong with the spec's source or image.
-pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
+pub(super) fn blocker_in_spec(config: &Config, live: &Live, own: Release) -> Option<Blocker> {
     // The wrong cluster comes first: if the user means another cluster, further findings about this
     // cluster don't help.
     another_cluster(config, live)
@@ -125,20 +125,20 @@ pub(super) fn mistake_in_spec(config: &Config, live: &Live, own: Release) -> Opt
 }
 
 /// Checks that the image isn't too new for the source cluster.
-fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
+fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocker> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if config.source.is_none() || own.fits(oldest) || own <= oldest {
         return None;
     }
 
-    let Blocked { why, message } = mismatch_with_oldest(own, oldest);
+    let Blocker { why, message } = mismatch_with_oldest(own, oldest);
     let message = format!("{message}, or update the source to {} first", own.minor.previous());
-    Some(Blocked { why, message })
+    Some(Blocker { why, message })
 }
 
 /// Returns why etcd of this release can't run together with the members of a cluster, or `None`.
 /// Members whose release isn't known are ignored.
-pub(crate) fn versions(live: &Live, own: Release) -> Option<Blocked> {
+pub(crate) fn versions(live: &Live, own: Release) -> Option<Blocker> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if !own.fits(oldest) {
         return Some(mismatch_with_oldest(own, oldest));
@@ -146,7 +146,7 @@ pub(crate) fn versions(live: &Live, own: Release) -> Option<Blocked> {
     check_promotions_are_stored(live).or_else(|| own_release(own))
 }
 
-fn check_promotions_are_stored(live: &Live) -> Option<Blocked> {
+fn check_promotions_are_stored(live: &Live) -> Option<Blocker> {
     let mut losing = Vec::new();
     for member in &live.members {
         if let Some(release) = member.release
@@ -163,7 +163,7 @@ fn check_promotions_are_stored(live: &Live) -> Option<Blocked> {
 }
 
 /// Returns why etcd of this release can't be in a cluster of that version, or `None`.
-pub(crate) fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
+pub(crate) fn fits_cluster(cluster: Release, own: Release) -> Option<Blocker> {
     if own.fits(cluster) {
         return None;
     }
@@ -179,9 +179,9 @@ pub(crate) fn blocker_of_start(
     before: Option<Release>,
     answered: Option<Release>,
     stored: &StoredCluster,
-) -> Option<Blocked> {
-    if let Some(blocked) = own_release(own) {
-        return Some(blocked);
+) -> Option<Blocker> {
+    if let Some(blocker) = own_release(own) {
+        return Some(blocker);
     }
 
     // A member that is alone, as after a restore, sets the cluster's version itself.
@@ -203,41 +203,41 @@ pub(crate) fn blocker_of_start(
 }
 
 /// Names only an image that can start on the volume: etcd goes back by one minor at most.
-fn mismatch_with_cluster(own: Release, before: Option<Release>, cluster: Release) -> Blocked {
+fn mismatch_with_cluster(own: Release, before: Option<Release>, cluster: Release) -> Blocker {
     let version = format!("the cluster has version {}", cluster.minor);
     let next = cluster.minor.next();
     if before.is_none_or(|before| before.minor <= next) {
         return version_mismatch(own, &version, cluster);
     }
     let message = format!("this image has etcd {own}, and {version}: use an image of {next}");
-    Blocked::new(WaitReason::Version, message)
+    Blocker::new(WaitReason::Version, message)
 }
 
 /// Returns why this release must not be used at all, or `None`.
-pub(crate) fn own_release(own: Release) -> Option<Blocked> {
+pub(crate) fn own_release(own: Release) -> Option<Blocker> {
     own.loses_promotions().then(|| losing_promotions(&format!("this image has etcd {own}")))
 }
 
-fn losing_promotions(who: &str) -> Blocked {
+fn losing_promotions(who: &str) -> Blocker {
     let fixed = EtcdFix::StoresPromotions.oldest_release();
     let safe = EtcdFix::NoKnownDataFault.oldest_release();
     let message = format!(
         "{who}: releases before {fixed} don't store promotions, and the cluster would not start \
          with 3.6: update to {safe} or newer first"
     );
-    Blocked::new(WaitReason::Version, message)
+    Blocker::new(WaitReason::Version, message)
 }
 
-fn mismatch_with_oldest(own: Release, oldest: Release) -> Blocked {
+fn mismatch_with_oldest(own: Release, oldest: Release) -> Blocker {
     version_mismatch(own, &format!("the cluster's oldest member {oldest}"), oldest)
 }
 
-fn version_mismatch(own: Release, other: &str, Release { minor, .. }: Release) -> Blocked {
+fn version_mismatch(own: Release, other: &str, Release { minor, .. }: Release) -> Blocker {
     let message = format!(
         "this image has etcd {own}, and {other}: use an image of {minor} or {}",
         minor.next()
     );
-    Blocked::new(WaitReason::Version, message)
+    Blocker::new(WaitReason::Version, message)
 }
 
 /// etcd allocates the current and the next WAL file in advance.
@@ -251,7 +251,7 @@ pub(crate) const fn room_to_join(database: u64) -> u64 {
 
 /// Checks the quota and the volume's free space. A member with too little of either raises an alarm
 /// for the whole cluster.
-fn check_space(candidate: &Joiner) -> Option<Blocked> {
+fn check_space(candidate: &Joiner) -> Option<Blocker> {
     let Room { database, free } = candidate.room;
     let quota = candidate.quota_bytes;
     if quota < database {
@@ -259,7 +259,7 @@ fn check_space(candidate: &Joiner) -> Option<Blocked> {
             "the cluster's database has {database} bytes, and the quota here is {quota}: raise it \
              in spec.etcd.quota"
         );
-        return Some(Blocked::new(WaitReason::Space, message));
+        return Some(Blocker::new(WaitReason::Space, message));
     }
 
     let needed = room_to_join(database);
@@ -271,7 +271,7 @@ fn check_space(candidate: &Joiner) -> Option<Blocked> {
         "the volume has {free} free bytes, and a join needs {needed}: enlarge it with \
          spec.storageCapacity"
     );
-    Some(Blocked::new(WaitReason::Space, message))
+    Some(Blocker::new(WaitReason::Space, message))
 }
 
 #[cfg(test)]
@@ -282,18 +282,18 @@ mod tests {
     const ROOM: Room = Room { database: 1 << 20, free: 1 << 30 };
     const SOURCE: &[(&str, &str)] = &[("source-1", "http://SOURCE-1:2380")];
 
-    fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocked> {
+    fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option<Blocker> {
         let candidate = Joiner::new(config, live, own, room);
-        mistake_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
+        blocker_in_spec(config, live, own).or_else(|| misfits(live, &candidate).into_iter().next())
     }
 
     #[track_caller]
     fn rejected(config: &Config, live: &Live, own: &str, room: Room, words: &[&str]) -> WaitReason {
-        let blocked = blocker(config, live, own.parse().unwrap(), room).unwrap();
+        let blocker = blocker(config, live, own.parse().unwrap(), room).unwrap();
         for word in words {
-            assert!(blocked.message.contains(word), "{word:?} is not in {:?}", blocked.message);
+            assert!(blocker.message.contains(word), "{word:?} is not in {:?}", blocker.message);
         }
-        blocked.why
+        blocker.why
     }
 
     #[test]
@@ -382,9 +382,9 @@ mod tests {
         let start = |own: &str, before: &str, members: usize, version: &str| {
             let members = vec![crate::agent::decide::peer::PeerMember::default(); members];
             let stored = StoredCluster { members, version: version.parse().ok() };
-            let blocked =
+            let blocker =
                 blocker_of_start(own.parse().unwrap(), before.parse().ok(), None, &stored);
-            blocked.map_or_default(|blocked| blocked.message)
+            blocker.map_or_default(|blocker| blocker.message)
         };
 
         assert!(start("3.7.3", "3.6.16", 2, "3.5.0").ends_with("use an image of 3.5 or 3.6"));
@@ -417,20 +417,20 @@ mod tests {
             ("3.5.33", Some("3.6.16"), None, Some("3.6.16 ran on this volume")),
             ("3.5.19", Some("3.5.19"), None, Some("3.5.26 or newer")),
         ] {
-            let blocked = blocker_of_start(
+            let blocker = blocker_of_start(
                 own.parse().unwrap(),
                 before.and_then(release),
                 cluster.and_then(release),
                 &StoredCluster::default(),
             );
-            let fits = match (&blocked, words) {
+            let fits = match (&blocker, words) {
                 (None, None) => true,
-                (Some(blocked), Some(words)) => {
-                    blocked.why == WaitReason::Version && blocked.message.contains(words)
+                (Some(blocker), Some(words)) => {
+                    blocker.why == WaitReason::Version && blocker.message.contains(words)
                 }
                 _ => false,
             };
-            assert!(fits, "{own} over {before:?} in {cluster:?}: {blocked:?}");
+            assert!(fits, "{own} over {before:?} in {cluster:?}: {blocker:?}");
         }
     }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crate::base::member::comparison::{Comparison, SEE_PAGE, Verdict};
 use crate::base::member::{MemberId, WaitReason, quorum};
 
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{Live, Member, describe_awaited};
 use crate::base::pb::etcdserverpb::StatusResponse;
 
@@ -49,10 +49,10 @@ impl PromotionCheck {
     }
 
     /// Returns why the learner isn't promoted yet, or `None` if the promotion may be requested.
-    pub(crate) fn blocker(&mut self, view: &View<'_>, now: Instant) -> Option<Blocked> {
-        if let Some(blocked) = blocker(view) {
+    pub(crate) fn blocker(&mut self, view: &View<'_>, now: Instant) -> Option<Blocker> {
+        if let Some(blocker) = blocker(view) {
             self.since = None;
-            return Some(blocked);
+            return Some(blocker);
         }
 
         let since = *self.since.get_or_insert(now);
@@ -61,7 +61,7 @@ impl PromotionCheck {
         }
 
         let message = "has caught up, and is checked once more before its promotion";
-        Some(Blocked::new(WaitReason::CatchingUp, message))
+        Some(Blocker::new(WaitReason::CatchingUp, message))
     }
 }
 
@@ -70,48 +70,48 @@ impl PromotionCheck {
 pub(crate) fn blocker_of_data(
     comparison: Option<&Comparison>,
     percent: Option<u64>,
-) -> Option<Blocked> {
+) -> Option<Blocker> {
     let Some(Comparison { verdict, message, .. }) = comparison else {
         let message = format!(
             "has caught up, and its keys are being compared: {}%",
             percent.unwrap_or_default()
         );
-        return Some(Blocked::new(WaitReason::CatchingUp, message));
+        return Some(Blocker::new(WaitReason::CatchingUp, message));
     };
 
     match verdict {
         Verdict::Equal | Verdict::NoHash => None,
         Verdict::Different => {
-            Some(Blocked::new(WaitReason::SourceMismatch, format!("{message}. {SEE_PAGE}")))
+            Some(Blocker::new(WaitReason::SourceMismatch, format!("{message}. {SEE_PAGE}")))
         }
-        Verdict::Undecided => Some(Blocked::new(
+        Verdict::Undecided => Some(Blocker::new(
             WaitReason::CatchingUp,
             format!("its keys aren't compared yet: {message}"),
         )),
     }
 }
 
-fn blocker(view: &View<'_>) -> Option<Blocked> {
-    let checks: [fn(&View<'_>) -> Option<Blocked>; 5] =
+fn blocker(view: &View<'_>) -> Option<Blocker> {
+    let checks: [fn(&View<'_>) -> Option<Blocker>; 5] =
         [check_listed, check_same_leader, check_caught_up, check_enough_voters, check_reached];
     checks.iter().find_map(|check| check(view))
 }
 
-fn check_listed(view: &View<'_>) -> Option<Blocked> {
+fn check_listed(view: &View<'_>) -> Option<Blocker> {
     let has_started =
         view.live.member(view.own).is_some_and(|own| own.learner && !own.name.is_empty());
     if has_started {
         return None;
     }
-    Some(Blocked::new(
+    Some(Blocker::new(
         WaitReason::CatchingUp,
         "the cluster's list doesn't show it as a started learner yet",
     ))
 }
 
-fn check_same_leader(view: &View<'_>) -> Option<Blocked> {
+fn check_same_leader(view: &View<'_>) -> Option<Blocker> {
     let Some(leader) = view.leader else {
-        return Some(Blocked::new(
+        return Some(Blocker::new(
             WaitReason::Unhealthy,
             "no voter answers at its client URLs, and only there it says how far the cluster is",
         ));
@@ -120,7 +120,7 @@ fn check_same_leader(view: &View<'_>) -> Option<Blocked> {
     let has_same_leader = view.learner.leader != 0 && view.learner.leader == leader.leader;
     let has_same_term = view.learner.raft_term == leader.raft_term;
     if !has_same_leader || !has_same_term {
-        return Some(Blocked::new(
+        return Some(Blocker::new(
             WaitReason::CatchingUp,
             "it does not know the cluster's leader yet",
         ));
@@ -130,10 +130,10 @@ fn check_same_leader(view: &View<'_>) -> Option<Blocked> {
     if errors.is_empty() {
         return None;
     }
-    Some(Blocked::new(WaitReason::Unhealthy, format!("it says {errors}")))
+    Some(Blocker::new(WaitReason::Unhealthy, format!("it says {errors}")))
 }
 
-fn check_caught_up(view: &View<'_>) -> Option<Blocked> {
+fn check_caught_up(view: &View<'_>) -> Option<Blocker> {
     let leader_index = view.leader.map_or(u64::MAX, |leader| leader.raft_applied_index);
     let behind = leader_index.saturating_sub(view.learner.raft_applied_index);
     if behind <= ENTRIES_BEHIND_MAX {
@@ -143,13 +143,13 @@ fn check_caught_up(view: &View<'_>) -> Option<Blocked> {
     let message = format!(
         "it is {behind} entries behind the leader, and at most {ENTRIES_BEHIND_MAX} are let through"
     );
-    Some(Blocked::new(WaitReason::CatchingUp, message))
+    Some(Blocker::new(WaitReason::CatchingUp, message))
 }
 
 /// Checks that the promotion doesn't cost availability: the healthy voters must be a quorum of the
 /// cluster with one more voter. A single voter can't be such a quorum, so in that case the learner
 /// counts too.
-fn check_enough_voters(view: &View<'_>) -> Option<Blocked> {
+fn check_enough_voters(view: &View<'_>) -> Option<Blocker> {
     let voters: Vec<&Member> = view.live.voters().collect();
     let healthy = voters.iter().filter(|voter| voter.healthy_for.is_some()).count();
     let joiner = usize::from(voters.len() == 1);
@@ -163,23 +163,23 @@ fn check_enough_voters(view: &View<'_>) -> Option<Blocked> {
         voters.len(),
         describe_awaited(&voters, Duration::ZERO)
     );
-    Some(Blocked::new(WaitReason::Unhealthy, message))
+    Some(Blocker::new(WaitReason::Unhealthy, message))
 }
 
-fn check_reached(view: &View<'_>) -> Option<Blocked> {
+fn check_reached(view: &View<'_>) -> Option<Blocker> {
     not_reached(&view.unreached, view.rejected.as_deref())
 }
 
 /// Returns what is wrong if voters have no connection to the learner, or `None` if every voter is
 /// connected.
-pub(crate) fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Blocked> {
+pub(crate) fn not_reached(unreached: &[String], rejected: Option<&str>) -> Option<Blocker> {
     if unreached.is_empty() {
         return None;
     }
 
     let missing = format!("no connection to its peer URL comes from {}", unreached.join(", "));
     if let Some(rejected) = rejected {
-        return Some(Blocked::new(
+        return Some(Blocker::new(
             WaitReason::Certificate,
             format!("{missing}; one was rejected: {rejected}"),
         ));
@@ -187,7 +187,7 @@ pub(crate) fn not_reached(unreached: &[String], rejected: Option<&str>) -> Optio
 
     let message =
         format!("{missing}: check the network from there, and that this pod's name resolves there");
-    Some(Blocked::new(WaitReason::Unreachable, message))
+    Some(Blocker::new(WaitReason::Unreachable, message))
 }
 
 #[cfg(test)]
@@ -231,7 +231,7 @@ mod tests {
         let leader = status(1000);
         let mut view = view(live, &learner, &leader);
         change(&mut view);
-        blocker(&view).map(|blocked| blocked.why)
+        blocker(&view).map(|blocker| blocker.why)
     }
 
     #[test]

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use crate::base::member::{ClusterId, Config, MemberId, Scheme, Source, TlsFiles, WaitReason};
 use crate::etcd::MemberUrl;
 
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{Facts, Live, Member};
 use crate::agent::etcd::peer;
 use crate::agent::etcd::peer::Peer;
@@ -27,9 +27,9 @@ pub(crate) async fn blocker(
     facts: &Facts,
     live: &Live,
     own: Release,
-) -> Option<Blocked> {
-    if let Some(blocked) = check_own_certificate(mounted, facts) {
-        return Some(blocked);
+) -> Option<Blocker> {
+    if let Some(blocker) = check_own_certificate(mounted, facts) {
+        return Some(blocker);
     }
 
     let voters: Vec<&Member> = live.voters().collect();
@@ -39,8 +39,8 @@ pub(crate) async fn blocker(
     let answers: Vec<PeerAnswers> = join_all(asked).await;
 
     for (voter, answers) in voters.iter().zip(&answers) {
-        if let Some(blocked) = check_voter_answers(voter, live.cluster, answers) {
-            return Some(blocked);
+        if let Some(blocker) = check_voter_answers(voter, live.cluster, answers) {
+            return Some(blocker);
         }
     }
 
@@ -96,7 +96,7 @@ pub(crate) async fn lags_behind_add(
     mounted: &Mounted,
     live: &Live,
     id: MemberId,
-) -> Option<Blocked> {
+) -> Option<Blocker> {
     let others = live.members.iter().filter(|member| member.id != id);
     let urls: Vec<String> = others.flat_map(|member| member.peer_urls.clone()).collect();
     let answers = peers(mounted, &urls).await;
@@ -107,12 +107,12 @@ pub(crate) async fn lags_behind_add(
          once it has. If it stays behind, look why that member doesn't keep up",
         behind.url
     );
-    Some(Blocked::new(WaitReason::CatchingUp, message))
+    Some(Blocker::new(WaitReason::CatchingUp, message))
 }
 
 /// Checks this member's own certificate. With a certificate that peers reject, the member looks
 /// started, but no peer can connect.
-fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
+fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocker> {
     if facts.config.endpoints.peer_scheme == Scheme::Http || mounted.modes.peers.is_automatic {
         return None;
     }
@@ -123,7 +123,7 @@ fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
         .iter()
         .map(|url| MemberUrl::read(url).host())
         .collect();
-    let fault = match mounted.read(&TlsFiles::PEER) {
+    let why = match mounted.read(&TlsFiles::PEER) {
         Ok(files) => {
             format!("other members would reject it: {}", files.rejected_as_server(&hosts)?)
         }
@@ -131,12 +131,12 @@ fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
     };
 
     let message = format!(
-        "the peer certificate of {} can't be used: {fault} (it must be for servers and clients, \
+        "the peer certificate of {} can't be used: {why} (it must be for servers and clients, \
          for {}, and signed by a CA in peerUrlTls.tlsCASecretRef); nothing was added",
         facts.name(),
         hosts.join(" or ")
     );
-    Some(Blocked::new(WaitReason::Certificate, message))
+    Some(Blocker::new(WaitReason::Certificate, message))
 }
 
 /// Checks the answers of one voter. At least one URL must answer, since the others may be private.
@@ -145,7 +145,7 @@ fn check_voter_answers(
     voter: &Member,
     cluster: ClusterId,
     answers: &[Result<Peer, EtcdError>],
-) -> Option<Blocked> {
+) -> Option<Blocker> {
     let answered = answers.iter().flatten();
     if let Some(other) = answered.clone().find(|peer| peer.cluster != cluster) {
         let message = format!(
@@ -155,21 +155,21 @@ fn check_voter_answers(
             voter.title(),
             other.cluster
         );
-        return Some(Blocked::new(WaitReason::SourceMismatch, message));
+        return Some(Blocker::new(WaitReason::SourceMismatch, message));
     }
     if answered.count() > 0 {
         return None;
     }
 
-    let faults: Vec<&EtcdError> =
+    let errors: Vec<&EtcdError> =
         answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
     let telling =
-        faults.iter().find(|fault| fault.is(Kind::Certificate)).or_else(|| faults.first())?;
+        errors.iter().find(|error| error.is(Kind::Certificate)).or_else(|| errors.first())?;
     if !telling.is(Kind::Certificate) && voter.healthy_for.is_none() {
         return None;
     }
 
-    let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
+    let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
     let remedy = match telling.class() {
         Kind::Certificate => {
             ". etcd also checks the caller's IP address: the peer certificate must have the \
@@ -183,7 +183,7 @@ fn check_voter_answers(
         voter.title(),
         messages.join("; ")
     );
-    Some(Blocked::new(telling.why(), message))
+    Some(Blocker::new(telling.why(), message))
 }
 
 #[cfg(test)]
@@ -215,16 +215,16 @@ mod tests {
     }
 
     #[track_caller]
-    fn assert_blocked(
+    fn assert_blocker(
         voter: &Member,
         answers: &[Result<Peer, EtcdError>],
         why: WaitReason,
         words: &[&str],
     ) {
-        let blocked = check_voter_answers(voter, CLUSTER, answers).unwrap();
-        assert_eq!(blocked.why, why, "{}", blocked.message);
+        let blocker = check_voter_answers(voter, CLUSTER, answers).unwrap();
+        assert_eq!(blocker.why, why, "{}", blocker.message);
         for word in words {
-            assert!(blocked.message.contains(word), "{word:?} is not in {:?}", blocked.message);
+            assert!(blocker.message.contains(word), "{word:?} is not in {:?}", blocker.message);
         }
     }
 
@@ -239,12 +239,12 @@ mod tests {
     #[test]
     fn url_of_another_cluster_is_rejected() {
         let answers = [Ok(peer(CLUSTER)), Ok(peer(ClusterId(0xc2)))];
-        assert_blocked(&others(1), &answers, WaitReason::SourceMismatch, &["source-1", "c2", "c1"]);
+        assert_blocker(&others(1), &answers, WaitReason::SourceMismatch, &["source-1", "c2", "c1"]);
     }
 
     #[test]
     fn healthy_voter_without_peer_answer_is_rejected() {
-        assert_blocked(
+        assert_blocker(
             &others(1),
             &[refused()],
             WaitReason::Unreachable,
@@ -260,7 +260,7 @@ mod tests {
     fn rejected_certificate_blocks_even_if_voter_is_down() {
         let mut unhealthy = others(1);
         unhealthy.healthy_for = None;
-        assert_blocked(
+        assert_blocker(
             &unhealthy,
             &[refused(), distrusted()],
             WaitReason::Certificate,

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::agent::background::TaskFailure;
-use crate::agent::decide::Blocked;
+use crate::agent::background::TaskError;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::Facts;
 use crate::agent::state::{AfterStep, Agent};
 use crate::backup::prepared::{Outcome, Prepared};
@@ -67,7 +67,7 @@ impl Agent {
                 None => "reads the store".to_owned(),
             };
             let message = format!("recovers {} from {}: {step}", request.moment, request.store);
-            self.report_wait(Some(&Blocked::new(WaitReason::Restoring, message))).await;
+            self.report_wait(Some(&Blocker::new(WaitReason::Restoring, message))).await;
         };
 
         match done {
@@ -77,11 +77,11 @@ impl Agent {
                 std::fs::rename(directory, &recovered)?;
                 Ok(RecoveryState::NotYet(AfterStep::Now))
             }
-            Err(fault) => {
+            Err(error) => {
                 let message =
-                    format!("can't recover {} from {}: {fault}", request.moment, request.store);
+                    format!("can't recover {} from {}: {error}", request.moment, request.store);
                 Ok(RecoveryState::NotYet(AfterStep::Pause(
-                    Blocked::new(WaitReason::RestoreFailed, message),
+                    Blocker::new(WaitReason::RestoreFailed, message),
                     RETRY_AFTER,
                 )))
             }
@@ -101,12 +101,12 @@ async fn recover_in(
     request: &RestoreRequest,
     member: &Member,
     progress: &watch::Sender<Option<Progress>>,
-) -> Result<PathBuf, TaskFailure> {
+) -> Result<PathBuf, TaskError> {
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
     let report = |now| _ = progress.send_replace(Some(now));
     let (store, prepared) = plan_backup(request).await?;
-    if let Some(refusal) = prepared.repetition {
-        return Err(refusal.into());
+    if let Some(blocker) = prepared.repetition {
+        return Err(blocker.into());
     }
 
     let (outcome, _) = recover_backup(scratch, &store, &prepared, &tools, &report).await?;
@@ -116,9 +116,7 @@ async fn recover_in(
 }
 
 /// Opens a request's store, and plans the recovery of its moment.
-pub(crate) async fn plan_backup(
-    request: &RestoreRequest,
-) -> Result<(Store, Prepared), TaskFailure> {
+pub(crate) async fn plan_backup(request: &RestoreRequest) -> Result<(Store, Prepared), TaskError> {
     let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
     let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
@@ -135,7 +133,7 @@ pub(crate) async fn recover_backup(
     prepared: &Prepared,
     tools: &Tools,
     progress: &(dyn Fn(Progress) + Sync),
-) -> Result<(Outcome, String), TaskFailure> {
+) -> Result<(Outcome, String), TaskError> {
     let outcome = prepared.recover(store, tools, scratch, progress).await?;
     if outcome.lacks_v2 {
         tracing::warn!("{V2_WARNING}");

@@ -18,7 +18,7 @@ use crate::base::member::{
     TaskRequest, TooLong, WaitReason, format,
 };
 
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{ControllerView, Sibling};
 
 /// The pod that this agent runs in.
@@ -52,9 +52,9 @@ pub(crate) struct Configuration {
     pub(crate) empty_voters: EmptyVoters,
 }
 
-impl From<ApiError> for Blocked {
-    fn from(fault: ApiError) -> Self {
-        Self::new(WaitReason::ApiServer, fault.to_string())
+impl From<ApiError> for Blocker {
+    fn from(error: ApiError) -> Self {
+        Self::new(WaitReason::ApiServer, error.to_string())
     }
 }
 
@@ -65,12 +65,12 @@ pub(crate) enum ApiError {
     #[error("{0}")]
     Call(#[from] CallError),
     /// An object has unusable content.
-    #[error("{object} can't be used: {fault}")]
+    #[error("{object} can't be used: {error}")]
     Content {
         /// The object.
         object: String,
         /// What is wrong.
-        fault: String,
+        error: String,
     },
     /// The report is too long for an annotation.
     #[error("{0}")]
@@ -132,7 +132,7 @@ impl ApiServer {
     pub(crate) async fn configuration(&self) -> Result<Configuration, ApiError> {
         let (name, map) = self.config_map().await?;
         let text = map.data.as_ref().and_then(|data| data.get(Config::KEY));
-        let unusable = |fault: String| unusable_content("configmap", &name, fault);
+        let unusable = |error: String| unusable_content("configmap", &name, error);
 
         let text = text.ok_or_else(|| unusable(format!("it has no {}", Config::KEY)))?;
         let config = Config::read(text).map_err(unusable)?;
@@ -158,7 +158,7 @@ impl ApiServer {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         let read = |map: ConfigMap| ClusterRecord::read(map.data.as_ref());
-        map.map(read).transpose().map_err(|fault| unusable_content("configmap", &name, fault))
+        map.map(read).transpose().map_err(|error| unusable_content("configmap", &name, error))
     }
 
     /// Reads the clusters that the recorded cluster has succeeded.
@@ -185,8 +185,8 @@ impl ApiServer {
             .as_ref()
             .and_then(|data| data.get(Users::KEY))
             .map(|text| format::decode(text));
-        users.transpose().map_err(|fault| {
-            unusable_content("configmap", &name, format!("{}: {fault}", Users::KEY))
+        users.transpose().map_err(|error| {
+            unusable_content("configmap", &name, format!("{}: {error}", Users::KEY))
         })
     }
 
@@ -408,6 +408,6 @@ fn decode_annotation<T: serde::de::DeserializeOwned>(
     format::decode(text).map(Some).map_err(|cause| AnnotationError::Malformed { name, cause })
 }
 
-fn unusable_content(kind: &str, name: &str, fault: String) -> ApiError {
-    ApiError::Content { object: format!("{kind} {name:?}"), fault }
+fn unusable_content(kind: &str, name: &str, error: String) -> ApiError {
+    ApiError::Content { object: format!("{kind} {name:?}"), error }
 }

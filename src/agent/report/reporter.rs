@@ -11,7 +11,7 @@ use crate::base::member::{
     Listed, MemberId, Progress, Report, Role, SecurityReport, Usage, Waiting,
 };
 
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{Data, Member};
 use crate::agent::report::api::{ApiError, ApiServer, OwnPod};
 use crate::agent::volume::record::{MembershipState, RecordState};
@@ -137,7 +137,7 @@ impl Reporter {
         // A voter may be back with other data. No report may show that voter as both healthy and
         // compared.
         if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
-            keys.comparison.take_if(|comparison| comparison.occasion.is_some());
+            keys.comparison.take_if(|comparison| comparison.request_id.is_some());
             // Later learners don't read the members that this member has found equal.
             for group in keys.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups) {
                 group.retain(|id| !before.contains_key(id));
@@ -183,15 +183,15 @@ impl Reporter {
 
     /// Sets what the member waits for, or `None`. The start of the wait only changes with the
     /// reason, since the message often has a number that changes.
-    pub(crate) fn waits(&mut self, blocked: Option<&Blocked>) {
+    pub(crate) fn waits(&mut self, blocker: Option<&Blocker>) {
         let before = self.report.waiting.take();
-        let Some(blocked) = blocked else { return };
+        let Some(blocker) = blocker else { return };
         let since = match before {
-            Some(before) if before.why == blocked.why => before.since,
+            Some(before) if before.why == blocker.why => before.since,
             _ => now(),
         };
         self.report.waiting =
-            Some(Waiting { why: blocked.why, message: blocked.message.clone(), since });
+            Some(Waiting { why: blocker.why, message: blocker.message.clone(), since });
     }
 
     /// Writes the report after a change, or when a renewal is due.
@@ -327,7 +327,7 @@ pub(crate) fn describe_volume(
     let own = noted.readable().filter(|record| record.pod == pod).map(|record| &record.membership);
     report.left = matches!(own, Some(MembershipState::Left { .. }));
 
-    // `add_findings` sets these while etcd doesn't run.
+    // `add_observations` sets these while etcd doesn't run.
     report.stamp.volume.is_foreign = false;
     report.stamp.volume.source_left = false;
     report.stamp.cluster.misnames_source = false;
@@ -358,8 +358,8 @@ fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {
         (Data::None, RecordState::Record(_)) => {
             member::Volume::Unreadable("no data, and a record of an earlier life".to_owned())
         }
-        (Data::None, RecordState::Unreadable(fault)) | (Data::Unreadable(fault), _) => {
-            member::Volume::Unreadable(crate::base::text::tail(fault))
+        (Data::None, RecordState::Unreadable(error)) | (Data::Unreadable(error), _) => {
+            member::Volume::Unreadable(crate::base::text::tail(error))
         }
         (Data::Half, _) => member::Volume::Unreadable("a data directory without a log".to_owned()),
     }

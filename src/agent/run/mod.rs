@@ -11,10 +11,10 @@ use rustix::io::Errno;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::facts::{Data, EtcdProcess, Facts};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::removal::decide_eviction;
-use crate::agent::decide::{Blocked, Step, decide, note_of_removal, note_of_rollback};
+use crate::agent::decide::{Blocker, Step, decide, note_of_removal, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::{join, leave};
 use crate::agent::process::settings::StartMode;
@@ -49,33 +49,33 @@ impl Agent {
             let wait = match next {
                 AfterStep::Now => Duration::ZERO,
                 AfterStep::End => break,
-                AfterStep::Wait(blocked) => {
+                AfterStep::Wait(blocker) => {
                     self.set_withdrawal(None);
-                    let waited = self.log_wait(&blocked);
-                    let longest = match blocked.why {
+                    let waited = self.log_wait(&blocker);
+                    let longest = match blocker.why {
                         WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED_WITHIN => {
                             SHORTEST_INTERVAL
                         }
                         WaitReason::AwaitingBootstrap => PERMIT_POLL_INTERVAL,
                         _ => POLL_INTERVAL,
                     };
-                    self.report_wait(Some(&blocked)).await;
+                    self.report_wait(Some(&blocker)).await;
                     pace(waited, longest)
                 }
-                AfterStep::Restart(blocked, wait) => {
+                AfterStep::Restart(blocker, wait) => {
                     self.set_withdrawal(None);
-                    self.log_wait(&blocked);
+                    self.log_wait(&blocker);
                     let began = Instant::now();
-                    let report = self.report_wait_at_once(&blocked);
+                    let report = self.report_wait_at_once(&blocker);
                     if timeout(wait.max(EXIT_REPORT_TIMEOUT), report).await.is_err() {
                         tracing::warn!("the report can't be written: no answer");
                     }
                     wait.saturating_sub(began.elapsed())
                 }
-                AfterStep::Pause(blocked, wait) => {
+                AfterStep::Pause(blocker, wait) => {
                     self.set_withdrawal(None);
-                    self.log_wait(&blocked);
-                    self.report_wait(Some(&blocked)).await;
+                    self.log_wait(&blocker);
+                    self.report_wait(Some(&blocker)).await;
                     wait
                 }
             };
@@ -95,17 +95,17 @@ impl Agent {
 
     /// Logs what the agent waits for, if that has changed. Returns how long the agent has waited
     /// for a reason of this kind.
-    fn log_wait(&mut self, blocked: &Blocked) -> Duration {
+    fn log_wait(&mut self, blocker: &Blocker) -> Duration {
         let before = self.waiting.take();
-        if before.as_ref().is_none_or(|(before, _)| before != blocked) {
-            tracing::info!(why = ?blocked.why, "{}", blocked.message);
+        if before.as_ref().is_none_or(|(before, _)| before != blocker) {
+            tracing::info!(why = %blocker.why, "{}", blocker.message);
         }
 
         let since = match before {
-            Some((before, since)) if before.why == blocked.why => since,
+            Some((before, since)) if before.why == blocker.why => since,
             _ => Instant::now(),
         };
-        self.waiting = Some((blocked.clone(), since));
+        self.waiting = Some((blocker.clone(), since));
         since.elapsed()
     }
 
@@ -114,7 +114,7 @@ impl Agent {
     async fn reconcile(&mut self, shutdown: &CancellationToken) -> io::Result<AfterStep> {
         let observation = match self.observe().await {
             Ok(observation) => observation,
-            Err(blocked) => return Ok(blocked.into()),
+            Err(blocker) => return Ok(blocker.into()),
         };
         let facts = &observation.facts;
         let recorded = facts.controller_view().and_then(|view| view.formed);
@@ -149,7 +149,7 @@ impl Agent {
         let decided = match self.check_restored(facts, &step).await {
             Ok(None) => Decision { row, step },
             Ok(Some(step)) => Decision { row: "restored", step },
-            Err(blocked) => return Ok(blocked.into()),
+            Err(blocker) => return Ok(blocker.into()),
         };
 
         // `log_wait` logs what the agent waits for.
@@ -178,7 +178,7 @@ impl Agent {
             };
             let former = match former {
                 Ok(former) => former,
-                Err(fault) => return Ok(Some(Blocked::from(fault).into())),
+                Err(error) => return Ok(Some(Blocker::from(error).into())),
             };
 
             let is_prepared = self.context.volume.prepared(recorded).data().exists();
@@ -191,15 +191,14 @@ impl Agent {
         }
 
         self.probe_other_voters(facts);
-        let etcd_runs = false;
-        let stays_down = self.work_on_volume(facts, pod, etcd_runs).await;
+        let stays_down = self.work_on_volume(facts, pod, EtcdProcess::Stopped).await;
         if !stays_down {
             return Ok(None);
         }
 
         let message = "etcd is stopped, since a new cluster begins with its data";
         Ok(Some(AfterStep::Pause(
-            Blocked::new(WaitReason::Restoring, message),
+            Blocker::new(WaitReason::Restoring, message),
             2 * SHORTEST_INTERVAL,
         )))
     }
@@ -221,7 +220,7 @@ impl Agent {
             {
                 self.start(&facts, seen, shutdown).await
             }
-            Step::Wait(blocked) => Ok(blocked.into()),
+            Step::Wait(blocker) => Ok(blocker.into()),
             Step::SetAside => self.set_aside(&facts, seen.as_ref()),
             Step::Forget => self.forget(&facts),
             Step::Start => self.start(&facts, seen, shutdown).await,
@@ -270,17 +269,17 @@ impl Agent {
         own: Identity,
     ) -> io::Result<AfterStep> {
         let Some(seen) = seen else {
-            let blocked = match &facts.cluster {
-                Err(unseen) => Blocked::new(unseen.why, format!("is to leave; {}", unseen.message)),
-                Ok(_) => Blocked::new(WaitReason::Unreachable, "is to leave; "),
+            let blocker = match &facts.cluster {
+                Err(error) => Blocker::new(error.why, format!("is to leave; {}", error.message)),
+                Ok(_) => Blocker::new(WaitReason::Unreachable, "is to leave; "),
             };
-            return Ok(blocked.into());
+            return Ok(blocker.into());
         };
 
         match leave::remove_if_listed(&seen, own).await {
             Ok(leave::Removal::Confirmed) => {}
             Ok(leave::Removal::AwaitsList) => return Ok(leave::awaits_list().into()),
-            Err(blocked) => return Ok(blocked.into()),
+            Err(blocker) => return Ok(blocker.into()),
         }
 
         if let Some(record) = facts.record_of_departure(own) {
@@ -299,5 +298,5 @@ fn unusable_volume(error: &io::Error) -> AfterStep {
         }
         _ => (WaitReason::Configuration, "check the node's log and the storage"),
     };
-    Blocked::new(why, format!("the volume can't be used: {error}; {remedy}")).into()
+    Blocker::new(why, format!("the volume can't be used: {error}; {remedy}")).into()
 }

@@ -4,9 +4,9 @@
 use std::fs::TryLockError;
 use std::time::{Duration, Instant};
 
-use crate::agent::decide::Blocked;
-use crate::agent::decide::facts::{ControllerView, Data, Facts, Unseen};
-use crate::agent::decide::findings::{StoredCluster, add_findings};
+use crate::agent::decide::Blocker;
+use crate::agent::decide::facts::{ControllerView, Data, Facts, MemberListError};
+use crate::agent::decide::observations::{StoredCluster, add_observations};
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::source::with_port_hint;
 use crate::agent::etcd::observe::{Replies, Seen};
@@ -22,7 +22,7 @@ use crate::base::member::{Config, Scheme, Starts, WaitReason};
 impl Agent {
     /// Reads the volume, the API server and the cluster. Fails if no decision may be based on the
     /// result.
-    pub(super) async fn observe(&mut self) -> Result<Observation, Blocked> {
+    pub(super) async fn observe(&mut self) -> Result<Observation, Blocker> {
         let blocked_by_lock = self.lock_volume();
         let stored = self.context.volume.record().read();
         self.observer.has_past(stored != RecordState::None);
@@ -35,8 +35,8 @@ impl Agent {
         let last_config = stored.readable().and_then(|record| record.config.clone());
         let (config, starts) = match (config, last_config) {
             (Ok(Configuration { config, starts, .. }), _) => (config, Ok(starts)),
-            (Err(fault), Some(config)) => (config, Err(fault.to_string())),
-            (Err(fault), None) => return Err(fault.into()),
+            (Err(error), Some(config)) => (config, Err(error.to_string())),
+            (Err(error), None) => return Err(error.into()),
         };
 
         let ordinal = self.own_ordinal(&config)?;
@@ -44,7 +44,7 @@ impl Agent {
             let starts = starts.as_ref().map_err(String::clone)?;
             self.read_controller_view(&config, starts, ordinal)
                 .await
-                .map_err(|fault| fault.to_string())
+                .map_err(|error| error.to_string())
         };
 
         let (controller_view, view_time) = timed(read_view).await;
@@ -57,7 +57,7 @@ impl Agent {
         }
 
         let denied = self.context.volume.denied();
-        let disk_fails = denied.as_ref().is_some_and(Denied::is_fault_of_disk);
+        let disk_fails = denied.as_ref().is_some_and(Denied::is_disk_error);
         let denied = match denied {
             Some(denied) => Some(denied.to_string()),
             None => self.context.volume.record().check_format().err().map(|why| why.to_string()),
@@ -77,7 +77,7 @@ impl Agent {
             record: stored.without_false_departure(data.identity()),
             data,
             last_entry: self.log_end.map(|end| end.last),
-            cluster: Err(Unseen { why: WaitReason::Unreachable, message: String::new() }),
+            cluster: Err(MemberListError { why: WaitReason::Unreachable, message: String::new() }),
             peers: Vec::new(),
             controller_view,
             unanswered_for: self.unanswered_since.map_or(Duration::ZERO, |since| since.elapsed()),
@@ -93,7 +93,7 @@ impl Agent {
         let seen = self.observer.complete(replies, evidence).await;
         facts.cluster = match &seen {
             Ok(seen) => Ok(seen.live.clone()),
-            Err(unseen) => Err(with_port_hint(&facts.config, unseen.clone())),
+            Err(error) => Err(with_port_hint(&facts.config, error.clone())),
         };
 
         self.choose_peer_scheme(&mut facts);
@@ -113,7 +113,7 @@ impl Agent {
         self.check_certificates(&facts.config, ordinal, None);
 
         if let Some(denied) = denied {
-            return Err(Blocked::new(WaitReason::Configuration, denied));
+            return Err(Blocker::new(WaitReason::Configuration, denied));
         }
         if let Some(blocked_by_lock) = blocked_by_lock {
             return Err(blocked_by_lock);
@@ -158,7 +158,7 @@ impl Agent {
     /// Locks the volume. Returns why the agent must wait if another process uses the volume:
     /// Kubernetes replaces a pod that is deleted by force before its processes have exited. If the
     /// storage supports no locks, the agent works without one.
-    fn lock_volume(&mut self) -> Option<Blocked> {
+    fn lock_volume(&mut self) -> Option<Blocker> {
         if self.lock.is_some() {
             return None;
         }
@@ -167,7 +167,7 @@ impl Agent {
             Err(TryLockError::WouldBlock) => {
                 let message = "another process is at work on the volume, mostly that of a pod \
                                which was deleted by force: waits for its end";
-                return Some(Blocked::new(WaitReason::Configuration, message));
+                return Some(Blocker::new(WaitReason::Configuration, message));
             }
             Err(TryLockError::Error(error)) => {
                 tracing::debug!(%error, "the volume can't be locked");
@@ -179,17 +179,17 @@ impl Agent {
     }
 
     /// Returns this pod's ordinal. Fails if the configuration isn't meant for this pod.
-    fn own_ordinal(&self, config: &Config) -> Result<u32, Blocked> {
+    fn own_ordinal(&self, config: &Config) -> Result<u32, Blocker> {
         if config.owner.namespace != self.context.api.namespace() {
             let message = format!(
                 "its configuration is that of the namespace {}: waits for the controller",
                 config.owner.namespace
             );
-            return Err(Blocked::new(WaitReason::Configuration, message));
+            return Err(Blocker::new(WaitReason::Configuration, message));
         }
         let Some(ordinal) = ordinal(config, &self.context.pod) else {
             let message = format!("pod {} is none of {}'s", self.context.pod, config.owner.name);
-            return Err(Blocked::new(WaitReason::Configuration, message));
+            return Err(Blocker::new(WaitReason::Configuration, message));
         };
 
         Ok(ordinal)
@@ -232,7 +232,7 @@ impl Agent {
         reporter.members(facts.live().map_or(&[], |live| &live.members));
 
         let report = reporter.report();
-        add_findings(report, facts, stored);
+        add_observations(report, facts, stored);
         report.etcd.clone_from(&facts.config.owner.uid);
         report.committed = self.log_end.map(|end| end.committed);
         report.alarms.clear();

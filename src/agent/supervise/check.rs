@@ -6,8 +6,8 @@ use std::time::Instant;
 use super::usage::quota_used;
 use super::{EtcdRun, NO_QUORUM, REACHED_WITHIN};
 use crate::agent::background::RunningTask;
-use crate::agent::decide::Blocked;
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::Blocker;
+use crate::agent::decide::facts::{Data, EtcdProcess, Facts};
 use crate::agent::etcd::peer;
 use crate::agent::state::{Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
@@ -25,7 +25,7 @@ impl Agent {
             && self.context.local.serves().await.is_err()
         {
             let message = format!("etcd doesn't answer while it is at work on the task {task}");
-            self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
+            self.report_wait(Some(&Blocker::new(WaitReason::Unhealthy, message))).await;
             return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
 
@@ -34,8 +34,7 @@ impl Agent {
         let pod = pod.ok();
 
         self.probe_other_voters(facts);
-        let etcd_runs = true;
-        let must_stop = self.work_on_volume(facts, pod.as_ref(), etcd_runs).await;
+        let must_stop = self.work_on_volume(facts, pod.as_ref(), EtcdProcess::Running).await;
         if must_stop {
             return Ok(CheckOutcome::Stop);
         }
@@ -51,7 +50,7 @@ impl Agent {
 
         let has_leader = match &status {
             Some(Ok(status)) => status.leader != 0,
-            Some(Err(fault)) if fault.is(Kind::Authentication) => {
+            Some(Err(error)) if error.is(Kind::Authentication) => {
                 self.context.local.serves().await.is_ok()
             }
             _ => false,
@@ -68,18 +67,18 @@ impl Agent {
 
         let status = match status {
             Some(Ok(status)) => status,
-            Some(Err(fault)) if fault.is(Kind::Authentication) => {
+            Some(Err(error)) if error.is(Kind::Authentication) => {
                 return Ok(self.supervise_without_user(facts).await);
             }
             // The member keeps its role, so that the controller doesn't take the request for the
             // comparison back.
             Some(Err(_)) if run.comparer.is_at_work() => {
                 let message = "etcd doesn't answer while the members' keys are compared";
-                self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
+                self.report_wait(Some(&Blocker::new(WaitReason::Unhealthy, message))).await;
                 return Ok(CheckOutcome::Again(BUSY_INTERVAL));
             }
-            Some(Err(fault)) => {
-                return self.supervise_starting(facts, run, pod.as_ref(), &fault.to_string()).await;
+            Some(Err(error)) => {
+                return self.supervise_starting(facts, run, pod.as_ref(), &error.to_string()).await;
             }
             None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };
@@ -137,7 +136,7 @@ impl Agent {
             return Ok(None);
         };
 
-        self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}"))))
+        self.report_wait(Some(&Blocker::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}"))))
             .await;
         Ok(Some(CheckOutcome::Again(BUSY_INTERVAL)))
     }
@@ -204,7 +203,7 @@ impl Agent {
         self.report_authentication(Some(Authentication::Denied));
         match self.context.local.role_without_user().await {
             Ok(Role::Learner) => {
-                let blocked = Blocked::new(
+                let blocker = Blocker::new(
                     WaitReason::Authentication,
                     "it can't be promoted while the cluster demands a user: name root's password \
                      in spec.etcd.authSecretRef",
@@ -214,17 +213,17 @@ impl Agent {
                     reporter.role(Some(Role::Learner));
                 }
 
-                self.report_wait(Some(&blocked)).await;
+                self.report_wait(Some(&blocker)).await;
                 CheckOutcome::Again(BUSY_INTERVAL)
             }
             Ok(role) => {
                 let list = self.context.local.list_without_user().await;
                 self.report_voter(&facts.config, role, list, None).await
             }
-            Err(fault) => {
+            Err(error) => {
                 let message =
-                    format!("etcd demands a user, and doesn't tell how it is without one: {fault}");
-                self.report_wait(Some(&Blocked::new(WaitReason::Authentication, message))).await;
+                    format!("etcd demands a user, and doesn't tell how it is without one: {error}");
+                self.report_wait(Some(&Blocker::new(WaitReason::Authentication, message))).await;
                 CheckOutcome::Again(BUSY_INTERVAL)
             }
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::{EtcdRun, SHUTDOWN_GRACE};
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::Facts;
 use crate::agent::process::child::Ended;
 use crate::agent::state::{AfterStep, Agent};
@@ -33,7 +33,7 @@ impl Agent {
         self.early_exits += 1;
 
         let message = format!("{message}; it is started again in {} s", wait.as_secs());
-        AfterStep::Restart(Blocked::new(why, message), wait)
+        AfterStep::Restart(Blocker::new(why, message), wait)
     }
 
     /// Stops etcd at the agent's shutdown, once other members have taken over the leadership and
@@ -64,7 +64,7 @@ impl Agent {
 
         match timeout(LAST_REPORT_TIMEOUT, reporter.write_at_once()).await {
             Ok(Ok(())) => {}
-            Ok(Err(fault)) => tracing::warn!(%fault, "can't report how far the log goes"),
+            Ok(Err(error)) => tracing::warn!(fault = %error, "can't report how far the log goes"),
             Err(_) => tracing::warn!("can't report how far the log goes: no answer"),
         }
     }

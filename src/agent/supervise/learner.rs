@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::steps::{ClusterView, member_list};
 use super::{EtcdRun, REACHED_WITHIN, RESOLVED_WITHIN};
 use crate::agent::copy::{self, CopyWatch};
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::{
@@ -17,8 +17,8 @@ use crate::agent::decide::running::{
 use crate::agent::etcd::observe::Seen;
 use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::membership::leave;
+use crate::agent::membership::progress_deadline::Stage;
 use crate::agent::membership::promotion::{View, blocker_of_data, not_reached};
-use crate::agent::membership::stall::Stage;
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome, pace};
 use crate::agent::volume::record::MembershipState;
@@ -51,7 +51,7 @@ impl Agent {
 
         let blocker = match observed {
             Ok(seen) => self.blocker_of_promotion(facts, run, own, status, seen).await,
-            Err(unseen) => Some(Blocked::new(unseen.why, unseen.message.clone())),
+            Err(error) => Some(Blocker::new(error.why, error.message.clone())),
         };
 
         let stage = if observed.is_err()
@@ -73,7 +73,7 @@ impl Agent {
         own: MemberId,
         status: &StatusResponse,
         seen: &CheckedLists<Seen>,
-    ) -> Option<Blocked> {
+    ) -> Option<Blocker> {
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
         let leader = read_reference(seen).await;
         let learner =
@@ -87,15 +87,15 @@ impl Agent {
             rejected: run.child.rejected(),
         };
 
-        let mut blocked = run.promotion.blocker(&view, Instant::now());
+        let mut blocker = run.promotion.blocker(&view, Instant::now());
         // After the join, a learner is a repair or a further member, and waits for no comparison.
         if facts.config.source.is_some() {
             let comparison = self.compare_with_source(facts, run, own, seen).await;
-            blocked =
-                blocked.or_else(|| blocker_of_data(comparison.as_ref(), run.comparer.percent()));
+            blocker =
+                blocker.or_else(|| blocker_of_data(comparison.as_ref(), run.comparer.percent()));
         }
 
-        blocked
+        blocker
     }
 
     /// Requests the learner's promotion. The next check shows the result, as reported by etcd.
@@ -104,7 +104,7 @@ impl Agent {
         run: &mut EtcdRun,
         own: MemberId,
         seen: &CheckedLists<Seen>,
-    ) -> Option<Blocked> {
+    ) -> Option<Blocker> {
         run.promoted = Some(Instant::now());
         run.end_copy();
         match self.observer.promote(seen, own).await {
@@ -112,8 +112,8 @@ impl Agent {
                 tracing::info!(member = %own, "promoted");
                 None
             }
-            Err(fault) if fault.is(Kind::Promoted) => None,
-            Err(fault) => Some(Blocked::new(fault.why(), fault.to_string())),
+            Err(error) if error.is(Kind::Promoted) => None,
+            Err(error) => Some(Blocker::new(error.why(), error.to_string())),
         }
     }
 
@@ -121,9 +121,9 @@ impl Agent {
     pub(super) async fn await_promotion(
         &mut self,
         run: &mut EtcdRun,
-        blocked: Option<&Blocked>,
+        blocker: Option<&Blocker>,
     ) -> CheckOutcome {
-        self.report_join(run, blocked).await;
+        self.report_join(run, blocker).await;
         CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL))
     }
 
@@ -134,19 +134,19 @@ impl Agent {
         id: MemberId,
         cluster: ClusterId,
         seen: &CheckedLists<Seen>,
-        blocked: &Blocked,
+        blocker: &Blocker,
     ) -> io::Result<CheckOutcome> {
         run.record.membership = MembershipState::Rejoining { id, cluster };
         self.context.volume.record().write(&run.record)?;
 
         match seen.remove(id).await {
-            Err(fault) if !matches!(fault.class(), Kind::NotFound | Kind::Unknown) => {
-                tracing::warn!(member = %id, %fault, "can't be taken out");
+            Err(error) if !matches!(error.class(), Kind::NotFound | Kind::Unknown) => {
+                tracing::warn!(member = %id, fault = %error, "can't be taken out");
                 run.record.membership = MembershipState::Running { id, cluster };
                 self.context.volume.record().write(&run.record)?;
-                Ok(self.await_promotion(run, Some(blocked)).await)
+                Ok(self.await_promotion(run, Some(blocker)).await)
             }
-            Ok(()) | Err(_) => Ok(CheckOutcome::Failed(explain_failed_join(blocked, id))),
+            Ok(()) | Err(_) => Ok(CheckOutcome::Failed(explain_failed_join(blocker, id))),
         }
     }
 
@@ -164,9 +164,9 @@ impl Agent {
 
     /// Reports the progress of a snapshot that is being received, and otherwise what the join waits
     /// for.
-    async fn report_join(&mut self, run: &mut EtcdRun, blocked: Option<&Blocked>) {
+    async fn report_join(&mut self, run: &mut EtcdRun, blocker: Option<&Blocker>) {
         let Some(progress) = run.copy().and_then(CopyWatch::describe) else {
-            return self.report_wait(blocked).await;
+            return self.report_wait(blocker).await;
         };
         let Some(join) = &mut run.join else { return };
         let Some(reporter) = &mut self.reporter else { return };
@@ -175,20 +175,20 @@ impl Agent {
         }
 
         join.reported_at = Some(Instant::now());
-        reporter.waits(Some(&Blocked::new(WaitReason::CatchingUp, progress)));
-        if let Err(fault) = reporter.write_at_once().await {
-            tracing::warn!(%fault, "the report can't be written");
+        reporter.waits(Some(&Blocker::new(WaitReason::CatchingUp, progress)));
+        if let Err(error) = reporter.write_at_once().await {
+            tracing::warn!(fault = %error, "the report can't be written");
         }
     }
 
     /// Aborts a copy that would fill the leader's quota. Stopping etcd needs no answer over a link
     /// that the snapshot fills. The next decision removes the learner.
     pub(super) async fn withdraw_learner(&mut self, mut run: EtcdRun) -> io::Result<AfterStep> {
-        let shortage = run.copy().and_then(CopyWatch::shortage).unwrap_or_default();
+        let quota_blocker = run.copy().and_then(CopyWatch::quota_blocker).unwrap_or_default();
         run.child.stop(Duration::ZERO).await?;
 
         if let Some(reporter) = &mut self.reporter {
-            reporter.stamp().cluster.shortage = Some(shortage);
+            reporter.stamp().cluster.quota_blocker = Some(quota_blocker);
         }
         self.first_start = None;
         if let MembershipState::Running { id, cluster } = run.record.membership {
@@ -196,9 +196,9 @@ impl Agent {
             self.context.volume.record().write(&run.record)?;
         }
 
-        let blocked = copy::explain_shortage(shortage);
-        self.report_wait_at_once(&blocked).await;
-        Ok(blocked.into())
+        let blocker = copy::explain_quota_blocker(quota_blocker);
+        self.report_wait_at_once(&blocker).await;
+        Ok(blocker.into())
     }
 
     /// Returns the members that an earlier learner has found equal. That learner comes first.
@@ -252,14 +252,14 @@ impl Agent {
         facts: &Facts,
         run: &mut EtcdRun,
         pod: Option<&OwnPod>,
-        fault: &str,
+        error: &str,
     ) -> io::Result<CheckOutcome> {
         let awaits_backlog = run.copy().is_some_and(CopyWatch::awaits_backlog);
-        let mut blocked = explain_no_answer(facts, run, fault);
-        if awaits_backlog && blocked.why == WaitReason::CatchingUp {
+        let mut blocker = explain_no_answer(facts, run, error);
+        if awaits_backlog && blocker.why == WaitReason::CatchingUp {
             let message = "applies the writes since its snapshot. If that lasts, the link is too \
                            slow for them";
-            blocked = Blocked::new(WaitReason::CatchingUp, message);
+            blocker = Blocker::new(WaitReason::CatchingUp, message);
         }
 
         // After a long copy, etcd answers only after applying all writes since the snapshot.
@@ -268,7 +268,7 @@ impl Agent {
         let received = self.context.volume.received();
         let stage =
             if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
-        let join = join_facts(run, Some(blocked.clone()), stage);
+        let join = join_facts(run, Some(blocker.clone()), stage);
         if let Some(reporter) = &mut self.reporter {
             reporter.role(None);
         }
@@ -294,18 +294,18 @@ impl Agent {
             });
             match (step, &observed) {
                 (RunningStep::GiveUp(cluster, _), Ok(seen)) => {
-                    return self.give_up_join(run, own, cluster, seen, &blocked).await;
+                    return self.give_up_join(run, own, cluster, seen, &blocker).await;
                 }
                 (RunningStep::Leave(cluster), Ok(seen)) if seen.live.is_learner(own) => {
                     match leave::remove(seen, own).await {
                         Ok(()) => return self.record_departure(facts, run, own, cluster),
-                        Err(failure) => blocked = failure,
+                        Err(refused) => blocker = refused,
                     }
                 }
                 _ => {}
             }
         }
-        Ok(self.await_promotion(run, Some(&blocked)).await)
+        Ok(self.await_promotion(run, Some(&blocker)).await)
     }
 }
 
@@ -319,9 +319,9 @@ async fn read_reference(seen: &CheckedLists<Seen>) -> Option<StatusResponse> {
 
 /// Explains why a started etcd doesn't answer yet: by what etcd itself logs, or by the voters that
 /// have no connection.
-fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
+fn explain_no_answer(facts: &Facts, run: &EtcdRun, error: &str) -> Blocker {
     if let Some((why, message)) = run.child.complaint() {
-        return Blocked::new(why, message);
+        return Blocker::new(why, message);
     }
     if let Some(host) = run.child.unresolved()
         && run.started.elapsed() > RESOLVED_WITHIN
@@ -329,39 +329,39 @@ fn explain_no_answer(facts: &Facts, run: &EtcdRun, fault: &str) -> Blocked {
         let message = format!(
             "etcd can't resolve its peer {host}: if that pod runs, check the cluster's DNS"
         );
-        return Blocked::new(WaitReason::Unreachable, message);
+        return Blocker::new(WaitReason::Unreachable, message);
     }
 
     let late = run.join.is_some() && run.started.elapsed() > REACHED_WITHIN;
     let voters = facts.live().into_iter().flat_map(Live::voters);
     let unreached = if late { run.child.unreached(voters) } else { Vec::new() };
-    let message = format!("etcd has been started, and does not answer yet: {fault}");
+    let message = format!("etcd has been started, and does not answer yet: {error}");
 
     match not_reached(&unreached, run.child.rejected().as_deref()) {
-        Some(blocked) => Blocked::new(blocked.why, format!("{message}; {}", blocked.message)),
-        None => Blocked::new(WaitReason::CatchingUp, message + run.child.network_hint()),
+        Some(blocker) => Blocker::new(blocker.why, format!("{message}; {}", blocker.message)),
+        None => Blocker::new(WaitReason::CatchingUp, message + run.child.network_hint()),
     }
 }
 
 /// Records the stage of a join, and returns what the table needs to know of it.
-fn join_facts(run: &mut EtcdRun, blocker: Option<Blocked>, stage: Stage) -> JoinFacts {
+fn join_facts(run: &mut EtcdRun, blocker: Option<Blocker>, stage: Stage) -> JoinFacts {
     let is_stalled =
-        run.join.as_mut().is_some_and(|join| join.stall.has_failed(stage, Instant::now()));
+        run.join.as_mut().is_some_and(|join| join.deadline.has_failed(stage, Instant::now()));
     JoinFacts { blocker, is_stalled, promoted: run.promoted }
 }
 
 /// Returns how far a learner's join is, given what the learner waits for while the cluster answers.
-const fn join_stage(blocked: Option<&Blocked>, received: u64, applied: u64) -> Stage {
-    match blocked {
-        Some(Blocked { why: WaitReason::CatchingUp, .. }) => Stage::Behind { received, applied },
-        Some(Blocked { why: WaitReason::Unreachable | WaitReason::Certificate, .. }) => {
+const fn join_stage(blocker: Option<&Blocker>, received: u64, applied: u64) -> Stage {
+    match blocker {
+        Some(Blocker { why: WaitReason::CatchingUp, .. }) => Stage::Behind { received, applied },
+        Some(Blocker { why: WaitReason::Unreachable | WaitReason::Certificate, .. }) => {
             Stage::Unreached
         }
         Some(_) | None => Stage::Excused,
     }
 }
 
-fn explain_failed_join(blocked: &Blocked, id: MemberId) -> Blocked {
-    let message = format!("{}: it made no progress, and removed its member {id}", blocked.message);
-    Blocked::new(blocked.why, message)
+fn explain_failed_join(blocker: &Blocker, id: MemberId) -> Blocker {
+    let message = format!("{}: it made no progress, and removed its member {id}", blocker.message);
+    Blocker::new(blocker.why, message)
 }

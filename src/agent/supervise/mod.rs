@@ -20,14 +20,14 @@ pub(super) use self::steps::member_list;
 pub(super) use self::usage::AppliedIndex;
 use crate::agent::background::RunningTask;
 use crate::agent::copy::CopyWatch;
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::membership::comparison::Comparer;
 use crate::agent::membership::handshake::Handshakes;
+use crate::agent::membership::progress_deadline::ProgressDeadline;
 use crate::agent::membership::promotion::PromotionCheck;
-use crate::agent::membership::stall::StallDetector;
 use crate::agent::process::child::Child;
 use crate::agent::report::meter::Meter;
 use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome};
@@ -38,7 +38,7 @@ use crate::base::member::MemberId;
 /// Time between two checks of a settled voter.
 const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a voter keeps checking often after a comparison or a member's removal. The next
-/// request of a move follows once every other voter has reported.
+/// request of a migration follows once every other voter has reported.
 const ALERT_TIME: Duration = SETTLED_INTERVAL.saturating_mul(2);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the
 /// drain time.
@@ -75,7 +75,7 @@ pub(super) struct EtcdRun {
     pub(super) is_unconfirmed: bool,
     /// Whether the member list of this etcd is known to fit the spec.
     pub(super) has_fitting_list: bool,
-    /// Whether the member has waited in vain for an election.
+    /// Whether the member still has no leader after the time that an election takes.
     pub(super) is_without_quorum: bool,
     /// When the voter last compared the members, or saw that one had left.
     pub(super) alerted_at: Option<Instant>,
@@ -86,7 +86,7 @@ pub(super) struct EtcdRun {
 /// The join of a member that was a learner when etcd started.
 pub(super) struct PendingJoin {
     pub(super) id: MemberId,
-    pub(super) stall: StallDetector,
+    pub(super) deadline: ProgressDeadline,
     /// `None` once the member may vote.
     pub(super) copy: Option<CopyWatch>,
     /// When the copy's progress was last reported.
@@ -157,14 +157,14 @@ impl Agent {
                     run.child.stop(SHUTDOWN_GRACE).await?;
                     return Ok(AfterStep::Now);
                 }
-                CheckOutcome::Failed(blocked) => {
+                CheckOutcome::Failed(blocker) => {
                     run.child.stop(SHUTDOWN_GRACE).await?;
                     let wait = self.backoff.failed();
                     let message =
-                        format!("{}, and joins again in {} s", blocked.message, wait.as_secs());
-                    let blocked = Blocked::new(blocked.why, message);
-                    self.report_wait_at_once(&blocked).await;
-                    return Ok(AfterStep::Pause(blocked, wait));
+                        format!("{}, and joins again in {} s", blocker.message, wait.as_secs());
+                    let blocker = Blocker::new(blocker.why, message);
+                    self.report_wait_at_once(&blocker).await;
+                    return Ok(AfterStep::Pause(blocker, wait));
                 }
             };
         }

@@ -27,8 +27,8 @@ impl Agent {
                 let Some(seen) = seen else { return };
                 self.move_leader_from(request.member, &name, config, seen).await;
                 let answer = leave::remove(seen, request.member).await;
-                let blocked = answer.err().unwrap_or_else(leave::awaits_list);
-                Some(format!("{name} {}", blocked.message))
+                let blocker = answer.err().unwrap_or_else(leave::awaits_list);
+                Some(format!("{name} {}", blocker.message))
             }
         };
 
@@ -47,9 +47,9 @@ impl Agent {
     ) {
         if seen.leader() == Some(id)
             && let Some(transferee) = leave::transferee(&seen.live, id, config)
-            && let Err(fault) = self.observer.move_leader(seen, id, transferee).await
+            && let Err(error) = self.observer.move_leader(seen, id, transferee).await
         {
-            tracing::warn!(%fault, leader = name, "is removed while it leads: writes wait for an election");
+            tracing::warn!(fault = %error, leader = name, "is removed while it leads: writes wait for an election");
         }
     }
 
@@ -73,11 +73,11 @@ impl Agent {
         else {
             comparer.reset();
             reporter.stamp().keys.comparing = None;
-            reporter.stamp().keys.comparison.take_if(|reported| reported.occasion.is_some());
+            reporter.stamp().keys.comparison.take_if(|reported| reported.request_id.is_some());
             return;
         };
 
-        reporter.stamp().keys.comparison = comparer.result(Some(&request.occasion));
+        reporter.stamp().keys.comparison = comparer.result(Some(&request.request_id));
         reporter.stamp().keys.comparing = comparer.percent();
 
         if comparer.is_due()

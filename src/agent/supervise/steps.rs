@@ -5,7 +5,7 @@ use std::io;
 use std::time::Instant;
 
 use super::EtcdRun;
-use crate::agent::decide::facts::{Facts, Unseen};
+use crate::agent::decide::facts::{Facts, MemberListError};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::{
     Defragmentation, MemberList, PodRequests, RunningFacts, RunningStep, Withdrawal, decide_running,
@@ -19,7 +19,7 @@ use crate::base::member::{ClusterId, MemberId, Task, TaskRequest};
 use crate::base::pb::etcdserverpb::StatusResponse;
 
 /// The cluster as the agent has observed it, or why it couldn't.
-pub(crate) type ClusterView = Result<CheckedLists<Seen>, Unseen>;
+pub(crate) type ClusterView = Result<CheckedLists<Seen>, MemberListError>;
 
 pub(crate) fn member_list(observed: &ClusterView) -> MemberList<'_> {
     observed.as_ref().map(|seen| seen.part(|seen| &seen.live))
@@ -80,10 +80,10 @@ impl Agent {
                     }
                     match leave::remove(seen, own).await {
                         Ok(()) => return self.record_departure(facts, run, own, cluster),
-                        Err(blocked) if status.is_learner => {
-                            return Ok(self.await_promotion(run, Some(&blocked)).await);
+                        Err(blocker) if status.is_learner => {
+                            return Ok(self.await_promotion(run, Some(&blocker)).await);
                         }
-                        Err(blocked) => break Some(blocked),
+                        Err(blocker) => break Some(blocker),
                     }
                 }
                 (RunningStep::Evict(step), seen) => {
@@ -92,17 +92,17 @@ impl Agent {
                     }
                     break None;
                 }
-                (RunningStep::GiveUp(cluster, blocked), Some(seen)) => {
-                    return self.give_up_join(run, own, cluster, seen, &blocked).await;
+                (RunningStep::GiveUp(cluster, blocker), Some(seen)) => {
+                    return self.give_up_join(run, own, cluster, seen, &blocker).await;
                 }
                 (RunningStep::Promote, Some(seen)) => {
-                    let blocked = self.promote(run, own, seen).await;
-                    return Ok(self.await_promotion(run, blocked.as_ref()).await);
+                    let blocker = self.promote(run, own, seen).await;
+                    return Ok(self.await_promotion(run, blocker.as_ref()).await);
                 }
-                (RunningStep::AwaitPromotion(blocked), _) => {
-                    return Ok(self.await_promotion(run, Some(&blocked)).await);
+                (RunningStep::AwaitPromotion(blocker), _) => {
+                    return Ok(self.await_promotion(run, Some(&blocker)).await);
                 }
-                (RunningStep::AwaitDeparture(blocked), _) => break Some(blocked),
+                (RunningStep::AwaitDeparture(blocker), _) => break Some(blocker),
                 (RunningStep::Serve, _) => break None,
                 (RunningStep::ListMembers, _) => observed = Some(self.observe_cluster().await),
                 // The table chooses these steps only with a member list.
@@ -148,8 +148,8 @@ impl Agent {
         pod: &OwnPod,
         status: &StatusResponse,
     ) -> Option<Defragmentation> {
-        let TaskRequest { task, occasion } = pod.task_request()?;
-        let has_result = self.reporter.as_mut()?.report().result_of(occasion).is_some();
+        let TaskRequest { task, request_id } = pod.task_request()?;
+        let has_result = self.reporter.as_mut()?.report().result_of(request_id).is_some();
         if has_result || !matches!(task, Task::Defragment { .. }) {
             return None;
         }

@@ -5,7 +5,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use super::{ALERT_TIME, EtcdRun, NO_QUORUM, RESOLVED_WITHIN, SETTLED_INTERVAL};
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::Facts;
 use crate::agent::membership::handshake::find_unreached;
 use crate::agent::report::api::OwnPod;
@@ -27,7 +27,7 @@ impl Agent {
         run: &mut EtcdRun,
         status: &StatusResponse,
         pod: Option<&OwnPod>,
-        departure: Option<&Blocked>,
+        departure: Option<&Blocker>,
     ) -> io::Result<CheckOutcome> {
         self.report_v2(&mut run.v2).await;
         self.report_usage(&mut run.meter, status).await;
@@ -81,7 +81,7 @@ impl Agent {
         facts: &Facts,
         run: &mut EtcdRun,
         status: &StatusResponse,
-        departure: Option<&Blocked>,
+        departure: Option<&Blocker>,
     ) -> io::Result<CheckOutcome> {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
@@ -92,45 +92,45 @@ impl Agent {
         // The first check waits for an election. Later checks would only delay the requests that
         // recover the cluster.
         if status.leader == 0 && run.is_without_quorum {
-            let blocked = Blocked::new(
+            let blocker = Blocker::new(
                 WaitReason::Unhealthy,
                 format!("{NO_QUORUM}: it knows no leader{}", run.child.network_hint()),
             );
-            self.report_wait(Some(&blocked)).await;
+            self.report_wait(Some(&blocker)).await;
             return Ok(CheckOutcome::Again(BUSY_INTERVAL / 2));
         }
 
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
-            Some(Err(fault)) => {
-                return Ok(self.report_voter(&facts.config, role, Err(fault), None).await);
+            Some(Err(error)) => {
+                return Ok(self.report_voter(&facts.config, role, Err(error), None).await);
             }
             None => return Ok(CheckOutcome::Again(BUSY_INTERVAL)),
         };
         let list = match endpoint.list(status.version.parse().ok()).await {
             Ok(list) => Ok(list),
             // The member list may require a user even if the status doesn't.
-            Err(fault) if fault.is(Kind::Authentication) => {
+            Err(error) if error.is(Kind::Authentication) => {
                 self.context.local.list_without_user().await
             }
-            Err(fault) => Err(fault),
+            Err(error) => Err(error),
         };
 
         run.is_without_quorum = list.is_err();
         let list = match list {
             Ok(list) => list,
-            Err(fault) => {
-                return Ok(self.report_voter(&facts.config, role, Err(fault), None).await);
+            Err(error) => {
+                return Ok(self.report_voter(&facts.config, role, Err(error), None).await);
             }
         };
         self.check_authentication(&endpoint, &mut run.logins).await;
 
-        if let Err(fault) = self.register_peer_scheme(facts, own, &endpoint, &list).await {
+        if let Err(error) = self.register_peer_scheme(facts, own, &endpoint, &list).await {
             let message = format!(
-                "its peer URL can't get the scheme {}: {fault}",
+                "its peer URL can't get the scheme {}: {error}",
                 self.wanted_peer_scheme.name()
             );
-            self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
+            self.report_wait(Some(&Blocker::new(error.why(), message))).await;
             return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
 
@@ -185,7 +185,7 @@ impl Agent {
         config: &Config,
         role: Role,
         list: Result<List, EtcdError>,
-        departure: Option<&Blocked>,
+        departure: Option<&Blocker>,
     ) -> CheckOutcome {
         let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };
         reporter.role(Some(role));
@@ -193,7 +193,7 @@ impl Agent {
             reporter.stamp().cluster.cluster_version = Some(version.minor.to_string());
         }
 
-        let blocked = match list {
+        let blocker = match list {
             Ok(list) => {
                 let is_shared = self.observer.note_own_list(config, &list);
                 reporter.stamp().keys.lacks_hash_check = self.has_skipped_hash_check && !is_shared;
@@ -207,12 +207,12 @@ impl Agent {
                 reporter.set_unreached(unreached.difference(&unhealthy).copied());
                 departure.cloned()
             }
-            Err(fault) => {
-                Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}")))
+            Err(error) => {
+                Some(Blocker::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {error}")))
             }
         };
 
-        self.report_wait(blocked.as_ref()).await;
-        CheckOutcome::Again(if blocked.is_some() { BUSY_INTERVAL } else { SETTLED_INTERVAL })
+        self.report_wait(blocker.as_ref()).await;
+        CheckOutcome::Again(if blocker.is_some() { BUSY_INTERVAL } else { SETTLED_INTERVAL })
     }
 }

@@ -33,9 +33,9 @@ pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Task
         Ok(()) => Ok(format!(
             "the history before revision {revision} is dropped; defragment to give the space back"
         )),
-        Err(fault) if fault.is(Kind::Compacted) => {
+        Err(error) if error.is(Kind::Compacted) => {
             Ok(format!("the history before revision {revision} was dropped already"))
         }
-        Err(fault) => Err(fault.into()),
+        Err(error) => Err(error.into()),
     }
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 
-use super::{DetachedWork, MemberListError, TaskFailure, TaskOutcome};
+use super::{DetachedWork, TaskError, TaskOutcome};
+use crate::agent::decide::facts::MemberListError;
 use crate::agent::membership::comparison::ComparedMembers;
 use crate::agent::state::Agent;
 use crate::base::member::MemberId;
@@ -13,13 +14,13 @@ use crate::base::member::comparison::{Comparison, Verdict};
 use crate::base::pb::etcdserverpb::AlarmType;
 
 impl Agent {
-    pub(super) async fn compare(&mut self, without: MemberId) -> Result<DetachedWork, TaskFailure> {
+    pub(super) async fn compare(&mut self, without: MemberId) -> Result<DetachedWork, TaskError> {
         let voters = self.voters_to_compare(Some(without)).await?;
         let advice = "nothing was changed. Replace the member whose hash differs from most others";
         Ok(async move { require_agreement(voters, advice).await }.boxed())
     }
 
-    pub(super) async fn clear_corruption(&mut self) -> Result<DetachedWork, TaskFailure> {
+    pub(super) async fn clear_corruption(&mut self) -> Result<DetachedWork, TaskError> {
         let voters = self.voters_to_compare(None).await?;
         let own = self.own_etcd()?;
         let work = async move {
@@ -39,7 +40,7 @@ impl Agent {
         &mut self,
         without: Option<MemberId>,
     ) -> Result<ComparedMembers, MemberListError> {
-        let seen = self.observe_for_task().await?;
+        let seen = self.observe_cluster().await?;
         let voters = seen.live.voters().map(|voter| voter.id).filter(|id| Some(*id) != without);
         // The alarm has stopped all writes already, and etcd would raise the alarm again if the
         // hashes differ.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 
-use super::{DetachedWork, TaskFailure, TaskOutcome, finished_work};
+use super::{DetachedWork, TaskError, TaskOutcome, finished_work};
 use crate::agent::decide::facts::{Facts, Live};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::etcd::observe::Seen;
@@ -38,7 +38,7 @@ impl Agent {
         own: MemberId,
         status: &StatusResponse,
         seconds: u64,
-    ) -> Result<DetachedWork, TaskFailure> {
+    ) -> Result<DetachedWork, TaskError> {
         let is_full = shows_no_space(status);
         if is_full && self.has_only_orphaned_alarms(facts).await {
             return Ok(finished_work("the member whose database was full has left".to_owned()));
@@ -62,7 +62,7 @@ impl Agent {
         }
 
         // The request may be old, and evictions don't wait for ever.
-        if !is_full && !can_pause(&self.observe_for_task().await?.live, own) {
+        if !is_full && !can_pause(&self.observe_cluster().await?.live, own) {
             return Err("wasn't defragmented: the cluster has no quorum without it now".into());
         }
 
@@ -103,7 +103,7 @@ impl Agent {
         let is_full = shows_no_space(&endpoint.status().await?);
         let mut full = if is_full { endpoint.alarms().await? } else { Vec::new() };
         full.retain(|alarm| alarm.kind == "NOSPACE");
-        if full.is_empty() || !have_room(&self.observe_for_task().await?, quota) {
+        if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
             return Ok(done);
         }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::{Instant, sleep};
 
-use super::{DetachedWork, TaskFailure, TaskOutcome};
+use super::{DetachedWork, TaskError, TaskOutcome};
 use crate::agent::etcd::peer::storage_minor;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::state::Agent;
@@ -30,10 +30,10 @@ impl Agent {
     pub(super) async fn enable_downgrade(
         &mut self,
         minor: &str,
-    ) -> Result<DetachedWork, TaskFailure> {
+    ) -> Result<DetachedWork, TaskError> {
         let minor =
             Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
-        let members = self.observe_for_task().await?.live.members.clone();
+        let members = self.observe_cluster().await?.live.members.clone();
         let mut peers = Vec::new();
         for member in members {
             if let Some(url) = member.peer_urls.first() {
@@ -62,8 +62,8 @@ async fn enable(
             }
             None => {}
             Some(why) if began.elapsed() >= CONVERSION_TIMEOUT => {
-                let fault = answer.err().map_or_default(|fault| format!("; {fault}"));
-                return Err(format!("{why}{fault}").into());
+                let error = answer.err().map_or_default(|error| format!("; {error}"));
+                return Err(format!("{why}{error}").into());
             }
             Some(_) => since = Instant::now(),
         }
@@ -84,7 +84,7 @@ async fn find_unconverted(
             Ok(found) => {
                 return Some(format!("the data of {member} is still that of etcd {found}"));
             }
-            Err(fault) => return Some(format!("{member}: {fault}")),
+            Err(error) => return Some(format!("{member}: {error}")),
         }
     }
     None
@@ -93,7 +93,7 @@ async fn find_unconverted(
 pub(super) async fn cancel(own: Endpoint) -> TaskOutcome {
     match own.downgrade(DowngradeAction::Cancel, "").await {
         Ok(()) => Ok("the downgrade is cancelled".to_owned()),
-        Err(fault) if fault.is(Kind::NoDowngrade) => Ok("no downgrade is enabled".to_owned()),
-        Err(fault) => Err(fault.into()),
+        Err(error) if error.is(Kind::NoDowngrade) => Ok("no downgrade is enabled".to_owned()),
+        Err(error) => Err(error.into()),
     }
 }

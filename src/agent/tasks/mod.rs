@@ -13,10 +13,8 @@ use std::future::ready;
 
 use futures_util::FutureExt as _;
 
-use crate::agent::background::{DetachedWork, RunningTask, TaskFailure, TaskOutcome, TaskSuccess};
-use crate::agent::decide::facts::{Facts, Unseen};
-use crate::agent::decide::origin::CheckedLists;
-use crate::agent::etcd::observe::Seen;
+use crate::agent::background::{DetachedWork, RunningTask, TaskError, TaskOutcome, TaskSuccess};
+use crate::agent::decide::facts::Facts;
 use crate::agent::state::Agent;
 use crate::base::member::{MemberId, Task, TaskRequest, TaskResult};
 use crate::base::pb::etcdserverpb::StatusResponse;
@@ -25,11 +23,6 @@ use crate::etcd_client::Endpoint;
 
 /// Longest result, in characters.
 const RESULT_CHARS_MAX: usize = 300;
-
-/// A task needs the member list, and no endpoint has returned one.
-#[derive(Debug, thiserror::Error)]
-#[error("{}", .0.message)]
-struct MemberListError(Unseen);
 
 impl Agent {
     /// Begins a task. Returns `None` if the task was done for this request already, or runs apart
@@ -40,7 +33,7 @@ impl Agent {
         request: &TaskRequest,
         status: &StatusResponse,
     ) -> Option<RunningTask> {
-        if self.reporter.as_mut()?.report().result_of(&request.occasion).is_some() {
+        if self.reporter.as_mut()?.report().result_of(&request.request_id).is_some() {
             return None;
         }
 
@@ -77,7 +70,7 @@ impl Agent {
             }
         };
 
-        let work = work.unwrap_or_else(|fault| ready(Err(fault)).boxed());
+        let work = work.unwrap_or_else(|error| ready(Err(error)).boxed());
         Some(RunningTask::begin(request.clone(), work))
     }
 
@@ -97,8 +90,8 @@ impl Agent {
 
         let failed = done.is_err();
         let TaskSuccess { message, last_entry } =
-            done.unwrap_or_else(|fault| fault.to_string().into());
-        tracing::info!(occasion = request.occasion, failed, "{message}");
+            done.unwrap_or_else(|error| error.to_string().into());
+        tracing::info!(occasion = request.request_id, failed, "{message}");
 
         if let Some(reporter) = &mut self.reporter {
             // The members stop after a preparation, and only a later probe may allow that.
@@ -108,9 +101,9 @@ impl Agent {
 
             let kind = request.task.kind().to_owned();
             let message = shortened(&message, RESULT_CHARS_MAX);
-            let occasion = request.occasion;
+            let request_id = request.request_id;
             reporter.report().tasks =
-                vec![TaskResult { kind, occasion, message, failed, last_entry }];
+                vec![TaskResult { kind, request_id, message, failed, last_entry }];
         }
     }
 
@@ -121,23 +114,19 @@ impl Agent {
         self.prober.update(reporter.report(), &facts.config, &context.volume, &context.mounted);
     }
 
-    async fn observe_for_task(&mut self) -> Result<CheckedLists<Seen>, MemberListError> {
-        self.observe_cluster().await.map_err(MemberListError)
-    }
-
-    fn own_etcd(&self) -> Result<Endpoint, TaskFailure> {
+    fn own_etcd(&self) -> Result<Endpoint, TaskError> {
         self.context.local.endpoint().ok_or("etcd has ended")?.map_err(Into::into)
     }
 
     async fn lead(&mut self, own: MemberId) -> TaskOutcome {
-        let seen = self.observe_for_task().await?;
+        let seen = self.observe_cluster().await?;
         let leader = seen.leader().ok_or("no member leads the cluster now")?;
         if leader == own {
             return Ok("leads already".to_owned());
         }
 
         let moved = self.observer.move_leader(&seen, leader, own).await;
-        moved.map_err(|fault| format!("{leader} keeps leading: {fault}"))?;
+        moved.map_err(|error| format!("{leader} keeps leading: {error}"))?;
         Ok("leads now".to_owned())
     }
 }

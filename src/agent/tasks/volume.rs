@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::{DetachedWork, RunningTask, TaskOutcome, TaskSuccess};
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::facts::{Data, EtcdProcess, Facts};
 use crate::agent::membership::restore::{plan_backup, recover_backup, restored_member};
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
@@ -32,7 +32,7 @@ impl Agent {
         &mut self,
         facts: &Facts,
         pod: Option<&OwnPod>,
-        etcd_runs: bool,
+        etcd: EtcdProcess,
     ) -> bool {
         if let Some(pod) = pod {
             let request = pod.task_request().filter(|request| request.task.is_about_volume());
@@ -51,9 +51,9 @@ impl Agent {
         let is_done = self
             .reporter
             .as_mut()
-            .is_none_or(|reporter| reporter.report().result_of(&request.occasion).is_some());
+            .is_none_or(|reporter| reporter.report().result_of(&request.request_id).is_some());
 
-        let awaits_stop = stops_etcd && etcd_runs;
+        let awaits_stop = stops_etcd && etcd == EtcdProcess::Running;
         if !is_done && !awaits_stop && !self.volume_task.is_running() {
             self.volume_task.progress.send_replace(None);
             let work = self.volume_work(facts, &request.task);

@@ -17,7 +17,7 @@ pub(crate) struct Denied {
 }
 
 impl Denied {
-    pub(crate) fn is_fault_of_disk(&self) -> bool {
+    pub(crate) fn is_disk_error(&self) -> bool {
         ![io::ErrorKind::PermissionDenied, io::ErrorKind::NotADirectory].contains(&self.cause)
     }
 }

@@ -16,7 +16,7 @@ use crate::base::member::{BootstrapPermit, Identity, MemberId, format};
 use crate::base::text::sha256;
 
 use crate::agent::decide::facts::Data;
-use crate::agent::decide::findings::StoredCluster;
+use crate::agent::decide::observations::StoredCluster;
 use crate::etcd::Release;
 use access::Denied;
 use record::{RecordFile, sync_parent};

@@ -34,11 +34,11 @@ impl RecordFile {
     /// Reads the record.
     pub fn read(&self) -> RecordState {
         let unreadable =
-            |fault: String| RecordState::Unreadable(format!("{}: {fault}", self.path.display()));
+            |error: String| RecordState::Unreadable(format!("{}: {error}", self.path.display()));
         match fs::read(&self.path) {
             Ok(bytes) => match decode(&String::from_utf8_lossy(&bytes)) {
                 Ok(record) => RecordState::Record(Box::new(record)),
-                Err(fault) => unreadable(fault),
+                Err(error) => unreadable(error),
             },
             Err(error) if error.kind() == io::ErrorKind::NotFound => RecordState::None,
             Err(error) => unreadable(error.to_string()),
@@ -130,8 +130,8 @@ mod tests {
             }
 
             let file = RecordFile::in_volume(volume.path());
-            let RecordState::Unreadable(fault) = file.read() else { panic!("{content:?}") };
-            assert!(fault.contains("etcd-warden.json"), "{fault}");
+            let RecordState::Unreadable(error) = file.read() else { panic!("{content:?}") };
+            assert!(error.contains("etcd-warden.json"), "{error}");
 
             file.write(&written).unwrap();
             assert_eq!(file.read(), RecordState::Record(Box::new(written.clone())), "{content:?}");

@@ -37,8 +37,9 @@ impl Requests {
         }
 
         self.0 = None;
-        let done = link.backup.state.borrow().requested.as_ref().map(|done| done.occasion.clone());
-        let Some(request) = request.filter(|request| done.as_ref() != Some(&request.occasion))
+        let done =
+            link.backup.state.borrow().requested.as_ref().map(|done| done.request_id.clone());
+        let Some(request) = request.filter(|request| done.as_ref() != Some(&request.request_id))
         else {
             return;
         };
@@ -95,16 +96,16 @@ impl Requests {
     }
 
     fn answer(&mut self, link: &Link, result: Result<String, String>) {
-        let Some(Requested { request: SnapshotRequest { occasion, full }, .. }) = self.0.take()
+        let Some(Requested { request: SnapshotRequest { request_id, full }, .. }) = self.0.take()
         else {
             return;
         };
 
         let failed = result.is_err();
         let message = escaped(&shortened(&result.unwrap_or_else(|error| error), ERROR_MAX));
-        tracing::info!(occasion, full, failed, "{message}");
+        tracing::info!(occasion = request_id, full, failed, "{message}");
         let kind = if full { "full" } else { "delta" }.to_owned();
-        let result = TaskResult { kind, occasion, message, failed, last_entry: None };
+        let result = TaskResult { kind, request_id, message, failed, last_entry: None };
         link.backup.state.send_modify(|state| state.requested = Some(result));
     }
 }

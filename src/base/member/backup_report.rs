@@ -22,17 +22,17 @@ pub struct BackupReport {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified: Option<String>,
     /// What keeps the backup from going on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<String>,
-    /// Whether the backup goes on despite the fault.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub fault_is_notice: bool,
+    #[serde(rename = "fault", default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// Whether the backup goes on despite the error.
+    #[serde(rename = "faultIsNotice", default, skip_serializing_if = "std::ops::Not::not")]
+    pub error_is_notice: bool,
     /// Why the present keys don't decrypt all backups of the cluster. The backup goes on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key_fault: Option<String>,
+    #[serde(rename = "keyFault", default, skip_serializing_if = "Option::is_none")]
+    pub key_error: Option<String>,
     /// Why expired backups stay in the store. The backup goes on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expiry_fault: Option<String>,
+    #[serde(rename = "expiryFault", default, skip_serializing_if = "Option::is_none")]
+    pub expiry_error: Option<String>,
     /// The result of the last snapshot that was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested: Option<TaskResult>,
@@ -45,18 +45,18 @@ impl BackupReport {
     /// Reads an annotation. The error explains what is wrong with the text.
     pub fn read(annotation: &str) -> Result<Self, String> {
         let mut report: Self = decode(annotation)?;
-        report.fault_is_notice |=
-            report.fault.as_deref().is_some_and(stored_sentences::is_backup_notice);
+        report.error_is_notice |=
+            report.error.as_deref().is_some_and(stored_sentences::is_backup_notice);
         Ok(report)
     }
 
-    /// Returns the fault, if the backup goes on despite the fault.
+    /// Returns the error, if the backup goes on despite the error.
     pub(crate) fn notice(&self) -> Option<&str> {
-        if self.fault_is_notice { self.fault.as_deref() } else { None }
+        if self.error_is_notice { self.error.as_deref() } else { None }
     }
 
-    /// Returns the fault, if the fault stops the backup.
+    /// Returns the error, if the error stops the backup.
     pub(crate) fn failure(&self) -> Option<&str> {
-        if self.fault_is_notice { None } else { self.fault.as_deref() }
+        if self.error_is_notice { None } else { self.error.as_deref() }
     }
 }

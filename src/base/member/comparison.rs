@@ -10,9 +10,9 @@ pub(crate) const SEE_PAGE: &str = "See etcd-warden explain docs/migrate.md#membe
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Comparison {
-    /// The occasion in the controller's request. A learner compares without a request.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) occasion: Option<String>,
+    /// The id of the controller's request. A learner compares without a request.
+    #[serde(rename = "occasion", skip_serializing_if = "Option::is_none")]
+    pub(crate) request_id: Option<String>,
     pub(crate) verdict: Verdict,
     /// The members of a group have the same hash. A member without a hash is in no group.
     pub(crate) groups: Vec<Vec<MemberId>>,

@@ -155,8 +155,9 @@ pub struct Eviction {
 pub struct TaskResult {
     /// The kind of task.
     pub kind: String,
-    /// The occasion in the request.
-    pub occasion: String,
+    /// The id of the request.
+    #[serde(rename = "occasion")]
+    pub request_id: String,
     /// What was done, or why the task failed. For a person.
     pub message: String,
     /// Whether the task failed.
@@ -270,61 +271,83 @@ impl Waiting {
 
 /// Why a member waits. The set is closed, so that conditions and metrics have a bounded number of
 /// reasons. The aliases are the names that older releases wrote.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 #[serde(rename_all = "PascalCase")]
 pub enum WaitReason {
     /// The controller has not started the bootstrap yet.
     #[serde(alias = "NoWord")]
+    #[strum(serialize = "AwaitingBootstrap")]
     AwaitingBootstrap,
     /// The API server doesn't answer, or the answer lacks what the agent needs.
+    #[strum(serialize = "ApiServer")]
     ApiServer,
     /// No endpoint answers of the cluster that the member belongs to or joins.
+    #[strum(serialize = "Unreachable")]
     Unreachable,
     /// This member or a peer rejects a certificate.
+    #[strum(serialize = "Certificate")]
     Certificate,
     /// The cluster requires a user with a password, and the agent has none.
+    #[strum(serialize = "Authentication")]
     Authentication,
     /// The source members in the spec and in the live cluster differ, or the data of the source
     /// can't be copied.
     #[serde(alias = "SourceDiffers")]
+    #[strum(serialize = "SourceMismatch")]
     SourceMismatch,
     /// A voter of the cluster is unhealthy, or an alarm is raised.
+    #[strum(serialize = "Unhealthy")]
     Unhealthy,
     /// Another member is a learner. Members join one at a time.
+    #[strum(serialize = "OtherLearner")]
     OtherLearner,
     /// The version of this etcd isn't compatible with the cluster's.
+    #[strum(serialize = "Version")]
     Version,
     /// The volume or the quota is too small for the cluster's database.
+    #[strum(serialize = "Space")]
     Space,
     /// The volume holds data of another cluster or another member. A person must decide what
     /// happens to the data.
+    #[strum(serialize = "ForeignData")]
     ForeignData,
     /// The volume was rolled back, emptied or damaged.
     #[serde(alias = "LostData")]
+    #[strum(serialize = "DataLost")]
     DataLost,
     /// Another member has this member's name or one of this member's URLs.
+    #[strum(serialize = "Collision")]
     Collision,
     /// The member was removed from the cluster.
+    #[strum(serialize = "Removed")]
     Removed,
     /// The member has not caught up enough to be promoted.
+    #[strum(serialize = "CatchingUp")]
     CatchingUp,
     /// etcd exits again and again.
     #[serde(alias = "EtcdEnds")]
+    #[strum(serialize = "EtcdCrashLooping")]
     EtcdCrashLooping,
     /// The image or the configuration can't be used.
+    #[strum(serialize = "Configuration")]
     Configuration,
     /// The Etcd is being deleted. This pod has no member yet, and doesn't join any more.
     #[serde(alias = "Ending")]
+    #[strum(serialize = "Terminating")]
     Terminating,
     /// The volume was rolled back to an older state, so the member has forgotten acknowledged
     /// entries.
+    #[strum(serialize = "RolledBack")]
     RolledBack,
     /// The cluster is restored from a backup, which is being recovered.
+    #[strum(serialize = "Restoring")]
     Restoring,
     /// The backup that the cluster is restored from can't be recovered.
+    #[strum(serialize = "RestoreFailed")]
     RestoreFailed,
     /// A reason that only a later release knows. The message has the explanation.
     #[serde(other)]
+    #[strum(serialize = "Other")]
     Other,
 }
 
@@ -484,8 +507,8 @@ impl Report {
     }
 
     /// Returns the result of a task that the member has carried out.
-    pub fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
-        self.tasks.iter().find(|result| result.occasion == occasion)
+    pub fn result_of(&self, request_id: &str) -> Option<&TaskResult> {
+        self.tasks.iter().find(|result| result.request_id == request_id)
     }
 
     /// Reads an annotation. The error explains what is wrong with the text.
@@ -590,7 +613,7 @@ mod tests {
             eviction: Some(Eviction { member: MemberId(8), waiting: Some("not yet".to_owned()) }),
             tasks: vec![TaskResult {
                 kind: "lead".to_owned(),
-                occasion: "now".to_owned(),
+                request_id: "now".to_owned(),
                 message: "done".to_owned(),
                 failed: true,
                 last_entry: Some(LastEntry { term: 2, index: 812 }),
@@ -624,6 +647,13 @@ mod tests {
 
         report.members.push(listed(member));
         assert!(report.seen().is_some());
+    }
+
+    #[test]
+    fn wait_reason_is_stored_as_it_is_shown() {
+        for why in WaitReason::ALL {
+            assert_eq!(serde_json::to_value(why).unwrap(), why.to_string());
+        }
     }
 
     #[test]

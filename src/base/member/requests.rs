@@ -113,9 +113,10 @@ pub struct EvictionRequest {
 /// Asks a member to do something once. An agent ignores a task that it doesn't know.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskRequest {
-    /// Names the occasion, such as the time of a schedule. The member does nothing twice for the
-    /// same occasion.
-    pub occasion: String,
+    /// Identifies the request, for example by the time of a schedule. The member does nothing twice
+    /// for the same id.
+    #[serde(rename = "occasion")]
+    pub request_id: String,
     /// What to do.
     pub task: Task,
 }
@@ -223,8 +224,9 @@ impl Task {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SnapshotRequest {
-    /// Names the occasion. The process takes no second snapshot for the same occasion.
-    pub occasion: String,
+    /// Identifies the request. The process takes no second snapshot for the same id.
+    #[serde(rename = "occasion")]
+    pub request_id: String,
     /// Whether a full snapshot is wanted. Otherwise, the process uploads the changes that the store
     /// doesn't contain yet.
     pub full: bool,
@@ -267,7 +269,7 @@ mod tests {
             (Task::Lead, r#""lead""#),
             (Task::Defragment { seconds: 5 }, r#"{"defragment":{"seconds":5}}"#),
         ] {
-            let request = TaskRequest { occasion: "now".to_owned(), task };
+            let request = TaskRequest { request_id: "now".to_owned(), task };
             let text = format!(r#"{{"format":1,"occasion":"now","task":{json}}}"#);
             assert_eq!(encode(&request), text);
             assert_eq!(decode(&text), Ok(request));

@@ -26,18 +26,18 @@ pub struct Stamp {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) written: Option<String>,
     #[serde(flatten)]
-    pub(crate) volume: VolumeFindings,
+    pub(crate) volume: VolumeObservations,
     #[serde(flatten)]
-    pub(crate) keys: KeyFindings,
+    pub(crate) keys: KeyObservations,
     #[serde(flatten)]
-    pub(crate) cluster: ClusterFindings,
+    pub(crate) cluster: ClusterObservations,
 }
 
 /// What the agent has found on the member's volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
-pub(crate) struct VolumeFindings {
+pub(crate) struct VolumeObservations {
     /// How many pods the voters in the member's data need, if the member waits and the Etcd has
     /// another number.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,7 +75,7 @@ pub(crate) struct VolumeFindings {
 /// What the agent has found by comparing the members' keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct KeyFindings {
+pub(crate) struct KeyObservations {
     /// The result of the last comparison.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) comparison: Option<Comparison>,
@@ -95,7 +95,7 @@ pub(crate) struct KeyFindings {
 /// What the agent has found out about the cluster and its other members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct ClusterFindings {
+pub(crate) struct ClusterObservations {
     /// The cluster's version, such as `3.5`: the oldest minor that a member runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cluster_version: Option<String>,
@@ -103,8 +103,8 @@ pub(crate) struct ClusterFindings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) term: Option<u64>,
     /// Why this pod's learner was withdrawn. No other member of the Etcd tries to join meanwhile.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) shortage: Option<Shortage>,
+    #[serde(rename = "shortage", skip_serializing_if = "Option::is_none")]
+    pub(crate) quota_blocker: Option<QuotaBlocker>,
     /// The listed members whose names a spec can't have, each with the checksums of its peer URLs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) peer_checksums: BTreeMap<MemberId, Vec<u64>>,
@@ -187,7 +187,7 @@ pub(crate) struct OtherMember {
 /// How much of the leader's quota a copy of the database would have needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Shortage {
+pub(crate) struct QuotaBlocker {
     pub(crate) needed_bytes: u64,
     /// How much the clients wrote meanwhile.
     pub(crate) revisions_per_minute: u64,

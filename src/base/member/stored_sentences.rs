@@ -13,8 +13,8 @@ const BEFORE_INDEX: &str = "its log ends with entry ";
 /// The words between the index and the term.
 const BEFORE_TERM: &str = " of term ";
 
-pub(super) fn is_backup_notice(fault: &str) -> bool {
-    fault.starts_with(OVERSHADOWS)
+pub(super) fn is_backup_notice(error: &str) -> bool {
+    error.starts_with(OVERSHADOWS)
 }
 
 impl fmt::Display for LastEntry {
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn notice_of_an_older_backup_is_read_from_its_fault() {
+    fn notice_of_an_older_backup_is_read_from_its_error() {
         let notice = "this cluster began empty, and the store has the backups of cluster 9, until";
         for (stored, is_notice) in [
             (json!({"fault": notice}), true),

@@ -14,7 +14,7 @@ use crate::cli::output::confirm;
 use crate::cli::{Failure, usage};
 use crate::controller::CollectError;
 use crate::controller::operation::{NO_MEMBER, OpRequest, annotation_of};
-use crate::controller::{Etcd, find_refusal};
+use crate::controller::{Etcd, find_blocker};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpState;
 use crate::etcd::{ConditionStatus, ConditionType};
@@ -45,7 +45,7 @@ pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(
 
 /// A dry run doesn't reach the controller, so the command runs the controller's checks itself.
 async fn check_preflight(named: &Named, etcd: &Etcd, request: &OpRequest) -> Result<(), Failure> {
-    match find_refusal(&named.cluster.client, etcd, request).await {
+    match find_blocker(&named.cluster.client, etcd, request).await {
         Ok(None) => Ok(()),
         Ok(Some(fault)) => Err(Failure::Failed(escaped(&fault.message))),
         Err(CollectError::Call(error)) if error.is_forbidden() => {

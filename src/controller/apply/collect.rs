@@ -82,9 +82,9 @@ impl Collector<'_> {
             {
                 Ok(job) => match job.map(|job| Whole::from_json(&json!(job))).transpose() {
                     Ok(job) => inputs.verification = job,
-                    Err(error) => inputs.verification_fault = Some(error.to_string()),
+                    Err(error) => inputs.verification_error = Some(error.to_string()),
                 },
-                Err(error) => inputs.verification_fault = Some(error.to_string()),
+                Err(error) => inputs.verification_error = Some(error.to_string()),
             }
         }
     }
@@ -372,7 +372,7 @@ impl Collector<'_> {
                 inputs.certificates = certificates;
             }
             Err(error) if error.is_forbidden() && inputs.inventory.is_none() => {
-                inputs.secrets_fault = Some(error.to_string());
+                inputs.secrets_error = Some(error.to_string());
             }
             Err(error) => return Err(error),
         }

@@ -8,18 +8,18 @@ use super::client::{CollectError, Namespaced};
 use super::collect::Collector;
 use super::health::{Health, Metrics};
 use super::watches;
-use crate::controller::change::operation::{OpFault, OpRequest, preflight};
+use crate::controller::change::operation::{OpRequest, OperationError, preflight};
 use crate::controller::change::shape;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Derived;
+use crate::controller::observe::Observed;
 use crate::etcd::namespaces::Namespaces;
 
 /// Returns why the controller would refuse a request now. Reads no Secret, and no other Etcd.
-pub(crate) async fn find_refusal(
+pub(crate) async fn find_blocker(
     client: &Client,
     etcd: &Etcd,
     request: &OpRequest,
-) -> Result<Option<OpFault>, CollectError> {
+) -> Result<Option<OperationError>, CollectError> {
     // These watches send nothing, since their changes aren't polled.
     let (watches, _) =
         watches::start(client, &Arc::new(Health::new(Metrics::default())), &Namespaces::default());
@@ -27,5 +27,5 @@ pub(crate) async fn find_refusal(
     let collector = Collector { api, watches: &watches, etcd: &etcd.key(), is_fresh: true };
 
     let inputs = Box::pin(collector.collect_own(etcd.clone())).await?;
-    Ok(preflight(&shape(Derived::new(inputs)), request).err())
+    Ok(preflight(&shape(Observed::new(inputs)), request).err())
 }

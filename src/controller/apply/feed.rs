@@ -1,4 +1,4 @@
-//! Fills a cache from one watch, and reports that watch's faults.
+//! Fills a cache from one watch, and reports that watch's errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl Feed {
         }
 
         if self.cache.listing(&self.watcher.extent) == FirstList::Complete {
-            self.health.clear_fault(self.watcher.resource.name(), &self.watcher.extent);
+            self.health.clear_error(self.watcher.resource.name(), &self.watcher.extent);
         }
         self.watcher.next().await
     }
@@ -64,7 +64,7 @@ impl Feed {
 
         // The beginning of a list proves nothing.
         if !matches!(event, Event::Init) {
-            self.health.clear_fault(resource.name(), extent);
+            self.health.clear_error(resource.name(), extent);
         }
 
         match event {
@@ -81,18 +81,18 @@ impl Feed {
             && error.is_forbidden()
         {
             tracing::debug!(%error, "a watch is forbidden");
-            let fault = format!(
+            let message = format!(
                 "the namespace {namespace} is missing, or the controller lacks permissions there: \
                  see etcd-warden explain docs/install-settings.md#a-namespace-is-missing"
             );
-            self.health.record_fault(resource, extent, &fault);
+            self.health.record_error(resource, extent, &message);
 
             let gone = self.cache.deny(extent);
             self.watcher.relist();
             return vanished(gone);
         }
 
-        self.health.record_fault(resource, extent, &error.to_string());
+        self.health.record_error(resource, extent, &error.to_string());
         self.cache.fail(extent);
         Vec::new()
     }

@@ -46,52 +46,52 @@ impl Metrics {
 pub(crate) struct Health {
     pub(super) metrics: Metrics,
     /// Why a resource can't be watched in an extent.
-    faults: Mutex<BTreeMap<(&'static str, WatchScope), String>>,
+    errors: Mutex<BTreeMap<(&'static str, WatchScope), String>>,
 }
 
 impl Health {
     /// Counts into `metrics`.
     pub(crate) fn new(metrics: Metrics) -> Self {
-        Self { metrics, faults: Mutex::default() }
+        Self { metrics, errors: Mutex::default() }
     }
 
     /// Returns why a watch that the controller needs fails. Returns `None` while all such watches
     /// work, or another replica leads.
-    pub(crate) fn fault(&self) -> Option<String> {
+    pub(crate) fn error(&self) -> Option<String> {
         // Clusters run without requested snapshots. But a limited controller needs all its
         // permissions in a namespace.
-        let faults = self.faults();
-        let faults = faults.iter().filter(|(watch, _)| **watch != (TASKS, WatchScope::All));
-        let mut faults: Vec<String> = faults.map(|(_, fault)| fault.clone()).collect();
+        let errors = self.errors();
+        let errors = errors.iter().filter(|(watch, _)| **watch != (TASKS, WatchScope::All));
+        let mut errors: Vec<String> = errors.map(|(_, error)| error.clone()).collect();
 
-        // All watches of a namespace without permissions have the same fault.
-        faults.sort();
-        faults.dedup();
-        (!faults.is_empty()).then(|| faults.join("; "))
+        // All watches of a namespace without permissions have the same error.
+        errors.sort();
+        errors.dedup();
+        (!errors.is_empty()).then(|| errors.join("; "))
     }
 
-    pub(super) fn clear_fault(&self, resource: &'static str, extent: &WatchScope) {
-        self.faults().remove(&(resource, extent.clone()));
+    pub(super) fn clear_error(&self, resource: &'static str, extent: &WatchScope) {
+        self.errors().remove(&(resource, extent.clone()));
     }
 
-    pub(super) fn record_fault(&self, resource: &'static str, extent: &WatchScope, fault: &str) {
-        let mut faults = self.faults();
-        let is_known = faults.values().any(|known| known == fault);
-        faults.insert((resource, extent.clone()), fault.to_owned());
+    pub(super) fn record_error(&self, resource: &'static str, extent: &WatchScope, error: &str) {
+        let mut errors = self.errors();
+        let is_known = errors.values().any(|known| known == error);
+        errors.insert((resource, extent.clone()), error.to_owned());
         if is_known {
-            tracing::debug!(fault, "the controller can't watch");
+            tracing::debug!(fault = error, "the controller can't watch");
         } else {
-            tracing::warn!(fault, "the controller can't watch");
+            tracing::warn!(fault = error, "the controller can't watch");
         }
     }
 
     /// Resets what this replica reports as the leader.
     pub(super) fn reset(&self) {
-        self.faults().clear();
+        self.errors().clear();
         self.metrics.phases.forget();
     }
 
-    fn faults(&self) -> MutexGuard<'_, BTreeMap<(&'static str, WatchScope), String>> {
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
+    fn errors(&self) -> MutexGuard<'_, BTreeMap<(&'static str, WatchScope), String>> {
+        self.errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -44,7 +44,7 @@ use recorder::EventRecorder;
 
 pub(crate) use client::CollectError;
 pub(crate) use client::etcds;
-pub(crate) use dry_run::find_refusal;
+pub(crate) use dry_run::find_blocker;
 pub(crate) use health::Health;
 pub use health::Metrics;
 pub(crate) use preview::preview;

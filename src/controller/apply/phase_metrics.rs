@@ -32,54 +32,54 @@ struct PhaseLabels {
 }
 
 /// A metric that counts the Etcds with one problem.
-struct ProblemMetric {
+struct EtcdCountMetric {
     name: &'static str,
     help: &'static str,
     includes: fn(&DynamicObject) -> bool,
 }
 
-const PROBLEM_METRICS: [ProblemMetric; 8] = [
-    ProblemMetric {
+const COUNT_METRICS: [EtcdCountMetric; 8] = [
+    EtcdCountMetric {
         name: "etcd_warden_etcds_without_quorum",
         help: "Etcds that have lost their quorum, or none of whose members reports",
         includes: is_without_quorum,
     },
-    ProblemMetric {
+    EtcdCountMetric {
         name: "etcd_warden_etcds_not_writable",
         help: "Etcds whose condition Writable is False: an etcd alarm is raised",
         includes: |etcd| has_condition(etcd, ConditionType::Writable, ConditionStatus::False),
     },
-    ProblemMetric {
+    EtcdCountMetric {
         name: "etcd_warden_etcds_incomplete",
         help: "Etcds whose condition AllMembersReady is False: a member doesn't answer",
         includes: |etcd| {
             has_condition(etcd, ConditionType::AllMembersReady, ConditionStatus::False)
         },
     },
-    ProblemMetric {
+    EtcdCountMetric {
         name: "etcd_warden_etcds_not_backed_up",
         help: "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
         includes: |etcd| has_condition(etcd, ConditionType::BackupReady, ConditionStatus::False),
     },
-    ProblemMetric {
+    EtcdCountMetric {
         name: "etcd_warden_etcds_backup_not_verified",
         help: "Etcds whose condition BackupVerified is False: their last verification has failed, \
                or is over eight days old",
         includes: |etcd| has_condition(etcd, ConditionType::BackupVerified, ConditionStatus::False),
     },
-    ProblemMetric {
+    EtcdCountMetric {
         name: "etcd_warden_etcds_autoscaling_limited",
         help: "Etcds whose condition Autoscaling is False: they need more than autoscaling can \
                give them",
         includes: |etcd| has_condition(etcd, ConditionType::Autoscaling, ConditionStatus::False),
     },
-    ProblemMetric {
+    EtcdCountMetric {
         name: "etcd_warden_etcds_upgrade_stalled",
         help: "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which \
                all others wait",
         includes: super::upgrades::is_stalled,
     },
-    ProblemMetric {
+    EtcdCountMetric {
         name: "etcd_warden_etcds_with_deleted_pvc",
         help: "Etcds with a PVC that is deleted under a running member: its data is lost when the \
                pod ends",
@@ -90,7 +90,7 @@ const PROBLEM_METRICS: [ProblemMetric; 8] = [
 /// Returns the sets that an Etcd is counted in.
 pub(super) fn keys(etcd: &DynamicObject) -> Vec<CacheKey> {
     let counts =
-        PROBLEM_METRICS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
+        COUNT_METRICS.iter().filter(|count| (count.includes)(etcd)).map(|count| count.name);
     let has_store = etcd.data.pointer("/spec/backup/store").map(|_| HAS_STORE);
     counts.chain(has_store).chain([phase(etcd)]).map(CacheKey::Set).collect()
 }
@@ -99,7 +99,7 @@ pub(super) fn keys(etcd: &DynamicObject) -> Vec<CacheKey> {
 #[derive(Clone, Debug)]
 pub(super) struct PhaseMetrics {
     etcds: Family<PhaseLabels, Gauge>,
-    counts: [Gauge; PROBLEM_METRICS.len()],
+    counts: [Gauge; COUNT_METRICS.len()],
     per_etcd: EtcdMetrics,
 }
 
@@ -122,7 +122,7 @@ impl PhaseMetrics {
             "Etcds in each phase of their status",
             self.etcds.clone(),
         );
-        for (ProblemMetric { name, help, .. }, count) in PROBLEM_METRICS.iter().zip(&self.counts) {
+        for (EtcdCountMetric { name, help, .. }, count) in COUNT_METRICS.iter().zip(&self.counts) {
             registry.register(*name, *help, count.clone());
         }
         registry.register_collector(Box::new(self.per_etcd.clone()));
@@ -149,7 +149,7 @@ impl PhaseMetrics {
                 .get_or_create(&PhaseLabels { phase: name })
                 .set(gauge_value(size_of(&CacheKey::Set(name))));
         }
-        for (ProblemMetric { name, .. }, count) in PROBLEM_METRICS.iter().zip(&self.counts) {
+        for (EtcdCountMetric { name, .. }, count) in COUNT_METRICS.iter().zip(&self.counts) {
             count.set(gauge_value(size_of(&CacheKey::Set(name))));
         }
     }
@@ -157,7 +157,7 @@ impl PhaseMetrics {
 
 /// Describes each Etcd by the sets that contain the Etcd.
 fn sample_etcds(etcds: &Cache, pods: &Cache) -> Vec<EtcdSample> {
-    let problems = PROBLEM_METRICS.map(|ProblemMetric { name, .. }| {
+    let problems = COUNT_METRICS.map(|EtcdCountMetric { name, .. }| {
         (name.trim_start_matches("etcd_warden_etcds_"), etcds.names(&CacheKey::Set(name)))
     });
     let with_store = etcds.names(&CacheKey::Set(HAS_STORE));

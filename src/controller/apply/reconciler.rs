@@ -27,10 +27,10 @@ use crate::controller::kind::Resource;
 use crate::controller::observe::Inputs;
 use crate::controller::observe::quota::Trial;
 use crate::controller::plan::Write;
-use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
+use crate::controller::reconcile::{Again, Environment, Memory, ReadFrom, WriteError, reconcile};
 use crate::controller::render::Installation;
 use crate::controller::status::EtcdEvent;
+use crate::controller::sync_error::{SyncError, SyncErrorCode};
 use crate::controller::typed::Unparsable;
 use crate::etcd::OwnedStatus;
 
@@ -216,7 +216,8 @@ impl Environment for EtcdReconciler<'_> {
     type Error = ReconcileError;
     type Lock = ScopeLock;
 
-    async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, ReconcileError> {
+    async fn read(&mut self, from: ReadFrom) -> Result<Option<Inputs>, ReconcileError> {
+        let is_fresh = from == ReadFrom::ApiServer;
         let Reconciler { watches, installation, .. } = self.reconciler;
         let (namespace, name) = self.name;
         let found = if is_fresh {
@@ -250,8 +251,8 @@ impl Environment for EtcdReconciler<'_> {
         let is_queued = UpgradeState::from_upgrade(inputs.etcd.status.upgrade.as_ref())
             == Some(UpgradeState::Waiting);
         if is_queued && let Some(most) = installation.concurrent_upgrades {
-            let refusal = upgrades.take(&watches.etcds, self.name.clone(), most).err();
-            inputs.upgrade_waits = refusal.map(|refusal| refusal.to_string());
+            let blocker = upgrades.take(&watches.etcds, self.name.clone(), most).err();
+            inputs.upgrade_waits = blocker.map(|blocker| blocker.to_string());
         }
 
         self.scope.extend(lock_scope(&inputs));
@@ -282,7 +283,7 @@ impl Environment for EtcdReconciler<'_> {
         &mut self,
         etcd: &Etcd,
         status: &OwnedStatus,
-    ) -> Result<Option<Problem>, ReconcileError> {
+    ) -> Result<Option<SyncError>, ReconcileError> {
         self.reconciler.health.metrics.writes.inc();
         let stored = Etcd::read(&self.api.write_status(etcd, status).await?)?.status;
         if stored.bootstrap_attempt != status.bootstrap_attempt {
@@ -294,7 +295,7 @@ impl Environment for EtcdReconciler<'_> {
 
         let message = "status.operations was not kept, without which no operation begins: install \
                        the CRD of this version (etcd-warden crd)";
-        Ok(Some(Problem::new(ProblemCode::CreateOpsTask, message)))
+        Ok(Some(SyncError::new(SyncErrorCode::CreateOpsTask, message)))
     }
 
     async fn publish(&mut self, etcd: &Etcd, events: &[EtcdEvent]) {

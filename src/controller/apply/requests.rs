@@ -60,8 +60,8 @@ impl Namespaced<'_> {
             Write::ApplyJob(object, uid) => {
                 return self.apply(Resource::Job, object, uid.as_ref()).await.map(Some);
             }
-            Write::AddFinalizer => self.set_finalizer(etcd, /* with_ours */ true).await,
-            Write::RemoveFinalizer => self.set_finalizer(etcd, /* with_ours */ false).await,
+            Write::AddFinalizer => self.set_finalizer(etcd, FinalizerChange::Add).await,
+            Write::RemoveFinalizer => self.set_finalizer(etcd, FinalizerChange::Remove).await,
             Write::ClearQuorumLossPermission => {
                 let patch = json!({"metadata": {"annotations": {ALLOW_QUORUM_LOSS: null}}});
                 self.merge(Resource::Etcd, &etcd.into(), patch).await
@@ -236,7 +236,7 @@ impl Namespaced<'_> {
         self.apply(resource, object, Some(uid)).await
     }
 
-    async fn set_finalizer(self, etcd: &Etcd, with_ours: bool) -> Result<(), CallError> {
+    async fn set_finalizer(self, etcd: &Etcd, change: FinalizerChange) -> Result<(), CallError> {
         // The status may have been written since. The list of finalizers is replaced as a whole, so
         // it must not have changed.
         let Some(now) = self.get(Resource::Etcd, &etcd.name).await? else { return Ok(()) };
@@ -244,8 +244,7 @@ impl Namespaced<'_> {
             resource_version: now.metadata.resource_version.unwrap_or_default(),
             ..etcd.into()
         };
-        let finalizers =
-            updated_finalizers(&now.metadata.finalizers.unwrap_or_default(), with_ours);
+        let finalizers = updated_finalizers(&now.metadata.finalizers.unwrap_or_default(), change);
         self.merge(Resource::Etcd, &current, json!({"metadata": {"finalizers": finalizers}})).await
     }
 
@@ -300,10 +299,20 @@ fn replacement_patch(before: Option<&Value>, after: Value) -> Value {
     written.map(|(key, value)| (key, without_nulls(value.clone()))).collect()
 }
 
-/// Returns the finalizers of an Etcd, with or without the controller's finalizer.
-fn updated_finalizers(present: &[String], with_ours: bool) -> Vec<String> {
-    let others = present.iter().filter(|finalizer| *finalizer != LEAVE_FINALIZER).cloned();
-    others.chain(with_ours.then(|| LEAVE_FINALIZER.to_owned())).collect()
+/// What happens to the controller's finalizer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FinalizerChange {
+    Add,
+    Remove,
+}
+
+fn updated_finalizers(present: &[String], change: FinalizerChange) -> Vec<String> {
+    let mut finalizers = present.to_vec();
+    finalizers.retain(|finalizer| finalizer != LEAVE_FINALIZER);
+    if change == FinalizerChange::Add {
+        finalizers.push(LEAVE_FINALIZER.to_owned());
+    }
+    finalizers
 }
 
 #[cfg(test)]

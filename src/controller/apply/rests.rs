@@ -1,8 +1,8 @@
-//! Spares a settled Etcd the reconciliations that only its members' renewed reports would cause.
+//! Skips the reconciliations of a settled Etcd that only its members' renewed reports would cause.
 //!
-//! After a reconciliation that leaves nothing to do, the Etcd rests. A report that differs from the
-//! last one only in its time then wakes nobody. The rest ends with any other change, when a report
-//! expires, or at the time that the decision has set.
+//! After a reconciliation that leaves nothing to do, the Etcd rests: a report that differs from the
+//! last one only in its time triggers no reconciliation. The rest ends with any other change, when
+//! a report expires, or at the time that the decision has set.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hasher as _};

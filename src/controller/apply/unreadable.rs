@@ -8,8 +8,8 @@ use super::client::Namespaced;
 use super::reconciler::{ReconcileError, Reconciler};
 use crate::base::text::{escaped, shortened};
 use crate::controller::etcd::Etcd;
-use crate::controller::problem::ProblemCode;
 use crate::controller::status::{EtcdEvent, unreadable_status};
+use crate::controller::sync_error::SyncErrorCode;
 
 /// Longest description, in characters.
 const DESCRIPTION_LENGTH_MAX: usize = 900;
@@ -43,7 +43,7 @@ impl Reconciler {
         self.health.metrics.writes.inc();
         let api = Namespaced { client: &self.client, namespace: &etcd.namespace };
         api.write_status(&etcd, &status).await?;
-        let event = EtcdEvent::new(&ProblemCode::Unreadable.to_string(), "Reconcile", message);
+        let event = EtcdEvent::new(&SyncErrorCode::Unreadable.to_string(), "Reconcile", message);
         self.recorder.publish(&etcd, &[event.warning()]).await;
         Ok(())
     }

@@ -30,7 +30,7 @@ pub(super) fn keys(etcd: &DynamicObject) -> Vec<CacheKey> {
 
 /// Why an Etcd has to wait for its turn.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum TurnRefused {
+pub(super) enum TurnBlocker {
     #[error("a member of the Etcd {namespace}/{name} hasn't returned from its upgrade")]
     Stalled { namespace: String, name: String },
     #[error("other Etcds come first, {most} at a time")]
@@ -48,16 +48,16 @@ impl Turns {
         etcds: &Cache,
         etcd: Name,
         most: NonZeroUsize,
-    ) -> Result<(), TurnRefused> {
+    ) -> Result<(), TurnBlocker> {
         if let Some((namespace, name)) = etcds.names(&STALLED_UPGRADES).pop_first() {
-            return Err(TurnRefused::Stalled { namespace, name });
+            return Err(TurnBlocker::Stalled { namespace, name });
         }
 
         let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         taken.retain(|other| etcds.contains(other));
         let under_way = etcds.names(&RUNNING_UPGRADES);
         if taken.union(&under_way).filter(|other| **other != etcd).count() >= most.get() {
-            return Err(TurnRefused::LimitReached { most });
+            return Err(TurnBlocker::LimitReached { most });
         }
 
         taken.insert(etcd);

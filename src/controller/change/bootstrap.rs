@@ -16,7 +16,7 @@ use crate::base::member::{
     BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum,
 };
 
-use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
+use crate::controller::observe::{HeldPermit, Inputs, Observed, Pod, clusters};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::way_out::{Cause, Edit, KeptVolumes, ObjectChange, Stall, WayOut};
 
@@ -45,22 +45,23 @@ enum BootstrapPlan<'a> {
 /// Grants permits, and records the cluster. The bootstrap is done once a quorum, or the complete
 /// join, is proved.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let inputs = &observed.inputs;
     let progress = advance_permits(observed, plan);
     if let Some(write) = record_write(observed)
         && !awaits_founder(observed)
     {
-        plan.provide(observed, Need::Configuration, [write]);
+        plan.provide(inputs, Need::Configuration, [write]);
     }
 
-    let unused: Vec<&Pod> = observed.pods.iter().filter(|pod| is_unused(observed, pod)).collect();
-    let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
+    let unused: Vec<&Pod> = inputs.pods.iter().filter(|pod| is_unused(observed, pod)).collect();
+    let is_formed = observed.has_members && (observed.record.is_some() || inputs.is_joined());
     if let Some(stall) = explain_lost_cluster(observed) {
         stall.into()
     } else if observed.target.pods == 0 || is_formed {
         Progress::Done
     } else if let Some(correction) = first_volumes::next(observed, &unused, plan) {
         correction
-    } else if let Some(why) = &observed.awaited_source {
+    } else if let Some(why) = &inputs.awaited_source {
         let wait = WayOut::repair(Cause::Source).saying("If that lasts, do what its status says");
         Stall::new(why, wait).into()
     } else if let Some(why) =
@@ -90,7 +91,7 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> Progress {
 
     match decide(observed, &config) {
         BootstrapPlan::NotNeeded => return Progress::Working("no member has an id yet".to_owned()),
-        BootstrapPlan::Granted => return Progress::Working(describe_start(observed)),
+        BootstrapPlan::Granted => return Progress::Working(describe_start(&observed.inputs)),
         BootstrapPlan::Stalled(stall) => return stall.into(),
         BootstrapPlan::Waits(mut waits) => {
             waits.insert(0, NOT_FORMED.to_owned());
@@ -102,23 +103,23 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> Progress {
         }
         BootstrapPlan::Revoke(pods) => {
             let writes = pods.into_iter().map(|pod| Write::RevokeBootstrap(pod.into()));
-            plan.provide(observed, Need::Requests, writes);
+            plan.provide(&observed.inputs, Need::Requests, writes);
         }
         BootstrapPlan::Grant(permit, pods) => {
             let writes =
                 pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone()));
-            plan.provide(observed, Need::Requests, writes);
+            plan.provide(&observed.inputs, Need::Requests, writes);
         }
     }
 
     not_formed()
 }
 
-fn describe_start(observed: &Observed) -> String {
+fn describe_start(inputs: &Inputs) -> String {
     let restores = |pod: &&Pod| {
         matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed))
     };
-    let restoring = observed.pods.iter().find(restores).and_then(Pod::waits_for);
+    let restoring = inputs.pods.iter().find(restores).and_then(Pod::waits_for);
     restoring
         .unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned())
 }
@@ -126,16 +127,18 @@ fn describe_start(observed: &Observed) -> String {
 /// Whether a member is about to start by its permit. Once the cluster is recorded, the member would
 /// have to be replaced instead.
 fn awaits_founder(observed: &Observed) -> bool {
-    let mut members = observed.etcd.status.members.iter();
+    let inputs = &observed.inputs;
+    let mut members = inputs.etcd.status.members.iter();
     may_bootstrap(observed)
-        && observed.succession().is_none()
-        && observed.pods.iter().any(|pod| is_idle_founder(observed, pod))
-        && !members.any(|member| observed.is_older(&member.last_transition_time, FOLLOWS_WITHIN))
+        && inputs.succession().is_none()
+        && inputs.pods.iter().any(|pod| is_idle_founder(observed, pod))
+        && !members.any(|member| inputs.is_older(&member.last_transition_time, FOLLOWS_WITHIN))
 }
 
 /// Decides the next step. Nothing here depends on the order of anything but the attempts, which
 /// only rise.
 fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
+    let etcd = &observed.inputs.etcd;
     if !may_bootstrap(observed) {
         return BootstrapPlan::NotNeeded;
     }
@@ -151,24 +154,24 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
 
     let restore = match first_data::choose(observed) {
         Ok(restore) => restore,
-        Err(wait) => return withhold_permits(observed, wait),
+        Err(wait) => return withhold_permits(&observed.inputs, wait),
     };
 
     let mut pods: Vec<&Pod> =
-        observed.pods.iter().filter(|pod| pod.ordinal < observed.target.pods).collect();
+        observed.inputs.pods.iter().filter(|pod| pod.ordinal < observed.target.pods).collect();
     let members = initial_members(config, restore.as_ref());
     pods.truncate(usize::try_from(members).unwrap_or(usize::MAX));
 
     let volumes: Vec<String> = pods.iter().filter_map(|pod| pod.claim_uid().cloned()).collect();
-    let uid = &observed.etcd.uid;
-    let recorded = observed.etcd.status.bootstrap_attempt.unwrap_or_default();
+    let uid = &etcd.uid;
+    let recorded = etcd.status.bootstrap_attempt.unwrap_or_default();
     let permit = BootstrapPermit {
         token: BootstrapPermit::token(uid, recorded),
         initial_cluster: config.initial_cluster_of(members),
         restore,
     };
 
-    let is_for_others = observed.etcd.status.bootstrap_volumes != volumes;
+    let is_for_others = etcd.status.bootstrap_volumes != volumes;
     if recorded == 0 || is_for_others || pods.iter().any(|pod| is_spent(pod, &permit)) {
         // A member that used an earlier permit now would be alone: no other member could follow.
         let held: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_some()).collect();
@@ -195,8 +198,8 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
 }
 
 /// Waits, and first revokes the permits that were granted for another spec or another listing.
-fn withhold_permits(observed: &Observed, wait: Progress) -> BootstrapPlan<'_> {
-    let held: Vec<&Pod> = observed.pods.iter().filter(|pod| pod.permit.is_some()).collect();
+fn withhold_permits(inputs: &Inputs, wait: Progress) -> BootstrapPlan<'_> {
+    let held: Vec<&Pod> = inputs.pods.iter().filter(|pod| pod.permit.is_some()).collect();
     match wait {
         _ if !held.is_empty() => BootstrapPlan::Revoke(held),
         Progress::Stalled(stall) => BootstrapPlan::Stalled(stall),
@@ -213,15 +216,17 @@ const fn initial_members(config: &Config, restore: Option<&RestoreRequest>) -> u
 /// Whether this Etcd may have an own cluster that isn't recorded yet. Once a cluster is recorded,
 /// further members join instead.
 fn may_bootstrap(observed: &Observed) -> bool {
-    let etcd = &observed.etcd;
-    let alone = etcd.spec.source().is_none() && !observed.is_joined();
+    let etcd = &observed.inputs.etcd;
+    let alone = etcd.spec.source().is_none() && !observed.inputs.is_joined();
     alone && observed.record.is_none() && observed.target.pods > 0 && !etcd.is_terminating
 }
 
 /// Whether any report, the status or the noted starts show a member.
 fn has_begun(observed: &Observed) -> bool {
-    let is_reported = observed.reports().any(|report| clusters(report).next().is_some());
-    is_reported || !observed.etcd.status.members.is_empty() || observed.target.starts.has_any()
+    let is_reported = observed.inputs.reports().any(|report| clusters(report).next().is_some());
+    is_reported
+        || !observed.inputs.etcd.status.members.is_empty()
+        || observed.target.starts.has_any()
 }
 
 /// Whether no member of this Etcd has ever started, and this pod's agent can't start one on its
@@ -230,15 +235,15 @@ fn is_unused(observed: &Observed, pod: &Pod) -> bool {
     let has_permit = |pod: &Pod| {
         pod.permit.is_some() || pod.report().is_some_and(|report| report.used_permit.is_some())
     };
-    let has_attempt =
-        observed.etcd.status.bootstrap_attempt.is_some() || observed.pods.iter().any(has_permit);
+    let has_attempt = observed.inputs.etcd.status.bootstrap_attempt.is_some()
+        || observed.inputs.pods.iter().any(has_permit);
     may_bootstrap(observed) && !has_attempt && !has_begun(observed) && awaits_permit(pod)
 }
 
 /// Grants the permit of the running attempt to the members that have missed it.
 fn grant_to_late_members<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     let missed: Vec<&'a Pod> =
-        observed.pods.iter().filter(|pod| has_missed(observed, pod)).collect();
+        observed.inputs.pods.iter().filter(|pod| has_missed(observed, pod)).collect();
     match permit_in_use(observed, config) {
         Some(permit) if !missed.is_empty() => BootstrapPlan::Grant(permit, missed),
         _ => BootstrapPlan::NotNeeded,
@@ -249,20 +254,22 @@ fn grant_to_late_members<'a>(observed: &'a Observed, config: &Config) -> Bootstr
 /// permit that yields the reported cluster id. If all members that started are lost, the other
 /// members start by the same permit.
 fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
-    let token = BootstrapPermit::token(&observed.etcd.uid, observed.etcd.status.bootstrap_attempt?);
-    let held = observed.pods.iter().filter_map(valid_permit).find(|permit| permit.token == token);
+    let etcd = &observed.inputs.etcd;
+    let token = BootstrapPermit::token(&etcd.uid, etcd.status.bootstrap_attempt?);
+    let held =
+        observed.inputs.pods.iter().filter_map(valid_permit).find(|permit| permit.token == token);
     let permit = if let Some(permit) = held {
         permit.clone()
     } else {
         // Only an empty cluster begins with several members. While one of them is left, the others
         // complete that cluster, whatever it has uploaded since.
-        let is_completed = observed.etcd.status.bootstrap_volumes.len() > 1
-            && observed.reports().flat_map(clusters).next().is_some();
+        let is_completed = etcd.status.bootstrap_volumes.len() > 1
+            && observed.inputs.reports().flat_map(clusters).next().is_some();
         let restore = if is_completed { None } else { first_data::choose(observed).ok()? };
         let initial_cluster = config.initial_cluster_of(initial_members(config, restore.as_ref()));
         BootstrapPermit { token, initial_cluster, restore }
     };
-    let mut reported = observed.reports().flat_map(clusters);
+    let mut reported = observed.inputs.reports().flat_map(clusters);
     reported.all(|cluster| Some(cluster) == permit.cluster()).then_some(permit)
 }
 
@@ -284,7 +291,7 @@ fn has_attempt_volume(observed: &Observed, pod: &Pod) -> bool {
 /// Returns the UID of the PVC that the attempt expects in this pod. Another pod's PVC proves
 /// nothing: this member may have started on its own volume before the volumes were swapped.
 fn attempt_volume<'f>(observed: &'f Observed, pod: &Pod) -> Option<&'f String> {
-    observed.etcd.status.bootstrap_volumes.get(usize::try_from(pod.ordinal).ok()?)
+    observed.inputs.etcd.status.bootstrap_volumes.get(usize::try_from(pod.ordinal).ok()?)
 }
 
 /// Whether an agent has an empty volume, and waits.
@@ -314,8 +321,8 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
 /// Explains why the members of a joined Etcd wait for a permit that it never grants: both their data
 /// and the record of their cluster are gone. Without the record, no operation can restore a backup.
 fn explain_lost_cluster(observed: &Observed) -> Option<Stall> {
-    let etcd = &observed.etcd;
-    let is_lost = observed.is_joined()
+    let etcd = &observed.inputs.etcd;
+    let is_lost = observed.inputs.is_joined()
         && observed.record.is_none()
         && record_write(observed).is_none()
         && observed.target.pods > 0
@@ -345,7 +352,7 @@ fn explain_earlier_claims(observed: &Observed) -> Option<Stall> {
         return None;
     }
 
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let kept = KeptVolumes::from_claims(earlier_claims(observed).map(|(_, claim)| claim));
     let keep = WayOut::edit(etcd, Edit::Scale(last + 1)).saying("To keep that data");
     let start_empty = WayOut::change(etcd, ObjectChange::SetClaimsAside(kept))
@@ -359,7 +366,7 @@ fn explain_earlier_claims(observed: &Observed) -> Option<Stall> {
 /// what to do. A permit is valid for one volume only, since a member's votes are lost with the
 /// volume.
 pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<Stall> {
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let volumes = etcd.status.bootstrap_volumes.len();
 
     // Members beyond the recorded volumes join the cluster later.
@@ -369,11 +376,12 @@ pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<Stall> {
         volumes
     };
 
-    let replaced = observed.pods.iter().filter(|pod| has_replaced_volume(observed, pod, wanted));
+    let replaced =
+        observed.inputs.pods.iter().filter(|pod| has_replaced_volume(observed, pod, wanted));
     let missing: Vec<&str> = replaced.map(|pod| pod.name.as_str()).collect();
     let lacks_quorum = wanted.saturating_sub(missing.len()) < quorum(wanted);
     let is_under_way = may_bootstrap(observed) && has_begun(observed);
-    if !is_under_way || !lacks_quorum || has_earlier_data(observed) {
+    if !is_under_way || !lacks_quorum || has_earlier_data(&observed.inputs) {
         return None;
     }
 
@@ -381,7 +389,8 @@ pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<Stall> {
         "the PVCs of {} were replaced while the cluster started, and it has no quorum without them",
         missing.join(", ")
     );
-    let kept = KeptVolumes::from_claims(observed.pods.iter().filter_map(|pod| pod.claim.as_ref()));
+    let kept =
+        KeptVolumes::from_claims(observed.inputs.pods.iter().filter_map(|pod| pod.claim.as_ref()));
     Some(Stall::new(cause, WayOut::edit(etcd, Edit::StartEmpty(kept))))
 }
 
@@ -394,14 +403,14 @@ fn has_replaced_volume(observed: &Observed, pod: &Pod, initial_members: usize) -
 
 /// Whether a volume may have data that no attempt of this Etcd has created. Such a cluster may have
 /// served for years.
-fn has_earlier_data(observed: &Observed) -> bool {
-    let status = &observed.etcd.status;
+fn has_earlier_data(inputs: &Inputs) -> bool {
+    let status = &inputs.etcd.status;
     let may_have_data =
         |pod: &&Pod| pod.report().is_none_or(|report| report.volume != Volume::Empty);
     let is_of_attempt =
         |pod: &Pod| pod.claim_uid().is_some_and(|uid| status.bootstrap_volumes.contains(uid));
     status.bootstrap_attempt.is_none()
-        || !observed.pods.iter().filter(may_have_data).all(is_of_attempt)
+        || !inputs.pods.iter().filter(may_have_data).all(is_of_attempt)
 }
 
 fn awaits_permit(pod: &Pod) -> bool {

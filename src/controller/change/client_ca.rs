@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::base::member::Config;
 use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Derived;
+use crate::controller::observe::Observed;
 use crate::controller::observe::condition::RawCondition;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
@@ -25,14 +25,15 @@ const OVERLAP_SECONDS: u64 = 3600;
 /// Moves the client port one step towards the wanted Secrets. Returns `None` if the port can use
 /// those Secrets at once.
 pub(super) fn advance(
-    observed: &Derived,
+    observed: &Observed,
     secrets: Secrets<'_>,
     config: &Config,
     side: &mut Side,
     wanted: &SecretNames,
     was_rolled_out: bool,
 ) -> Option<Changeover> {
-    let etcd = &observed.etcd;
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
     if observed.record.is_none() || observed.is_hibernated() {
         return None;
     }
@@ -42,7 +43,7 @@ pub(super) fn advance(
         Some((Issuer::CertManager(issuer), _)) => Some(issuer),
         _ => None,
     };
-    let live = observed.certificates.get(&present.server);
+    let live = inputs.certificates.get(&present.server);
     let has_former_issuer =
         issuer.is_some_and(|issuer| live.is_some_and(|live| !is_from_issuer(live, issuer)));
     let trust_each_other =
@@ -65,7 +66,7 @@ pub(super) fn advance(
     if let Some(issuer) = issuer {
         target.ca = Issuer::CertManager(issuer)
             .secret(&etcd.name, etcd.desired().bindings().next()?.holder());
-        if !observed
+        if !inputs
             .certificates
             .get(&target.ca)
             .is_some_and(|live| is_from_issuer(live, issuer) && is_issued(live))
@@ -102,7 +103,7 @@ pub(super) fn advance(
     let recorded = overlap.filter(|overlap| overlap.target == hash);
     let since = match recorded {
         Some(Overlap { since: Some(since), .. }) => Some(since),
-        Some(_) if is_settled => Some(observed.now.as_second()),
+        Some(_) if is_settled => Some(inputs.now.as_second()),
         _ => None,
     };
 
@@ -115,7 +116,7 @@ pub(super) fn advance(
         // The former certificates have expired, or were deleted.
         _ if !can_use(secrets, config, &both, &both) => ChangeoverStage::Members,
         None => ChangeoverStage::Trust,
-        Some(end) if observed.now < end => ChangeoverStage::Clients(end),
+        Some(end) if inputs.now < end => ChangeoverStage::Clients(end),
         Some(_) if is_settled && has_new_certificates() => return None,
         Some(_) => ChangeoverStage::Members,
     };

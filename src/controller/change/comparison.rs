@@ -9,12 +9,13 @@ use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL};
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
-    let Some(occasion) = observed.comparison_occasion() else { return Progress::Done };
+    let Some(request_id) = observed.comparison_id() else { return Progress::Done };
     let held = observed.held_sources();
     let difference = observed.difference();
 
     // Source members that are down leave first, and can't be compared.
-    let is_leaving = draft.is_open(Mechanism::SourceStop) || draft.is_open(Mechanism::Departure);
+    let is_leaving =
+        draft.plan.is_open(Mechanism::SourceStop) || draft.plan.is_open(Mechanism::Departure);
     let is_wished =
         observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
     let is_needed = !held.is_empty() || difference.is_some() || is_wished;
@@ -32,14 +33,16 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     let allows_pause = observed.wished_comparison() == Some(ALLOW_PAUSE);
     let task = if allows_pause { Task::HashMembers } else { Task::CompareMembers };
-    let request = Proposal::new(Write::task(pod, occasion, task), Cost::Turn, Priority::Operation);
+    let request =
+        Proposal::new(Write::task(pod, request_id, task), Cost::Turn, Priority::Operation);
     let preface = match held.first() {
         Some(next) => format!("the removal of {next} waits for a comparison of all voters: "),
         None => "the keys are compared again once all members are healthy: ".to_owned(),
     };
 
     // A comparison takes no voter away, but needs an answer from each voter.
-    if let Err(why) = draft.check(observed, &Proposal { cost: Cost::Voter, ..request.clone() }) {
+    if let Err(why) = draft.plan.check(observed, &Proposal { cost: Cost::Voter, ..request.clone() })
+    {
         return if is_leaving { Progress::Done } else { why.after(&preface) };
     }
 
@@ -51,14 +54,14 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     match observed.requested_comparison() {
         Some(Comparison { verdict: Verdict::NoHash, message, .. }) if !held.is_empty() => {
-            draft.stalling_verdict = Some(Verdict::NoHash);
+            draft.plan.stalling_verdict = Some(Verdict::NoHash);
             let steps = WayOut::repair(Cause::Manual("migrate.md#nothing-was-compared"));
             let allow = WayOut::allow_source_removal(observed, &held)
                 .saying("Or check the data yourself, and let the source leave");
             Stall::new(message, steps).or(allow).into()
         }
         _ if let Some(difference) = difference => {
-            draft.stalling_verdict = Some(Verdict::Different);
+            draft.plan.stalling_verdict = Some(Verdict::Different);
             Stall::from_difference(difference).into()
         }
         Some(Comparison { message, .. }) => Progress::Waits(format!(
@@ -93,5 +96,10 @@ fn choose_pod(observed: &Observed) -> Option<&Pod> {
     let is_free = |pod: &&Pod| {
         pod.proves_quorum() && pod.task_requested.is_none() && !observed.is_to_leave(pod)
     };
-    observed.pods.iter().filter(is_free).max_by_key(|pod| (observed.is_current(pod), pod.ordinal))
+    observed
+        .inputs
+        .pods
+        .iter()
+        .filter(is_free)
+        .max_by_key(|pod| (observed.inputs.is_current(pod), pod.ordinal))
 }

@@ -10,7 +10,7 @@ use crate::base::member::{
 use crate::controller::observe::membership::{has_quorum, is_down, is_own, listed};
 use crate::controller::observe::node::LostNodes;
 use crate::controller::observe::source_set::leaving;
-use crate::controller::observe::{Membership, Observed, Pod};
+use crate::controller::observe::{Inputs, Membership, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::controller::way_out::{Command, Edit, Stall, WayOut};
 
@@ -22,13 +22,21 @@ pub(super) struct DueEviction {
     pub(super) is_down: bool,
 }
 
-/// Proposes that a member leaves. With `gives_up`, the other members needn't be healthy.
+/// What a removal demands of the voters that stay.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OtherVoters {
+    MustBeHealthy,
+    MayBeDown,
+}
+
+/// Proposes that a member leaves.
 pub(super) fn propose_removal(
     pod: &Pod,
     request: RemovalRequest,
-    gives_up: bool,
+    others: OtherVoters,
 ) -> (Proposal, String) {
-    let cost = if has_vote(pod) && !gives_up { Cost::Voter } else { Cost::Nothing };
+    let awaits_health = has_vote(pod) && others == OtherVoters::MustBeHealthy;
+    let cost = if awaits_health { Cost::Voter } else { Cost::Nothing };
     let message = format!("{} ({}) is being asked to leave the cluster", pod.name, request.member);
     let proposal =
         Proposal::new(Write::RequestRemoval(pod.into(), request), cost, Priority::Departure);
@@ -37,11 +45,12 @@ pub(super) fn propose_removal(
 }
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
+    let inputs = &observed.inputs;
     if let Some(stall) = explain_hibernation(observed) {
         return stall.into();
     }
     let Some(evictions) = evictions(observed) else { return Progress::Done };
-    if draft.is_open(Mechanism::SourceStop) {
+    if draft.plan.is_open(Mechanism::SourceStop) {
         return Progress::Done;
     }
 
@@ -54,17 +63,16 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     }
 
     // An agent on a lost node may still add a member, and will never report otherwise.
-    let mut unwanted =
-        observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
-    if let Some(node) = unwanted.find_map(|pod| observed.lost_node(pod)) {
+    let mut unwanted = inputs.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
+    if let Some(node) = unwanted.find_map(|pod| inputs.lost_node(pod)) {
         let lost = LostNodes { nodes: [node.to_owned()].into() };
         return Stall::from_lost_nodes(observed, &lost).into();
     }
 
-    let staying: Vec<&Pod> = observed
+    let staying: Vec<&Pod> = inputs
         .pods
         .iter()
-        .filter(|pod| observed.is_to_leave(pod) && !observed.membership(pod).is_departed())
+        .filter(|pod| observed.is_to_leave(pod) && !inputs.membership(pod).is_departed())
         .collect();
     if staying.is_empty() {
         let is_done = observed.target.members == observed.target.pods;
@@ -73,18 +81,18 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     match next_to_leave(&staying) {
         Ok((pod, request)) => {
-            let (proposal, message) = propose_removal(pod, request, /* gives_up */ false);
+            let (proposal, message) = propose_removal(pod, request, OtherVoters::MustBeHealthy);
             draft.propose(Mechanism::Departure, proposal, message)
         }
-        Err(BlockedDeparture { why, .. }) => Progress::Waits(why),
+        Err(DepartureBlocker { why, .. }) => Progress::Waits(why),
     }
 }
 
 /// Explains why the source members that the spec no longer lists stay while no pod exists. Without a
 /// member list, the status has the last known voters.
 fn explain_hibernation(observed: &Observed) -> Option<Stall> {
-    let etcd = &observed.etcd;
-    if observed.target.pods > 0 || !observed.pods.is_empty() {
+    let etcd = &observed.inputs.etcd;
+    if observed.target.pods > 0 || !observed.inputs.pods.is_empty() {
         return None;
     }
 
@@ -104,7 +112,7 @@ fn explain_hibernation(observed: &Observed) -> Option<Stall> {
 /// Explains why there are still pods whose members have all left.
 fn why_pods_stay(observed: &Observed) -> String {
     let mut leaving =
-        observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.is_running);
+        observed.inputs.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.is_running);
     match leaving.find(|pod| pod.may_join()) {
         Some(pod) => format!("{} has not seen yet that it isn't wanted any more", pod.name),
         None => "the other members are about to see that all have left".to_owned(),
@@ -120,7 +128,7 @@ pub(super) fn is_evicting(
 ) -> bool {
     let mut leaving = observed.target.members..observed.target.pods;
     evictions.iter().any(|eviction| eviction.request.member == member)
-        || leaving.any(|ordinal| observed.member_id(ordinal) == Some(member))
+        || leaving.any(|ordinal| observed.inputs.member_id(ordinal) == Some(member))
 }
 
 /// Lists the members that have to leave and can't remove themselves, members that are down first.
@@ -128,7 +136,7 @@ pub(super) fn is_evicting(
 pub(super) fn evictions(observed: &Observed) -> Option<Vec<DueEviction>> {
     let config = &observed.next_config()?;
     let own = (observed.target.members..observed.target.pods)
-        .filter_map(|ordinal| evict_if_unready(observed, config, ordinal));
+        .filter_map(|ordinal| evict_if_unready(&observed.inputs, config, ordinal));
     let mut all: Vec<DueEviction> = own.chain(retired_sources(observed)).collect();
 
     // A StatefulSet stops its last pod first.
@@ -140,17 +148,17 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<DueEviction>> {
 
 /// Returns the eviction of an unwanted member of this Etcd whose pod is missing or not ready.
 pub(super) fn evict_if_unready(
-    observed: &Observed,
+    inputs: &Inputs,
     config: &Config,
     ordinal: u32,
 ) -> Option<DueEviction> {
-    let pod = observed.pod(ordinal);
-    let name = observed.etcd.member(ordinal);
-    if pod.is_some_and(|pod| pod.is_ready || observed.membership(pod).is_departed()) {
+    let pod = inputs.pod(ordinal);
+    let name = inputs.etcd.member(ordinal);
+    if pod.is_some_and(|pod| pod.is_ready || inputs.membership(pod).is_departed()) {
         return None;
     }
 
-    let member = observed.member_id(ordinal).filter(|id| !observed.is_evicted(*id))?;
+    let member = inputs.member_id(ordinal).filter(|id| !inputs.is_evicted(*id))?;
     let peer_urls = config.peer_urls(ordinal);
     Some(DueEviction { request: EvictionRequest { member, name, peer_urls }, is_down: true })
 }
@@ -160,8 +168,9 @@ pub(super) fn evict_if_unready(
 fn retired_sources(observed: &Observed) -> Vec<DueEviction> {
     let listed = listed(observed).unwrap_or_default();
     let held = observed.held_sources();
-    let cleared =
-        leaving(&observed.etcd).into_iter().filter(|source| !held.contains(&source.name.as_str()));
+    let cleared = leaving(&observed.inputs.etcd)
+        .into_iter()
+        .filter(|source| !held.contains(&source.name.as_str()));
     let retired = cleared.filter_map(|source| {
         let entry =
             listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
@@ -177,8 +186,9 @@ fn retired_sources(observed: &Observed) -> Vec<DueEviction> {
 
 /// Asks a remaining member to carry out the first eviction.
 fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> Progress {
+    let inputs = &observed.inputs;
     let able =
-        || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
+        || inputs.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
     for DueEviction { request, .. } in evictions {
         let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else {
             continue;
@@ -190,7 +200,7 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> P
             return Progress::Waits(why);
         }
 
-        let remove = WayOut::run(&observed.etcd, Command::RemoveMember(request.member))
+        let remove = WayOut::run(&inputs.etcd, Command::RemoveMember(request.member))
             .saying("If it can go, remove it");
         return Stall::new(why, remove).into();
     }
@@ -206,9 +216,9 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> P
 
     // etcd may refuse a member's return until the source member is removed.
     if observed.is_retired_and_down(&request.name) && has_quorum(observed) {
-        let is_absent = |ordinal: &u32| !observed.pod(*ordinal).is_some_and(Pod::proves_quorum);
+        let is_absent = |ordinal: &u32| !inputs.pod(*ordinal).is_some_and(Pod::proves_quorum);
         let absent = (0..observed.target.pods).filter(is_absent);
-        excused.extend(absent.map(|ordinal| observed.etcd.member(ordinal)));
+        excused.extend(absent.map(|ordinal| inputs.etcd.member(ordinal)));
     }
 
     let proposal = Proposal {
@@ -232,7 +242,7 @@ fn explain_eviction_wait(pod: &Pod, member: MemberId) -> Option<String> {
 }
 
 /// Why no member can be asked to leave now.
-pub(super) struct BlockedDeparture<'a> {
+pub(super) struct DepartureBlocker<'a> {
     /// Who waits for what.
     pub(super) why: String,
     /// The pod that waits, if the cause is one pod.
@@ -243,7 +253,7 @@ pub(super) struct BlockedDeparture<'a> {
 /// last.
 pub(super) fn next_to_leave<'a>(
     staying: &[&'a Pod],
-) -> Result<(&'a Pod, RemovalRequest), BlockedDeparture<'a>> {
+) -> Result<(&'a Pod, RemovalRequest), DepartureBlocker<'a>> {
     if let Some(leaving) = staying.iter().find(|pod| pod.is_leaving()) {
         // A member that leaves stops its etcd.
         let is_expected = matches!(
@@ -254,7 +264,7 @@ pub(super) fn next_to_leave<'a>(
             Some(why) if !is_expected => why,
             _ => format!("{} is leaving", leaving.name),
         };
-        return Err(BlockedDeparture { why, pod: Some(leaving) });
+        return Err(DepartureBlocker { why, pod: Some(leaving) });
     }
 
     let with_id = staying.iter().filter_map(|pod| Some((*pod, pod.report()?.held_id()?)));
@@ -262,7 +272,7 @@ pub(super) fn next_to_leave<'a>(
         let waiting = staying.iter().copied().find(|pod| pod.waits_for().is_some());
         let why = waiting.and_then(Pod::waits_for);
         let why = why.unwrap_or_else(|| "no member has reported its id yet".to_owned());
-        return Err(BlockedDeparture { why, pod: waiting });
+        return Err(DepartureBlocker { why, pod: waiting });
     };
     Ok((pod, RemovalRequest { member }))
 }

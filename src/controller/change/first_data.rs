@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use crate::base::member::{FoundBackups, RestoreRequest, StoreListing, Volume};
 use crate::base::util::moment::{Moment, Target, TimelineId};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{Derived, Pod};
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::{Destination, has_local_store, restore_request};
 use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
@@ -21,8 +21,8 @@ const STORE: &str = "spec.backup.store";
 
 /// Returns the backup that a new cluster is restored from, or `None` for an empty cluster. The
 /// error says why no cluster may start yet.
-pub(super) fn choose(observed: &Derived) -> Result<Option<RestoreRequest>, Progress> {
-    let etcd = &observed.etcd;
+pub(super) fn choose(observed: &Observed) -> Result<Option<RestoreRequest>, Progress> {
+    let etcd = &observed.inputs.etcd;
     let request = restore_request(etcd).map_err(|error| Progress::Waits(error.to_string()))?;
     let Some(store) = find_listable_store(observed)? else { return Ok(None) };
 
@@ -66,8 +66,8 @@ pub(super) fn choose(observed: &Derived) -> Result<Option<RestoreRequest>, Progr
 /// Says what has changed, if an attempt was recorded: the Etcd was allowed to start then, and
 /// GitOps may have reverted the edit that allowed it. The attempt's volumes show its kind, since
 /// one member restores a backup, and all members begin an empty cluster.
-fn note_revert(observed: &Derived, stall: Stall) -> Progress {
-    let etcd = &observed.etcd;
+fn note_revert(observed: &Observed, stall: Stall) -> Progress {
+    let etcd = &observed.inputs.etcd;
     if etcd.status.bootstrap_attempt.is_none() {
         return stall.into();
     }
@@ -88,8 +88,9 @@ fn note_revert(observed: &Derived, stall: Stall) -> Progress {
 }
 
 /// Returns `None` if the Etcd has no store. Fails for a store that the members have no access to.
-fn find_listable_store(observed: &Derived) -> Result<Option<&OwnedStore>, Stall> {
-    let why = match (Destination::from_etcd(&observed.etcd), &observed.target.refused_store) {
+fn find_listable_store(observed: &Observed) -> Result<Option<&OwnedStore>, Stall> {
+    let why = match (Destination::from_etcd(&observed.inputs.etcd), &observed.target.refused_store)
+    {
         (Destination::None, _) => return Ok(None),
         (Destination::Store(store, _), None) => return Ok(Some(store)),
         (Destination::Store(..), Some(why)) => why.clone(),
@@ -98,7 +99,7 @@ fn find_listable_store(observed: &Derived) -> Result<Option<&OwnedStore>, Stall>
         }
     };
 
-    let correct = WayOut::edit(&observed.etcd, Edit::Correct(STORE))
+    let correct = WayOut::edit(&observed.inputs.etcd, Edit::Correct(STORE))
         .saying(format!("Correct {STORE}. To start empty and without backups, remove it"));
     Err(Stall::new(describe_unlisted(&why), correct))
 }
@@ -115,45 +116,45 @@ struct Found<'a> {
 
 /// Returns `None` only if the store is proved to have no backup. One member's listing proves that
 /// for an object store. A `Local` store needs the listing of each member without data.
-fn find_backups(observed: &Derived) -> Result<Option<Found<'_>>, Progress> {
-    let is_witness = |pod: &&Pod| {
+fn find_backups(observed: &Observed) -> Result<Option<Found<'_>>, Progress> {
+    let has_no_data = |pod: &&Pod| {
         pod.ordinal < observed.target.pods
             && pod.report().is_none_or(|report| report.volume == Volume::Empty)
     };
 
     let mut found = Vec::new();
     let mut is_listed = false;
-    let mut failure = None;
+    let mut listing_error = None;
     let mut awaited = None;
-    for pod in observed.pods.iter().filter(is_witness) {
+    for pod in observed.inputs.pods.iter().filter(has_no_data) {
         match current_listing(observed, pod) {
             Some(StoreListing::Empty) => is_listed = true,
             Some(StoreListing::Backups(backups)) => {
                 is_listed = true;
                 found.push(Found { pod, backups });
             }
-            Some(StoreListing::Failed(why)) => failure = failure.or(Some(why)),
+            Some(StoreListing::Failed(why)) => listing_error = listing_error.or(Some(why)),
             None => awaited = awaited.or(Some(pod)),
         }
     }
 
-    let is_complete = failure.is_none() && awaited.is_none();
-    if is_listed && (is_complete || !has_local_store(&observed.etcd)) {
+    let is_complete = listing_error.is_none() && awaited.is_none();
+    if is_listed && (is_complete || !has_local_store(&observed.inputs.etcd)) {
         return Ok(found.into_iter().max_by_key(|found| found.backups.until));
     }
-    if let Some(why) = failure {
+    if let Some(why) = listing_error {
         return Err(Stall::new(describe_unlisted(why), WayOut::repair(Cause::BackupStore)).into());
     }
 
     let name = awaited.map_or("a member", |pod| &pod.name);
-    let fault = awaited.and_then(|pod| pod.backup.as_ref()?.failure());
-    let because = fault.map_or_default(|fault| format!(": {fault}"));
+    let error = awaited.and_then(|pod| pod.backup.as_ref()?.failure());
+    let because = error.map_or_default(|error| format!(": {error}"));
     Err(Progress::Waits(format!("{name} has yet to list the backup store{because}")))
 }
 
 /// A pod of an earlier template may have listed another store.
-fn current_listing<'p>(observed: &Derived, pod: &'p Pod) -> Option<&'p StoreListing> {
-    if !observed.is_current(pod) {
+fn current_listing<'p>(observed: &Observed, pod: &'p Pod) -> Option<&'p StoreListing> {
+    if !observed.inputs.is_current(pod) {
         return None;
     }
     pod.backup.as_ref()?.listing.as_ref()
@@ -206,13 +207,13 @@ fn explain_replaced_time(etcd: &Etcd, time: Timestamp, backups: &FoundBackups) -
 }
 
 /// Explains why the first member can't restore a `Local` store: another node has newer backups.
-fn explain_other_node(observed: &Derived, found: &Found<'_>) -> Option<Stall> {
-    let first = observed.pod(0)?;
+fn explain_other_node(observed: &Observed, found: &Found<'_>) -> Option<Stall> {
+    let first = observed.inputs.pod(0)?;
     let has_newest = matches!(
         current_listing(observed, first),
         Some(StoreListing::Backups(own)) if own.until >= found.backups.until
     );
-    if has_newest || !has_local_store(&observed.etcd) {
+    if has_newest || !has_local_store(&observed.inputs.etcd) {
         return None;
     }
 

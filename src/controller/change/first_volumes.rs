@@ -11,7 +11,7 @@
 //! for a PVC of an earlier Etcd, unless `replaceVolumes` is set.
 
 use super::objects::renewed_set;
-use crate::controller::observe::{Claim, LiveObject, Observed, Pod};
+use crate::controller::observe::{Claim, Inputs, LiveObject, Observed, Pod};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::{ObjectChange, Stall, WayOut};
@@ -26,16 +26,17 @@ struct Misfit<'a> {
 /// Returns `None` if nothing is to be corrected. No etcd has run in the `unused` pods, or can
 /// start there meanwhile.
 pub(super) fn next(observed: &Observed, unused: &[&Pod], plan: &mut Plan) -> Option<Progress> {
-    if observed.record.is_some() || observed.is_joined() || observed.succession().is_some() {
+    let inputs = &observed.inputs;
+    if observed.record.is_some() || inputs.is_joined() || inputs.succession().is_some() {
         return None;
     }
-    let set = observed.stateful_set().filter(|set| !set.is_terminating)?;
+    let set = inputs.stateful_set().filter(|set| !set.is_terminating)?;
 
     if set.as_set().is_some_and(|set| observed.creates_other_claims(set, Quantity::ne)) {
         return lacks_volume(observed).then(|| renew_stateful_set(observed, set, plan));
     }
 
-    let misfits = observed.pods.iter().filter_map(|pod| {
+    let misfits = inputs.pods.iter().filter_map(|pod| {
         let claim = unbound_claim(pod).filter(|claim| !fits(observed, set, claim))?;
         Some(Misfit { pod, claim })
     });
@@ -46,7 +47,7 @@ pub(super) fn next(observed: &Observed, unused: &[&Pod], plan: &mut Plan) -> Opt
         Some(Misfit { pod, claim })
     }));
     if own.is_empty() {
-        return explain_misfits(observed, &others).map(Progress::Stalled);
+        return explain_misfits(inputs, &others).map(Progress::Stalled);
     }
 
     // The deletion fails if the PVC has been bound since it was read.
@@ -60,9 +61,9 @@ pub(super) fn next(observed: &Observed, unused: &[&Pod], plan: &mut Plan) -> Opt
 
 /// Whether a member waits for a volume. If a PVC is rejected, as by a quota, its pod is missing.
 fn lacks_volume(observed: &Observed) -> bool {
-    (0..observed.target.pods).any(|ordinal| match observed.pod(ordinal) {
+    (0..observed.target.pods).any(|ordinal| match observed.inputs.pod(ordinal) {
         Some(pod) => unbound_claim(pod).is_some(),
-        None => !observed.bound_claims.contains_key(&ordinal),
+        None => !observed.inputs.bound_claims.contains_key(&ordinal),
     })
 }
 
@@ -107,16 +108,16 @@ fn fits(observed: &Observed, set: &LiveObject, claim: &Claim) -> bool {
 /// Whether a PVC is of this Etcd's own making, or the spec allows its deletion. A person or a
 /// backup tool may have prepared any other PVC on purpose.
 fn may_delete(observed: &Observed, claim: &Claim) -> bool {
-    is_own(observed, claim) || (!claim.is_unlabelled && observed.etcd.spec.replace_volumes)
+    is_own(observed, claim) || (!claim.is_unlabelled && observed.inputs.etcd.spec.replace_volumes)
 }
 
 fn is_own(observed: &Observed, claim: &Claim) -> bool {
-    let created = observed.etcd.created;
+    let created = observed.inputs.etcd.created;
     !claim.is_unlabelled && created.is_some() && claim.created >= created
 }
 
 /// Gives the command for the PVCs that the controller leaves alone, once their pods can't start.
-fn explain_misfits(observed: &Observed, misfits: &[Misfit<'_>]) -> Option<Stall> {
+fn explain_misfits(inputs: &Inputs, misfits: &[Misfit<'_>]) -> Option<Stall> {
     let stuck: Vec<&Misfit<'_>> =
         misfits.iter().filter(|misfit| misfit.pod.trouble.is_some()).collect();
     let claim = stuck.first()?.claim;
@@ -127,6 +128,6 @@ fn explain_misfits(observed: &Observed, misfits: &[Misfit<'_>]) -> Option<Stall>
         claim.describe_request()
     );
     let ordinals = stuck.iter().map(|misfit| misfit.pod.ordinal).collect();
-    let delete = WayOut::change(&observed.etcd, ObjectChange::DeleteUnboundClaims(ordinals));
+    let delete = WayOut::change(&inputs.etcd, ObjectChange::DeleteUnboundClaims(ordinals));
     Some(Stall::new(cause, delete))
 }

@@ -1,13 +1,13 @@
 //! Expands volumes: one PVC at a time, and the leader's last, so that a failing driver harms only
 //! one member. A volume grows while its member serves, so the cluster needn't be healthy: a full
-//! disk may be the very problem.
+//! disk may be the cause.
 
 use jiff::SignedDuration;
 
 use crate::base::member::Role;
-use crate::controller::observe::{Claim, Observed, Pod};
+use crate::controller::observe::{Claim, Inputs, Observed, Pod};
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::problem::ProblemCode;
+use crate::controller::sync_error::SyncErrorCode;
 use crate::controller::way_out::{Cause, Stall, WayOut};
 
 /// How long other volumes wait for a volume whose node has yet to expand it. The node may be down.
@@ -32,7 +32,7 @@ pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     };
 
     // A volume that is large enough is left alone, whatever its PVC requests.
-    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let staying = observed.inputs.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let too_small =
         staying.filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
             let claim = pod.claim.as_ref().filter(|claim| !claim.is_deleted)?;
@@ -43,14 +43,16 @@ pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     let (requested, wrong): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));
 
-    let waits = requested.iter().find(|(pod, claim)| holds_up_others(observed, pod, claim)).map(
-        |(pod, claim)| {
-            let why = claim.fault.as_ref().map_or_default(|fault| format!(": {fault}"));
+    let waits = requested
+        .iter()
+        .find(|(pod, claim)| holds_up_others(&observed.inputs, pod, claim))
+        .map(|(pod, claim)| {
+            let why = claim.error.as_ref().map_or_default(|error| format!(": {error}"));
             format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
-        },
-    );
+        });
 
-    let rejection = |pod: &Pod| observed.failure(ProblemCode::GrowVolume(pod.ordinal)).cloned();
+    let rejection =
+        |pod: &Pod| observed.inputs.write_error(SyncErrorCode::GrowVolume(pod.ordinal)).cloned();
     let rank = |pod: &Pod, claim: &Claim| {
         (!claim.is_growing(), pod.role() == Some(Role::Leader), pod.ordinal)
     };
@@ -63,12 +65,12 @@ pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
 }
 
 /// Whether the other volumes must wait for a volume that is growing.
-fn holds_up_others(observed: &Observed, pod: &Pod, claim: &Claim) -> bool {
-    if observed.has_lost_volume(pod) {
+fn holds_up_others(inputs: &Inputs, pod: &Pod, claim: &Claim) -> bool {
+    if inputs.has_lost_volume(pod) {
         return false;
     }
-    let since = claim.awaits_node.unwrap_or(observed.now);
-    claim.fault.is_some() || observed.now.duration_since(since) < NODE_EXPANSION_TIMEOUT
+    let since = claim.awaits_node.unwrap_or(inputs.now);
+    claim.error.is_some() || inputs.now.duration_since(since) < NODE_EXPANSION_TIMEOUT
 }
 
 /// Requests the next expansion. Growth neither waits for another mechanism nor delays one.

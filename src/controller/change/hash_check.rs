@@ -2,17 +2,17 @@
 //! cluster, and etcd reads the setting only when it starts.
 
 use crate::controller::observe::membership::{has_only_own_members, listed};
-use crate::controller::observe::{Derived, Pod};
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::safeguard::Safeguard;
 
 /// With fewer voters, a restart interrupts the cluster, and no member can be outvoted.
 const VOTERS_MIN: usize = 3;
 
 /// Whether a restart would switch a member's corruption check on, and keep the quorum.
-pub(super) fn awaits_hash_check(observed: &Derived, pod: &Pod) -> bool {
+pub(super) fn awaits_hash_check(observed: &Observed, pod: &Pod) -> bool {
     let voters = listed(observed).unwrap_or_default().iter().filter(|member| !member.learner);
     // Until the join is over, the next agent may take the cluster for a shared one again.
-    let is_alone = has_only_own_members(observed) && !observed.is_joining();
+    let is_alone = has_only_own_members(observed) && !observed.inputs.is_joining();
 
     pod.report().is_some_and(|report| report.stamp.keys.lacks_hash_check)
         && is_alone

@@ -3,15 +3,15 @@
 
 use super::objects::stopped_set;
 use super::snapshot_first::awaited_snapshot;
+use crate::controller::observe::Observed;
 use crate::controller::observe::membership::other_voters;
-use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 
 /// Keeps the number of members until the stop is granted. Members that were asked to leave still
 /// leave.
-pub(super) fn shape(observed: &mut Derived) {
-    if let Some(pods) = observed.pods_to_stop() {
-        let remaining = observed.config().map(|config| config.remaining());
+pub(super) fn shape(observed: &mut Observed) {
+    if let Some(pods) = observed.inputs.pods_to_stop() {
+        let remaining = observed.inputs.config().map(|config| config.remaining());
         observed
             .target
             .resize(remaining.filter(|members| (1..pods).contains(members)).unwrap_or(pods));
@@ -19,13 +19,13 @@ pub(super) fn shape(observed: &mut Derived) {
 }
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
-    if observed.pods_to_stop().is_none() || awaited_snapshot(observed).is_some() {
+    if observed.inputs.pods_to_stop().is_none() || awaited_snapshot(observed).is_some() {
         return Progress::Done;
     }
 
     let waits = || Progress::Waits("the StatefulSet can't be changed yet".to_owned());
     let Some(object) = stopped_set(observed) else { return waits() };
-    let Some(set) = observed.stateful_set() else { return waits() };
+    let Some(set) = observed.inputs.stateful_set() else { return waits() };
 
     let write = Write::Hibernate { name: set.name.clone(), uid: set.uid.clone(), object };
     draft.propose(
@@ -37,9 +37,9 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
 /// Proposes a write that stops all members. The stop costs nothing if the cluster has no other
 /// voters, or may lose its quorum.
-pub(super) fn propose_stop(observed: &Derived, write: Write) -> Proposal {
-    let is_shared = observed.is_joining() || !other_voters(observed).is_empty();
-    let cost = if is_shared && !observed.etcd.allows_quorum_loss() {
+pub(super) fn propose_stop(observed: &Observed, write: Write) -> Proposal {
+    let is_shared = observed.inputs.is_joining() || !other_voters(observed).is_empty();
+    let cost = if is_shared && !observed.inputs.etcd.allows_quorum_loss() {
         Cost::AllVoters
     } else {
         Cost::Nothing

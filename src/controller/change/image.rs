@@ -6,7 +6,7 @@
 
 use super::minor::{MinorStays, downgrade_target, why_minor_stays, write_image_of};
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
-use crate::controller::observe::{Derived, Observed};
+use crate::controller::observe::Observed;
 use crate::controller::plan::Progress;
 use crate::controller::way_out::{Edit, Stall, WayOut};
 use crate::etcd::Minor;
@@ -16,10 +16,11 @@ use crate::etcd::operation::{OpStage, OpState};
 /// The kind of operation.
 pub(crate) const DOWNGRADE: &str = "downgrade";
 
-pub(super) fn shape(observed: &mut Derived) {
+pub(super) fn shape(observed: &mut Observed) {
     let stays = why_image_stays(observed).is_some();
-    let image = if stays { observed.present_image() } else { observed.wanted_image() };
-    let kept = image.filter(|image| Some(*image) != observed.installation.image(&observed.etcd));
+    let image = if stays { observed.inputs.present_image() } else { observed.wanted_image() };
+    let kept = image
+        .filter(|image| Some(*image) != observed.inputs.installation.image(&observed.inputs.etcd));
     observed.target.image = kept.map(str::to_owned);
 }
 
@@ -29,8 +30,8 @@ pub(super) fn next(observed: &Observed) -> Progress {
 
 /// Says why the present image stays: until every member reports that the wanted etcd can read its
 /// WAL, and a full snapshot is taken.
-fn why_image_stays(observed: &Derived) -> Option<Progress> {
-    let current = observed.present_image()?;
+fn why_image_stays(observed: &Observed) -> Option<Progress> {
+    let current = observed.inputs.present_image()?;
     if let Some(error) = observed.refused_image() {
         return Some(explain_invalid(observed, error, &format!("{current} stays")).into());
     }
@@ -55,14 +56,15 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
 
     if observed.has_members && downgrade_target(observed).is_some() {
         let title = format!("the downgrade to etcd {after}");
-        match observed.etcd.status.latest_operation(DOWNGRADE) {
+        match observed.inputs.etcd.status.latest_operation(DOWNGRADE) {
             Some(last) if last.is_active() && last.is_at(&[OpStage::Replace]) => {}
             Some(last) if last.is_active() => {
                 return stays(format!("{title}: {}", last.message));
             }
             Some(last) if !last.is(OpState::Succeeded) => {
-                let take_back = WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.image"))
-                    .saying("Correct that, or write the former image");
+                let take_back =
+                    WayOut::edit(&observed.inputs.etcd, Edit::Correct("spec.etcd.image"))
+                        .saying("Correct that, or write the former image");
                 let cause = explain(format!("{title}: {}", last.message));
                 return Some(Stall::new(cause, take_back).into());
             }
@@ -75,7 +77,7 @@ fn why_image_stays(observed: &Derived) -> Option<Progress> {
 
 /// Returns the stall for an image that the kubelet can't parse. It doesn't quote the image, which
 /// may have a login.
-pub(super) fn explain_invalid(observed: &Derived, error: ImageError, consequence: &str) -> Stall {
+pub(super) fn explain_invalid(observed: &Observed, error: ImageError, consequence: &str) -> Stall {
     let why = format!("the kubelet can't parse spec.etcd.image, so {consequence}: {error}");
-    Stall::new(why, WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.image")))
+    Stall::new(why, WayOut::edit(&observed.inputs.etcd, Edit::Correct("spec.etcd.image")))
 }

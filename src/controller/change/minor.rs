@@ -1,8 +1,8 @@
-//! Judges a change of etcd's minor version against all voters, whoever owns them.
+//! Validates a change of etcd's minor version against the voters of all owners.
 
 use crate::controller::observe::membership::other_voters;
 use crate::controller::observe::version::cluster_version;
-use crate::controller::observe::{Derived, Pod};
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::way_out::{Edit, WayOut};
 use crate::etcd::Minor;
@@ -17,36 +17,37 @@ pub(super) enum MinorStays {
 
 /// Returns the earlier minor version that the spec wants, while the pod template has the later
 /// version.
-pub(crate) fn downgrade_target(observed: &Derived) -> Option<Minor> {
-    let before = Minor::of_image(observed.present_image()?)?;
+pub(crate) fn downgrade_target(observed: &Observed) -> Option<Minor> {
+    let before = Minor::of_image(observed.inputs.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // While a voter has the earlier version, so has the cluster: the spec only reverts an update.
     let is_own_there =
-        observed.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
+        observed.inputs.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
     let is_other_there = !other_voters(observed).is_empty()
         && cluster_version(observed).is_some_and(|version| version <= after);
     let is_there = is_own_there || is_other_there;
-    (observed.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there)
+    (observed.inputs.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there)
         .then_some(after)
 }
 
 /// Returns `None` if the cluster's voters allow the change from one minor to another.
 pub(super) fn why_minor_stays(
-    observed: &Derived,
+    observed: &Observed,
     before: Minor,
     after: Minor,
 ) -> Option<MinorStays> {
-    if observed.etcd.status.members.is_empty() || !Safeguard::JudgeAllVoters.is_on() {
+    let etcd = &observed.inputs.etcd;
+    if etcd.status.members.is_empty() || !Safeguard::JudgeAllVoters.is_on() {
         return None;
     }
 
     let version = cluster_version(observed);
-    let has_source = observed.etcd.sources() > 0 && !observed.target.has_source_left;
+    let has_source = etcd.sources() > 0 && !observed.target.has_source_left;
     // Members that the cluster has left behind may catch up.
     let rises = after > before && version.is_none_or(|version| after > version);
     if rises && has_source {
         let why = "the minor of etcd stays until the source has left".to_owned();
-        return Some(match observed.etcd.spec.source() {
+        return Some(match etcd.spec.source() {
             Some(_) => MinorStays::Misfit { why, fitting: before },
             None => MinorStays::Waits(why),
         });
@@ -82,19 +83,20 @@ pub(super) fn why_minor_stays(
 
 /// Names a pod that may be starting etcd while no member serves. The last known version then proves
 /// nothing. A pod that can't start, or whose agent waits, changes no version.
-fn find_starting_pod(observed: &Derived) -> Option<String> {
-    if observed.pods.iter().any(|pod| pod.proves_quorum() && !pod.is_terminating) {
+fn find_starting_pod(observed: &Observed) -> Option<String> {
+    let inputs = &observed.inputs;
+    if inputs.pods.iter().any(|pod| pod.proves_quorum() && !pod.is_terminating) {
         return None;
     }
 
     let is_held_up = |pod: &Pod| pod.trouble.is_some() || pod.wait_reason().is_some();
     let mut ordinals = 0..observed.target.pods;
-    let starting = ordinals.find(|ordinal| !observed.pod(*ordinal).is_some_and(is_held_up))?;
-    Some(observed.etcd.pod_name(starting))
+    let starting = ordinals.find(|ordinal| !inputs.pod(*ordinal).is_some_and(is_held_up))?;
+    Some(inputs.etcd.pod_name(starting))
 }
 
 /// Returns the way out for an image whose minor doesn't fit.
-pub(super) fn write_image_of(observed: &Derived, minor: Minor) -> WayOut {
-    WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.image"))
+pub(super) fn write_image_of(observed: &Observed, minor: Minor) -> WayOut {
+    WayOut::edit(&observed.inputs.etcd, Edit::Correct("spec.etcd.image"))
         .saying(format!("Write an image of etcd {minor}"))
 }

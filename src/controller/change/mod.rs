@@ -37,37 +37,37 @@ pub(super) mod verification;
 
 use strum::IntoEnumIterator as _;
 
-use super::observe::{Derived, Observed};
+use super::observe::Observed;
 use super::plan::{Draft, Mechanism, Plan, Progress};
 
 /// Computes the target, and renders the objects. Each step builds on the earlier steps.
-pub(super) fn shape(mut derived: Derived) -> Observed {
-    operation::shape(&mut derived);
-    autoscaling::shape(&mut derived);
-    hibernation::shape(&mut derived);
-    size::shape(&mut derived);
-    needed_claims::shape(&mut derived);
-    image::shape(&mut derived);
-    timing::shape(&mut derived);
-    let mut security = tls::shape(&mut derived);
-    operation::shape_users(&mut derived, &mut security);
+pub(super) fn shape(mut observed: Observed) -> Observed {
+    operation::shape(&mut observed);
+    autoscaling::shape(&mut observed);
+    hibernation::shape(&mut observed);
+    size::shape(&mut observed);
+    needed_claims::shape(&mut observed);
+    image::shape(&mut observed);
+    timing::shape(&mut observed);
+    let mut security = tls::shape(&mut observed);
+    operation::shape_users(&mut observed, &mut security);
 
-    let mut rendered = objects::render(&derived, &derived.target);
-    let mut upgrade = derived.etcd.status.upgrade.clone();
+    let mut rendered = objects::render(&observed, &observed.target);
+    let mut upgrade = observed.inputs.etcd.status.upgrade.clone();
     let mut pending = template::PendingTemplate::default();
     if let Ok(all) = &mut rendered {
         // An upgrade and a refused template each hold back a part of the rendered objects.
-        upgrade = upgrade::shape(&derived, all);
-        pending = template::shape(&derived, all).unwrap_or_default();
+        upgrade = upgrade::shape(&observed, all);
+        pending = template::shape(&observed, all).unwrap_or_default();
     }
 
     Observed {
-        derived,
         security,
         rendered,
         next_template: pending.template,
-        refusal: pending.refusal,
+        template_blocker: pending.blocker,
         upgrade,
+        ..observed
     }
 }
 
@@ -84,14 +84,22 @@ fn decider(mechanism: Mechanism) -> Decider {
     match mechanism {
         // A takeover has a plan of its own.
         Mechanism::Takeover => BeforeGate(|_, _| Progress::Done),
-        Mechanism::Secrets => BeforeGate(|observed, draft| secrets::next(observed, draft)),
+        Mechanism::Secrets => {
+            BeforeGate(|observed, draft| secrets::next(observed, &mut draft.plan))
+        }
         Mechanism::Rescue => AfterGate(|observed, plan| operation::rescue(observed, plan)),
-        Mechanism::Objects => BeforeGate(|observed, draft| objects::next(observed, draft)),
-        Mechanism::Template => BeforeGate(|observed, draft| template::next(observed, draft)),
-        Mechanism::Bootstrap => BeforeGate(|observed, draft| bootstrap::next(observed, draft)),
+        Mechanism::Objects => {
+            BeforeGate(|observed, draft| objects::next(observed, &mut draft.plan))
+        }
+        Mechanism::Template => {
+            BeforeGate(|observed, draft| template::next(observed, &mut draft.plan))
+        }
+        Mechanism::Bootstrap => {
+            BeforeGate(|observed, draft| bootstrap::next(observed, &mut draft.plan))
+        }
         Mechanism::Rollout => BeforeGate(rollout::next),
         Mechanism::SnapshotFirst => {
-            BeforeGate(|observed, draft| snapshot_first::next(observed, draft))
+            BeforeGate(|observed, draft| snapshot_first::next(observed, &mut draft.plan))
         }
         Mechanism::Hibernation => BeforeGate(hibernation::next),
         Mechanism::Image => BeforeGate(|observed, _| image::next(observed)),
@@ -116,21 +124,22 @@ fn decider(mechanism: Mechanism) -> Decider {
 
 /// Lets each mechanism decide what is next, and the gate grant one proposal.
 pub(super) fn plan(observed: &Observed) -> Plan {
-    let acts =
-        |mechanism: &Mechanism| !observed.etcd.is_terminating || acts_during_deletion(*mechanism);
+    let acts = |mechanism: &Mechanism| {
+        !observed.inputs.etcd.is_terminating || acts_during_deletion(*mechanism)
+    };
 
     let mut draft = Draft::new(observed);
     for mechanism in Mechanism::iter().filter(acts) {
         if let Decider::BeforeGate(next) = decider(mechanism) {
             let progress = next(observed, &mut draft);
-            draft.note(mechanism, progress);
+            draft.plan.note(mechanism, progress);
         }
     }
 
     operation::advance(observed, &mut draft);
-    revocation::revoke_snapshot_requests(observed, &mut draft);
-    if !observed.etcd.is_terminating {
-        revocation::revoke_member_requests(observed, &mut draft);
+    revocation::revoke_snapshot_requests(&observed.inputs, &mut draft.plan);
+    if !observed.inputs.etcd.is_terminating {
+        revocation::revoke_member_requests(observed, &mut draft.plan);
     }
 
     let mut plan = draft.pass_gate(observed);

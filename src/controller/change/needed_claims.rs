@@ -2,23 +2,23 @@
 
 use crate::controller::kind::Kind;
 use crate::controller::observe::membership::has_quorum;
-use crate::controller::observe::{Derived, Pod};
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::NeededClaims;
 
-pub(super) fn shape(derived: &mut Derived) {
-    let etcd = &derived.etcd;
-    let has_namesake =
-        derived.stateful_set().is_none() && derived.object(Kind::StatefulSet, &etcd.name).is_some();
-    let pods = if has_namesake { 0 } else { derived.target.pods };
+pub(super) fn shape(observed: &mut Observed) {
+    let etcd = &observed.inputs.etcd;
+    let has_foreign_set = observed.inputs.stateful_set().is_none()
+        && observed.inputs.object(Kind::StatefulSet, &etcd.name).is_some();
+    let pods = if has_foreign_set { 0 } else { observed.target.pods };
     let mut ordinals: Vec<u32> = (0..pods.max(etcd.pods_of_known_members())).collect();
 
-    let has_deleted = derived.on_deleted_claims().next().is_some();
-    if !has_deleted && has_quorum(derived) {
-        for pod in derived.pods.iter().filter(|pod| is_unready_on_unlabelled_claim(pod)) {
+    let has_deleted = observed.on_deleted_claims().next().is_some();
+    if !has_deleted && has_quorum(observed) {
+        for pod in observed.inputs.pods.iter().filter(|pod| is_unready_on_unlabelled_claim(pod)) {
             ordinals.retain(|ordinal| *ordinal != pod.ordinal);
         }
     }
-    derived.target.needed_claims = NeededClaims { ordinals, has_deleted };
+    observed.target.needed_claims = NeededClaims { ordinals, has_deleted };
 }
 
 /// A person may delete such a PVC to repair its member. The list has no effect on a labelled PVC,

@@ -6,47 +6,51 @@ use super::template::keep_template;
 use crate::base::member::ClusterRecord;
 use crate::controller::diff::{Difference, differences, with_hash};
 use crate::controller::kind::Kind;
-use crate::controller::observe::namesake::was_created_for;
-use crate::controller::observe::{Derived, LiveObject, Observed, RecordError};
+use crate::controller::observe::earlier_etcd::was_created_for;
+use crate::controller::observe::{Inputs, LiveObject, Observed, RecordError};
 use crate::controller::plan::{Need, Plan, Progress, Write};
-use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::template_of;
 use crate::controller::render::{
     Hold, POD_HASH, Rendered, Target, annotation, can_restore, members_service, render_for,
     source_endpoints,
 };
 use crate::controller::safeguard::Safeguard;
+use crate::controller::sync_error::{SyncError, SyncErrorCode};
 use crate::controller::typed::PodLike;
 use crate::controller::way_out::{Edit, ObjectChange, Stall, WayOut};
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let mut problems = Vec::new();
-    let writes = apply(observed, |_| true, &mut problems);
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
+    let mut errors = Vec::new();
+    let writes = apply(observed, |_| true, &mut errors);
     if let Some(Err(why)) = &observed.record {
-        let name = ClusterRecord::name(&observed.etcd.name);
-        problems.push(Problem::new(ProblemCode::Record, format!("ConfigMap {name}: {why}")));
+        let name = ClusterRecord::name(&etcd.name);
+        errors.push(SyncError::new(SyncErrorCode::Record, format!("ConfigMap {name}: {why}")));
     }
 
-    if let Some(problem) = problems.iter().find(|problem| problem.code.hinders_others()) {
-        plan.lack(Need::Template, Some(explain_problem(observed, problem)));
+    if let Some(error) = errors.iter().find(|error| error.code.hinders_others()) {
+        plan.lack(Need::Template, Some(explain_sync_error(observed, error)));
     }
-    if let Err(problem) = &observed.rendered {
-        plan.lack(Need::Configuration, Some(explain_problem(observed, problem)));
+    if let Err(error) = &observed.rendered {
+        plan.lack(Need::Configuration, Some(explain_sync_error(observed, error)));
     }
-    let held = observed.check_set_stays().err().map(|why| Stall::from_refusal(observed, &why));
+    let held = inputs.check_set_stays().err().map(|why| Stall::from_pod_blocker(observed, &why));
     if held.is_some() {
         plan.lack(Need::Template, None);
     }
 
-    plan.problems.append(&mut problems);
-    let hindering = plan.problems.iter().find(|problem| problem.code.hinders_others());
-    let problem = hindering.map(|problem| explain_problem(observed, problem));
-    plan.is_applied =
-        writes.is_empty() && problem.is_none() && held.is_none() && observed.refusal.is_none();
+    plan.errors.append(&mut errors);
+    let hindering = plan.errors.iter().find(|error| error.code.hinders_others());
+    let error = hindering.map(|error| explain_sync_error(observed, error));
+    plan.is_applied = writes.is_empty()
+        && error.is_none()
+        && held.is_none()
+        && observed.template_blocker.is_none();
 
     for write in writes {
-        match need_of(observed, &write) {
-            Some(need) => plan.provide(observed, need, [write]),
+        match need_of(inputs, &write) {
+            Some(need) => plan.provide(inputs, need, [write]),
             None => plan.write([write]),
         }
     }
@@ -54,15 +58,15 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     // A hibernated Etcd has used the permission to lose its quorum. The permission must be gone
     // when the Etcd wakes up.
     let is_hibernated =
-        observed.target.pods == 0 && observed.succession().is_none() && observed.pods.is_empty();
-    if is_hibernated && observed.etcd.allows_quorum_loss() {
+        observed.target.pods == 0 && inputs.succession().is_none() && inputs.pods.is_empty();
+    if is_hibernated && etcd.allows_quorum_loss() {
         plan.write([Write::ClearQuorumLossPermission]);
     }
 
     // The ConfigMap also changes by itself, with the members' progress.
-    let is_new = observed.etcd.status.observed_generation != Some(observed.etcd.generation);
-    match problem.or(held) {
-        Some(problem) => Progress::Stalled(problem),
+    let is_new = etcd.status.observed_generation != Some(etcd.generation);
+    match error.or(held) {
+        Some(error) => Progress::Stalled(error),
         None if is_new && !plan.is_applied => {
             Progress::Working("the objects are being applied".to_owned())
         }
@@ -71,20 +75,20 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 /// Returns what an apply provides. No disruption needs labels, annotations or the optional Service.
-fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
+fn need_of(inputs: &Inputs, write: &Write) -> Option<Need> {
     let Write::Apply { kind, name, object, .. } = write else { return None };
     let need = match kind {
         Kind::StatefulSet => return Some(Need::Template),
         Kind::ConfigMap => return Some(Need::Configuration),
         Kind::PodDisruptionBudget => {
-            return observed.object(*kind, name).is_none().then_some(Need::Addresses);
+            return inputs.object(*kind, name).is_none().then_some(Need::Addresses);
         }
-        Kind::Service if *name == members_service(&observed.etcd.name) => return None,
+        Kind::Service if *name == members_service(&inputs.etcd.name) => return None,
         Kind::Service => Need::Addresses,
         Kind::ServiceAccount | Kind::Role | Kind::RoleBinding => Need::Access,
     };
 
-    let is_cosmetic = observed.object(*kind, name).is_some_and(|live| {
+    let is_cosmetic = inputs.object(*kind, name).is_some_and(|live| {
         differences(object, live.json()).iter().all(Difference::is_in_metadata)
     });
     (!is_cosmetic || !Safeguard::NeededWritesOnly.is_on()).then_some(need)
@@ -92,19 +96,19 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
 
 /// Renders the StatefulSet with the spec's PVC template. The error says what the renewal waits for.
 pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, Progress> {
-    if let Some(why) = &observed.refusal {
-        return Err(Progress::Waits(Stall::from_refusal(observed, why).into()));
+    if let Some(why) = &observed.template_blocker {
+        return Err(Progress::Waits(Stall::from_pod_blocker(observed, why).into()));
     }
     let all =
         render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
-    all.map(take_set).map_err(|problem| Progress::Waits(problem.message))
+    all.map(take_set).map_err(|error| Progress::Waits(error.message))
 }
 
 /// Renders the StatefulSet without replicas.
 pub(super) fn stopped_set(observed: &Observed) -> Option<Value> {
     let mut all =
         render(observed, &Target { members: 0, pods: 0, ..observed.target.clone() }).ok()?;
-    if observed.refusal.is_some() {
+    if observed.template_blocker.is_some() {
         keep_template(observed, &mut all, |_, _| {});
     }
     take_set(all)
@@ -115,22 +119,23 @@ fn take_set(all: Vec<Rendered>) -> Option<Value> {
 }
 
 /// Nothing can be rendered while the members' present configuration can't be read.
-pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered>, Problem> {
-    if let Some(fault) = &observed.unreadable_config {
-        return Err(Problem::new(ProblemCode::ConfigMap, fault.to_string()));
+pub(super) fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendered>, SyncError> {
+    let inputs = &observed.inputs;
+    if let Some(error) = &observed.unreadable_config {
+        return Err(SyncError::new(SyncErrorCode::ConfigMap, error.to_string()));
     }
-    if observed.lacks_account
-        && let Some(account) = &observed.etcd.spec.service_account_name
+    if inputs.lacks_account
+        && let Some(account) = &inputs.etcd.spec.service_account_name
     {
         let message = format!("the ServiceAccount {account} doesn't exist");
-        return Err(Problem::new(ProblemCode::Render, message));
+        return Err(SyncError::new(SyncErrorCode::Render, message));
     }
 
     let rendered = |target: &Target| {
-        render_for(&observed.installation, &observed.etcd, target)
-            .map_err(|error| Problem::new(ProblemCode::Render, error.to_string()))
+        render_for(&inputs.installation, &inputs.etcd, target)
+            .map_err(|error| SyncError::new(SyncErrorCode::Render, error.to_string()))
     };
-    let Some(live) = observed.last_template() else { return rendered(target) };
+    let Some(live) = inputs.last_template() else { return rendered(target) };
 
     // Access to the restored backup, and to a source whose members have left, is of no use any
     // more. Removing the access is no reason to restart the members, so the pods keep it until they
@@ -156,8 +161,8 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
 }
 
 /// Whether pods are wanted, and no pod would have to restart for access to the backup.
-fn all_can_restore(observed: &Derived) -> bool {
-    let mut outdated = observed.pods.iter().filter_map(|pod| pod.outdated.as_ref());
+fn all_can_restore(observed: &Observed) -> bool {
+    let mut outdated = observed.inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
     observed.target.pods > 0 && outdated.all(|pod| can_restore(pod.pod_spec()))
 }
 
@@ -172,33 +177,33 @@ fn has_same_pods(wanted: &Value, live: &dyn PodLike) -> bool {
 pub(super) fn apply(
     observed: &Observed,
     is_selected: impl Fn(&Rendered) -> bool,
-    problems: &mut Vec<Problem>,
+    errors: &mut Vec<SyncError>,
 ) -> Vec<Write> {
-    problems.extend(observed.rendered.as_ref().err().cloned());
+    let inputs = &observed.inputs;
+    errors.extend(observed.rendered.as_ref().err().cloned());
     let mut writes = Vec::new();
     for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
-        match observed.object(wanted.kind, &wanted.name) {
-            Some(live) if !observed.owns(live) => {
+        match inputs.object(wanted.kind, &wanted.name) {
+            Some(live) if !inputs.owns(live) => {
                 let is_optional = is_optional(observed, live);
                 let code = if is_optional {
-                    ProblemCode::ForeignOptionalObject
+                    SyncErrorCode::ForeignOptionalObject
                 } else {
-                    ProblemCode::ForeignObject
+                    SyncErrorCode::ForeignObject
                 };
-                problems.push(Problem::new(code, explain_foreign_object(observed, live)));
+                errors.push(SyncError::new(code, explain_foreign_object(observed, live)));
             }
             // The PodDisruptionBudget keeps its hold on evictions, which only the gate changes.
             Some(live) if let Some(live) = live.as_budget() => {
                 let mut budget = wanted.clone();
                 Hold::from_budget(live).apply(&mut budget, observed.target.pods);
-                writes.extend(Write::apply(observed, &budget));
+                writes.extend(Write::apply(inputs, &budget));
             }
-            _ => writes.extend(Write::apply(observed, wanted)),
+            _ => writes.extend(Write::apply(inputs, wanted)),
         }
     }
 
-    if observed.security.is_pending || problems.iter().any(|problem| problem.code.hinders_others())
-    {
+    if observed.security.is_pending || errors.iter().any(|error| error.code.hinders_others()) {
         writes.retain(|step| {
             !matches!(step, Write::Apply { kind: Kind::StatefulSet, uid: None, .. })
         });
@@ -206,58 +211,58 @@ pub(super) fn apply(
     writes
 }
 
-/// Gives a problem with the Etcd's objects its ways out.
-pub(super) fn explain_problem(observed: &Observed, problem: &Problem) -> Stall {
-    let etcd = &observed.etcd;
-    let way_out = match (problem.code, &observed.record) {
-        (ProblemCode::ForeignObject, _) if let Some(live) = find_foreign_object(observed) => {
+/// Returns the stall for an error with the Etcd's objects.
+pub(super) fn explain_sync_error(observed: &Observed, error: &SyncError) -> Stall {
+    let etcd = &observed.inputs.etcd;
+    let way_out = match (error.code, &observed.record) {
+        (SyncErrorCode::ForeignObject, _) if let Some(live) = find_foreign_object(observed) => {
             return explain_foreign_object(observed, live);
         }
-        (ProblemCode::Record, Some(Err(RecordError::Foreign))) => {
+        (SyncErrorCode::Record, Some(Err(RecordError::Foreign))) => {
             let name = ClusterRecord::name(&etcd.name);
             WayOut::for_foreign_object(observed, Kind::ConfigMap.name(), &name)
         }
-        (ProblemCode::Record, Some(Err(RecordError::Namesake))) => {
-            return explain_namesake(observed, &problem.message);
+        (SyncErrorCode::Record, Some(Err(RecordError::EarlierEtcd))) => {
+            return explain_earlier_etcd(observed, &error.message);
         }
-        (ProblemCode::Render, _) if observed.lacks_account => {
+        (SyncErrorCode::Render, _) if observed.inputs.lacks_account => {
             WayOut::edit(etcd, Edit::Correct("spec.serviceAccountName"))
                 .saying("Create it, or correct spec.serviceAccountName")
         }
-        _ => return Stall::from_problem(observed, problem),
+        _ => return Stall::from_sync_error(observed, error),
     };
-    Stall::new(&problem.message, way_out)
+    Stall::new(&error.message, way_out)
 }
 
 /// Finds the first object of another owner whose name the members need.
 fn find_foreign_object(observed: &Observed) -> Option<&LiveObject> {
     let rendered = observed.rendered.iter().flatten();
-    let mut live = rendered.filter_map(|wanted| observed.object(wanted.kind, &wanted.name));
-    live.find(|live| !observed.owns(live) && !is_optional(observed, live))
+    let mut live = rendered.filter_map(|wanted| observed.inputs.object(wanted.kind, &wanted.name));
+    live.find(|live| !observed.inputs.owns(live) && !is_optional(observed, live))
 }
 
 fn is_optional(observed: &Observed, live: &LiveObject) -> bool {
-    live.kind == Kind::Service && live.name == members_service(&observed.etcd.name)
+    live.kind == Kind::Service && live.name == members_service(&observed.inputs.etcd.name)
 }
 
 /// The policies in `data-deletion.yaml` recognize a foreign `StatefulSet` by this message: by its
 /// beginning, and by the words `rename it`.
 fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Stall {
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let kind = live.kind.name();
     let name = &live.name;
     let cause = format!("the {kind} {name:?} exists and isn't this Etcd's, so it is left as it is");
     if was_created_for(live.metadata(), etcd) {
         let cause = format!("{cause}: it belongs to an earlier Etcd of this name");
-        return explain_namesake(observed, &cause);
+        return explain_earlier_etcd(observed, &cause);
     }
 
     Stall::new(cause, WayOut::for_foreign_object(observed, kind, name))
 }
 
-fn explain_namesake(observed: &Observed, cause: &str) -> Stall {
-    let etcd = &observed.etcd;
-    let difference = observed.difference_from_namesake().unwrap_or_default();
+fn explain_earlier_etcd(observed: &Observed, cause: &str) -> Stall {
+    let etcd = &observed.inputs.etcd;
+    let difference = observed.inputs.difference_from_earlier_etcd().unwrap_or_default();
     let recreate = WayOut::edit(etcd, Edit::Recreate)
         .saying("Delete this Etcd and create it with that, and it goes on with that cluster");
     let otherwise = if observed.has_source() {

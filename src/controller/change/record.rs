@@ -10,7 +10,7 @@ use crate::base::member::{ClusterId, ClusterRecord, FORMER_CLUSTERS};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::succession::Succession;
-use crate::controller::observe::{Derived, Join, Observed, clusters};
+use crate::controller::observe::{Join, Observed, clusters};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels};
 use crate::etcd::{FormerCluster, OwnedStatus};
@@ -21,29 +21,25 @@ const DISCARDED_MAX: usize = 20;
 
 /// Returns the next write of the record. The record is immutable, so a replacement takes two steps.
 pub(super) fn record_write(observed: &Observed) -> Option<Write> {
-    let Some(new) = observed.succession().and_then(Succession::cluster_to_record) else {
+    let etcd = &observed.inputs.etcd;
+    let Some(new) = observed.inputs.succession().and_then(Succession::cluster_to_record) else {
         return cluster_to_record(observed).map(Write::RecordCluster);
     };
 
     let kind = Kind::ConfigMap;
-    let name = ClusterRecord::name(&observed.etcd.name);
-    let Some(object) = observed.cluster_record() else {
-        return Some(Write::Apply {
-            kind,
-            name,
-            uid: None,
-            object: record_object(&observed.etcd, new),
-        });
+    let name = ClusterRecord::name(&etcd.name);
+    let Some(object) = observed.inputs.cluster_record() else {
+        return Some(Write::Apply { kind, name, uid: None, object: record_object(etcd, new) });
     };
 
     // After the deletion, only the status knows the former cluster.
-    is_former(&observed.etcd, observed.cluster()?).then(|| Write::delete(object))
+    is_former(etcd, observed.cluster()?).then(|| Write::delete(object))
 }
 
 /// Returns the write that brings the record of the status up to date.
-pub(crate) fn record_status(observed: &Derived, status: &OwnedStatus) -> Option<Write> {
-    let text = observed.next_status_record(status, observed.cluster())?;
-    Some(Write::RecordStatus { uid: observed.config_map()?.uid.clone(), text })
+pub(crate) fn record_status(observed: &Observed, status: &OwnedStatus) -> Option<Write> {
+    let text = observed.inputs.next_status_record(status, observed.cluster())?;
+    Some(Write::RecordStatus { uid: observed.inputs.config_map()?.uid.clone(), text })
 }
 
 fn is_former(etcd: &Etcd, cluster: ClusterId) -> bool {
@@ -69,17 +65,18 @@ pub(crate) fn record_object(etcd: &Etcd, cluster: ClusterId) -> Value {
 
 /// Returns `status.formerClusters`.
 pub(crate) fn former_clusters(observed: &Observed, next: &OwnedStatus) -> Vec<FormerCluster> {
-    let status = &observed.etcd.status;
+    let inputs = &observed.inputs;
+    let status = &inputs.etcd.status;
     let mut all = status.former_clusters.clone();
     if let Some(cluster) = observed.cluster() {
         let ends = !observed.is_new
-            && observed.succession().and_then(Succession::cluster_to_record).is_some();
+            && inputs.succession().and_then(Succession::cluster_to_record).is_some();
         if !ends {
             // An operation that fails between the two writes leaves this cluster in place.
             all.retain(|former| former.id != cluster.to_string());
-        } else if !is_former(&observed.etcd, cluster) {
+        } else if !is_former(&inputs.etcd, cluster) {
             let members = u32::try_from(status.members.len()).unwrap_or(u32::MAX);
-            let ended_at = format!("{:.0}", observed.now);
+            let ended_at = format!("{:.0}", inputs.now);
             all.push(FormerCluster {
                 id: cluster.to_string(),
                 members,
@@ -109,12 +106,14 @@ fn forget_oldest_discarded(all: &mut Vec<FormerCluster>) {
 
 /// Whether a recovery is under way, and the source is proved to be silent.
 fn is_giving_source_up(observed: &Observed) -> bool {
-    observed.succession().is_some() && observed.pods.iter().any(|pod| observed.proves_silence(pod))
+    observed.inputs.succession().is_some()
+        && observed.inputs.pods.iter().any(|pod| observed.proves_silence(pod))
 }
 
 /// Returns the cluster to record, once the reports prove a quorum, a complete join, or a copied
 /// volume.
 fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
+    let inputs = &observed.inputs;
     if observed.record.is_some() {
         return None;
     }
@@ -131,24 +130,24 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
         Some(Join::Done) | None => {}
     }
 
-    if observed.succession().is_some()
+    if inputs.succession().is_some()
         && let Some(inherited) = observed.inherited_cluster()
     {
         return Some(inherited);
     }
 
-    let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
+    let ids: BTreeSet<ClusterId> = inputs.reports().flat_map(clusters).collect();
     // A deleted record is written again without a quorum, since `restore` and `recover` need the
     // record.
-    if let Some(last) = observed.recall_cluster()
-        && !is_former(&observed.etcd, last)
+    if let Some(last) = inputs.recall_cluster()
+        && !is_former(&inputs.etcd, last)
         && ids.iter().all(|id| *id == last)
     {
         return Some(last);
     }
 
     // Only a cluster with quorum returns a linearizable list.
-    let has_quorum = observed.pods.iter().any(|pod| {
+    let has_quorum = inputs.pods.iter().any(|pod| {
         pod.is_voter()
             && pod
                 .report()
@@ -157,7 +156,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
 
     // A copied cluster never runs. With a record, the copy can be recovered as a cluster of its
     // own.
-    let is_copy = observed.pods.iter().any(|pod| pod.stamp().volume.copied_from.is_some());
+    let is_copy = inputs.pods.iter().any(|pod| pod.stamp().volume.copied_from.is_some());
     let is_proved = has_quorum || is_copy;
     if is_proved && ids.len() == 1 { ids.first().copied() } else { None }
 }

@@ -8,7 +8,7 @@ use super::tls::failed_handshake;
 use crate::base::member::{Listed, Role};
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::version::cluster_version;
-use crate::controller::observe::{Derived, Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::way_out::Stall;
@@ -21,7 +21,8 @@ pub(super) const NEW_TEMPLATE: &str = "its pod template has changed";
 /// Checks that a pod which is deleted now would be created again, and that no other pod is being
 /// replaced.
 pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
-    if observed.namespace_ends {
+    let inputs = &observed.inputs;
+    if inputs.namespace_ends {
         return Err(Progress::Waits(
             "the namespace is being deleted, and no pod can be created in it any more".to_owned(),
         ));
@@ -29,14 +30,13 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
     if let Some(ordinal) = observed.missing_pod() {
         return Err(Progress::Waits(format!(
             "{} is being replaced",
-            observed.etcd.pod_name(ordinal)
+            inputs.etcd.pod_name(ordinal)
         )));
     }
 
     // A pod on a lost node never terminates. The gate counts the pod's member as absent.
-    let will_end =
-        |pod: &&Pod| observed.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
-    if let Some(pod) = observed.pods.iter().filter(will_end).find(|pod| pod.is_terminating) {
+    let will_end = |pod: &&Pod| inputs.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
+    if let Some(pod) = inputs.pods.iter().filter(will_end).find(|pod| pod.is_terminating) {
         return Err(Progress::Waits(format!("{} is being replaced", pod.name)));
     }
     Ok(())
@@ -46,12 +46,12 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
 /// it. The leader comes last.
 pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
     // An earlier release may have written such an image into the template.
-    if let Some(Err(error)) = observed.present_image().map(check_image) {
+    if let Some(Err(error)) = observed.inputs.present_image().map(check_image) {
         return Err(explain_invalid(observed, error, "no pod is replaced").into());
     }
 
     // A pod on a lost node would never end.
-    let pods = || pods.iter().copied().filter(|pod| observed.lost_node(pod).is_none());
+    let pods = || pods.iter().copied().filter(|pod| observed.inputs.lost_node(pod).is_none());
     if let Some(pod) =
         pods().find(|pod| is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod))
     {
@@ -75,7 +75,7 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     }
 
     let next = pods().max_by_key(|pod| {
-        let is_impaired = pod.failed_handshake().is_some() || is_cut_off(observed, pod);
+        let is_impaired = pod.failed_handshake().is_some() || is_cut_off(&observed.inputs, pod);
         (is_impaired, pod.role() != Some(Role::Leader), pod.ordinal)
     });
     next.ok_or_else(|| {
@@ -84,40 +84,45 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
 }
 
 /// Proposes to restart or resize a pod. `priority` applies if the pod's member is healthy.
-pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Priority) -> Proposal {
+pub(super) fn propose(
+    observed: &Observed,
+    pod: &Pod,
+    write: Write,
+    priority: Priority,
+) -> Proposal {
     if is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod) {
         return Proposal::new(write, Cost::Nothing, Priority::Repair);
     }
     if needs_repair(observed, pod) {
-        let excused = vec![observed.etcd.member(pod.ordinal)];
+        let excused = vec![observed.inputs.etcd.member(pod.ordinal)];
         return Proposal { excused, ..Proposal::new(write, Cost::Voter, Priority::Repair) };
     }
 
     let mut proposal = Proposal::new(write, Cost::Voter, priority);
-    if is_cut_off(observed, pod) {
-        proposal.excused.push(observed.etcd.member(pod.ordinal));
+    if is_cut_off(&observed.inputs, pod) {
+        proposal.excused.push(observed.inputs.etcd.member(pod.ordinal));
     }
     proposal
 }
 
 /// Whether only the links of this member are broken. A new pod may repair the links, and the other
 /// members are a quorum meanwhile.
-fn is_cut_off(observed: &Derived, pod: &Pod) -> bool {
+fn is_cut_off(inputs: &Inputs, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
-    let links = observed.broken_links();
+    let links = inputs.broken_links();
     let mut unhealthy = report.members.iter().filter(|member| member.unhealthy);
     let sees_unhealthy_voter =
         unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
     let is_isolated = report.members.len() > 2
         && !sees_unhealthy_voter
-        && observed.is_in_every_broken_link(&report.name);
-    is_isolated || reaches_no_other(observed, pod)
+        && inputs.is_in_every_broken_link(&report.name);
+    is_isolated || reaches_no_other(inputs, pod)
 }
 
 /// Whether a member serves, but reaches none of several other members that another agent finds
-/// healthy. The fault is then in the member's own pod, so the member's report must not keep the pod
+/// healthy. The cause is then in the member's own pod, so the member's report must not keep the pod
 /// from being replaced.
-fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
+fn reaches_no_other(inputs: &Inputs, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
     let others: Vec<&Listed> =
         report.members.iter().filter(|member| Some(member.id) != report.id).collect();
@@ -125,51 +130,54 @@ fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
     pod.proves_quorum()
         && others.len() > 1
         && others.iter().all(|member| member.unhealthy)
-        && observed.pods.iter().any(|witness| finds_all_healthy(witness, &others))
+        && inputs.pods.iter().any(|observer| finds_all_healthy(observer, &others))
 }
 
-fn finds_all_healthy(witness: &Pod, members: &[&Listed]) -> bool {
-    let Some(report) = witness.report() else { return false };
+fn finds_all_healthy(observer: &Pod, members: &[&Listed]) -> bool {
+    let Some(report) = observer.report() else { return false };
     let is_healthy = |id| report.members.iter().any(|listed| listed.id == id && !listed.unhealthy);
-    witness.proves_quorum() && members.iter().all(|member| is_healthy(member.id))
+    observer.proves_quorum() && members.iter().all(|member| is_healthy(member.id))
 }
 
-/// Whether a restart costs no vote: the pod doesn't run, or runs no etcd for a fault of its own, or
+/// Whether a restart costs no vote: the pod doesn't run, or runs no etcd for a local reason, or
 /// the cluster has no quorum to lose.
-pub(super) fn can_restart_at_no_cost(observed: &Derived, pod: &Pod) -> bool {
+pub(super) fn can_restart_at_no_cost(observed: &Observed, pod: &Pod) -> bool {
     if !pod.is_running {
         return true;
     }
 
-    let has_own_fault = pod.runs_no_etcd()
-        && !may_spec_be_wrong(observed)
+    let is_down_by_itself = pod.runs_no_etcd()
+        && !may_spec_be_wrong(&observed.inputs)
         && explain_skipped_minor(observed).is_none();
-    has_own_fault || may_restore_quorum(observed, pod)
+    is_down_by_itself || may_restore_quorum(observed, pod)
 }
 
 /// Whether a pod of the present template isn't ready, and neither its node nor its volume explains
 /// that.
-fn may_spec_be_wrong(observed: &Derived) -> bool {
-    let mut unready = observed.pods.iter().filter(|pod| observed.is_current(pod) && !pod.is_ready);
-    unready.any(|pod| observed.lost_node(pod).is_none() && !pod.has_unusable_volume())
+fn may_spec_be_wrong(inputs: &Inputs) -> bool {
+    let mut unready = inputs.pods.iter().filter(|pod| inputs.is_current(pod) && !pod.is_ready);
+    unready.any(|pod| inputs.lost_node(pod).is_none() && !pod.has_unusable_volume())
 }
 
 /// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd
 /// must start with the template, and another minor version corrects nothing.
-fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
+fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
     let is_candidate = pod.outdated.is_some() && is_waiting(pod) && pod.has_data();
     if !is_candidate || !has_lost_quorum(observed) {
         return false;
     }
 
-    let mut current =
-        observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_broken(other));
+    let mut current = observed
+        .inputs
+        .pods
+        .iter()
+        .filter(|other| other.outdated.is_none() && !observed.inputs.is_broken(other));
     if !current.all(|other| is_waiting(other) && !other.runs_no_etcd()) {
         return false;
     }
 
-    let minor = observed.present_image().and_then(Minor::of_image);
+    let minor = observed.inputs.present_image().and_then(Minor::of_image);
     let keeps_minor = minor.is_none() || minor == pod.minor();
     let image_fits =
         keeps_minor || (pod.runs_no_etcd() && explain_skipped_minor(observed).is_none());
@@ -177,21 +185,21 @@ fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
 }
 
 /// Whether a pod isn't ready, and may restart if all other members are healthy.
-pub(super) fn needs_repair(observed: &Derived, pod: &Pod) -> bool {
+pub(super) fn needs_repair(observed: &Observed, pod: &Pod) -> bool {
     !pod.is_ready && pod.role() != Some(Role::Learner) && explain_skipped_minor(observed).is_none()
 }
 
 /// Whether a pod has no member. A pod that holds a bootstrap permit is about to have a member.
-fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
+fn is_no_member(observed: &Observed, pod: &Pod) -> bool {
     if observed.record.is_none() && pod.permit.is_some() {
         return false;
     }
-    pod.report().is_some_and(|report| report.id.is_none()) && !observed.lists(pod)
+    pod.report().is_some_and(|report| report.id.is_none()) && !observed.inputs.lists(pod)
 }
 
 /// Names a voter whose etcd is more than one minor version away from the image of the next pods.
 /// etcd doesn't support such a step.
-fn explain_skipped_minor(observed: &Derived) -> Option<Stall> {
+fn explain_skipped_minor(observed: &Observed) -> Option<Stall> {
     let image = observed.target.image.as_deref().or_else(|| observed.wanted_image())?;
     let wanted = Minor::of_image(image)?;
     let cluster = cluster_version(observed);
@@ -202,9 +210,9 @@ fn explain_skipped_minor(observed: &Derived) -> Option<Stall> {
         return Some(Stall::new(why, write_image_of(observed, cluster.next())));
     }
 
-    let is_readable =
-        observed.etcd.spec.etcd.allow_downgrade || cluster.is_some_and(|cluster| cluster <= wanted);
-    observed.pods.iter().find_map(|pod| {
+    let is_readable = observed.inputs.etcd.spec.etcd.allow_downgrade
+        || cluster.is_some_and(|cluster| cluster <= wanted);
+    observed.inputs.pods.iter().find_map(|pod| {
         let version = pod.report()?.etcd_version.as_deref()?;
         let runs = Minor::of_version(version)?;
         let goes_back = is_readable && runs.can_go_back_to(wanted);

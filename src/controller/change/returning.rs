@@ -6,18 +6,19 @@ use super::size::advise_size;
 use crate::base::member::{Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_lost_quorum, has_quorum};
 
-use crate::controller::observe::{Derived, Membership, Observed, Pod};
+use crate::controller::observe::{Membership, Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
 use crate::controller::safeguard::Safeguard;
 use crate::controller::way_out::{Cause, Edit, KeptVolumes, OtherCopy, Stall, WayOut};
 
 pub(super) fn next(observed: &Observed) -> Progress {
-    let present = observed.pods.len();
+    let inputs = &observed.inputs;
+    let present = inputs.pods.len();
     let wanted = observed.target.pods;
     let mut ordinals: Vec<u32> = (0..wanted).collect();
     ordinals.sort_by_key(|ordinal| {
-        observed.pod(*ordinal).map_or(AbsenceCause::Pod, |pod| AbsenceCause::find(observed, pod))
+        inputs.pod(*ordinal).map_or(AbsenceCause::Pod, |pod| AbsenceCause::find(observed, pod))
     });
 
     let absent = ordinals
@@ -26,19 +27,17 @@ pub(super) fn next(observed: &Observed) -> Progress {
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
         // Any other step may lose writes.
         Some((ordinal, Progress::Stalled(_))) if let Some(advice) = advise_size(observed) => {
-            let cause = format!("{} doesn't serve", observed.etcd.pod_name(ordinal));
+            let cause = format!("{} doesn't serve", inputs.etcd.pod_name(ordinal));
             Stall::new(cause, advice.way_out()).into()
         }
         Some((ordinal, Progress::Stalled(stall))) => add_remedy(observed, ordinal, stall).into(),
         Some((_, progress)) => progress,
-        None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => {
-            match observed.check_nodes() {
-                Ok(()) => {
-                    Progress::Working(format!("there are {present} pods, of which {wanted} stay"))
-                }
-                Err(lost) => Stall::from_lost_nodes(observed, &lost).into(),
+        None if inputs.pods.iter().any(|pod| pod.ordinal >= wanted) => match inputs.check_nodes() {
+            Ok(()) => {
+                Progress::Working(format!("there are {present} pods, of which {wanted} stay"))
             }
-        }
+            Err(lost) => Stall::from_lost_nodes(observed, &lost).into(),
+        },
         None => Progress::Done,
     }
 }
@@ -61,7 +60,7 @@ impl AbsenceCause {
         match pod.wait_reason() {
             Some(WaitReason::ForeignData) => Self::ForeignData,
             Some(WaitReason::RolledBack | WaitReason::DataLost) => Self::Data,
-            _ if observed.has_lost_volume(pod) => Self::NodeOrDisk,
+            _ if observed.inputs.has_lost_volume(pod) => Self::NodeOrDisk,
             _ if pod.runs_no_etcd() || pod.trouble.is_some() => Self::Pod,
             _ => Self::Others,
         }
@@ -76,7 +75,7 @@ fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
     if needs_backup(observed) {
         return stall.instead(advise(observed, Remedy::Restore));
     }
-    let Some(pod) = observed.pod(ordinal) else { return stall };
+    let Some(pod) = observed.inputs.pod(ordinal) else { return stall };
     match remedy_for_data(observed, pod) {
         // The members can't tell intact data without a quorum from a damaged WAL.
         Some(remedy) if let Some(recover) = recover_inherited(observed) => {
@@ -94,15 +93,18 @@ fn recover_inherited(observed: &Observed) -> Option<WayOut> {
 
 /// Returns the stall of members whose cluster another Etcd has replaced without them.
 fn explain_left_behind(observed: &Observed) -> Option<Stall> {
-    let etcd = &observed.etcd;
-    if has_quorum(observed) || observed.cluster().is_none() || observed.succession().is_some() {
+    let etcd = &observed.inputs.etcd;
+    if has_quorum(observed)
+        || observed.cluster().is_none()
+        || observed.inputs.succession().is_some()
+    {
         return None;
     }
 
     let other = &observed.find_departed_etcd()?.etcd;
     let cause = format!("the Etcd {other} now runs another cluster, without these members");
     let way_out = if etcd.sources() > 0 {
-        let claims = observed.pods.iter().filter_map(|pod| pod.claim.as_ref());
+        let claims = observed.inputs.pods.iter().filter_map(|pod| pod.claim.as_ref());
         WayOut::edit(etcd, Edit::JoinAgain(KeptVolumes::from_claims(claims)))
     } else {
         WayOut::repair(Cause::Manual("lost-nodes.md#a-shared-cluster"))
@@ -112,24 +114,26 @@ fn explain_left_behind(observed: &Observed) -> Option<Stall> {
 
 /// Returns what helps if no quorum can form, because of what this member's volume has.
 fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
+    let etcd = &observed.inputs.etcd;
     let cause = AbsenceCause::find(observed, pod);
-    if cause > AbsenceCause::Data || has_quorum(observed) || observed.succession().is_some() {
+    if cause > AbsenceCause::Data || has_quorum(observed) || observed.inputs.succession().is_some()
+    {
         return None;
     }
 
     let recover = Remedy::Recover.way_out(observed).ok();
-    let findings = &pod.stamp().volume;
-    if findings.copied_from.is_some() {
+    let observations = &pod.stamp().volume;
+    if observations.copied_from.is_some() {
         return Some(recover?.saying("To make it a cluster of its own"));
     }
     if cause == AbsenceCause::ForeignData {
         return None;
     }
 
-    let is_restored = findings.restored.is_some();
-    let status = &observed.etcd.status;
+    let is_restored = observations.restored.is_some();
+    let status = &etcd.status;
     if !is_restored && status.other_voters.is_empty() && are_all_rolled_back(observed) {
-        return Some(WayOut::edit(&observed.etcd, Edit::Recreate).saying(
+        return Some(WayOut::edit(etcd, Edit::Recreate).saying(
             "To go on without the later writes, delete the Etcd, and create it again on its PVCs",
         ));
     }
@@ -138,7 +142,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     let is_lost = |pod: &&Pod| {
         matches!(AbsenceCause::find(observed, pod), AbsenceCause::Data | AbsenceCause::NodeOrDisk)
     };
-    let survivors = voters.saturating_sub(observed.pods.iter().filter(is_lost).count());
+    let survivors = voters.saturating_sub(observed.inputs.pods.iter().filter(is_lost).count());
     let keeps_quorum =
         survivors >= quorum(voters) || OtherCopy::have_others_a_lasting_quorum(observed);
     if !is_restored && keeps_quorum {
@@ -154,10 +158,10 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     }
     let has_usable_data =
         |pod: &Pod| pod.has_data() && pod.wait_reason() != Some(WaitReason::DataLost);
-    if observed.pods.iter().any(has_usable_data) {
+    if observed.inputs.pods.iter().any(has_usable_data) {
         return recover;
     }
-    let restore = backup_store(&observed.etcd).ok().map(|_| Remedy::Restore.way_out(observed));
+    let restore = backup_store(etcd).ok().map(|_| Remedy::Restore.way_out(observed));
     Some(match restore {
         Some(Ok(restore)) => restore.saying("If the lost data won't return, restore a backup"),
         _ => WayOut::repair(Cause::Manual("recover.md")),
@@ -166,7 +170,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
 
 /// Returns the recovery without the voters of other owners, if a probe has found them silent.
 fn recover_from_silence(observed: &Observed) -> Option<WayOut> {
-    let is_silent = observed.pods.iter().any(|pod| observed.proves_silence(pod));
+    let is_silent = observed.inputs.pods.iter().any(|pod| observed.proves_silence(pod));
     if is_silent { WayOut::recover_alone(observed) } else { None }
 }
 
@@ -175,14 +179,17 @@ fn are_all_rolled_back(observed: &Observed) -> bool {
     let is_rolled_back = |pod: &Pod| pod.wait_reason() == Some(WaitReason::RolledBack);
     let is_empty = |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
     observed.missing_pod().is_none()
-        && observed.pods.iter().any(is_rolled_back)
-        && observed.pods.iter().all(|pod| is_rolled_back(pod) || is_empty(pod))
+        && observed.inputs.pods.iter().any(is_rolled_back)
+        && observed.inputs.pods.iter().all(|pod| is_rolled_back(pod) || is_empty(pod))
 }
 
 /// Returns what helps if a member's node or disk is lost for good.
 fn remedy_for_volume(observed: &Observed, pod: &Pod) -> Option<WayOut> {
-    let etcd = &observed.etcd;
-    if !observed.is_broken(pod) || observed.succession().is_some() || observed.record.is_none() {
+    let etcd = &observed.inputs.etcd;
+    if !observed.inputs.is_broken(pod)
+        || observed.inputs.succession().is_some()
+        || observed.record.is_none()
+    {
         return None;
     }
 
@@ -196,7 +203,7 @@ fn remedy_for_volume(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     }
 
     let members = etcd.status.members.len();
-    let survivors = members.saturating_sub(observed.pods.iter().filter(is_lost).count());
+    let survivors = members.saturating_sub(observed.inputs.pods.iter().filter(is_lost).count());
     let cases = [
         (has_quorum(observed), Some(Remainder::OwnQuorum)),
         (OtherCopy::have_others_a_lasting_quorum(observed), Some(Remainder::QuorumElsewhere)),
@@ -226,7 +233,9 @@ enum Remainder {
 
 fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> Option<WayOut> {
     Some(match remainder {
-        Remainder::OwnQuorum | Remainder::QuorumElsewhere if observed.may_only_lack_room(pod) => {
+        Remainder::OwnQuorum | Remainder::QuorumElsewhere
+            if observed.inputs.may_only_lack_room(pod) =>
+        {
             return None;
         }
         Remainder::OwnQuorum => advise(observed, Remedy::Replace(pod)),
@@ -241,8 +250,8 @@ fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> Opt
 }
 
 fn advise(observed: &Observed, remedy: Remedy<'_>) -> WayOut {
-    remedy.way_out(observed).unwrap_or_else(|fault| {
-        let instruction = format!("No operation can repair that yet: {}. All steps", fault.message);
+    remedy.way_out(observed).unwrap_or_else(|error| {
+        let instruction = format!("No operation can repair that yet: {}. All steps", error.message);
         WayOut::repair(Cause::Manual("recover.md")).saying(instruction)
     })
 }
@@ -250,10 +259,11 @@ fn advise(observed: &Observed, remedy: Remedy<'_>) -> WayOut {
 /// Whether the Etcd has a store, and every member of its cluster reports that its volume has become
 /// empty.
 fn needs_backup(observed: &Observed) -> bool {
-    (0..observed.target.pods).all(|ordinal| observed.pod(ordinal).is_some_and(has_emptied_volume))
-        && observed.etcd.status.other_voters.is_empty()
-        && observed.succession().is_none()
-        && backup_store(&observed.etcd).is_ok()
+    let inputs = &observed.inputs;
+    (0..observed.target.pods).all(|ordinal| inputs.pod(ordinal).is_some_and(has_emptied_volume))
+        && inputs.etcd.status.other_voters.is_empty()
+        && inputs.succession().is_none()
+        && backup_store(&inputs.etcd).is_ok()
 }
 
 fn has_emptied_volume(pod: &Pod) -> bool {
@@ -262,16 +272,18 @@ fn has_emptied_volume(pod: &Pod) -> bool {
 }
 
 /// Says how far a member is that hasn't returned.
-pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
-    let Some(pod) = observed.pod(ordinal) else {
-        let name = observed.etcd.pod_name(ordinal);
-        return Some(match observed.check_successor(&name) {
+pub(super) fn progress_of_member(observed: &Observed, ordinal: u32) -> Option<Progress> {
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
+    let Some(pod) = inputs.pod(ordinal) else {
+        let name = etcd.pod_name(ordinal);
+        return Some(match inputs.check_successor(&name) {
             Ok(()) => Progress::Working(format!(
                 "{} of {} pods exist as the spec wants them",
-                observed.pods.len(),
+                inputs.pods.len(),
                 observed.target.pods
             )),
-            Err(why) => Stall::from_refusal(observed, &why)
+            Err(why) => Stall::from_pod_blocker(observed, &why)
                 .after(&format!("{name} can't be created: "))
                 .into(),
         });
@@ -280,11 +292,11 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
         return Some(Stall::from_member(observed, pod).into());
     }
 
-    let is_removed_by_hand = observed.membership(pod) == Membership::Removed
-        && observed.etcd.status.active_operations().next().is_none();
+    let is_removed_by_hand = inputs.membership(pod) == Membership::Removed
+        && etcd.status.active_operations().next().is_none();
 
     // A member that has served in this pod has returned, whatever happens later.
-    let was_away = !observed.etcd.status.is_up_to_date()
+    let was_away = !etcd.status.is_up_to_date()
         || pod.is_starting()
         || pod.runs_no_etcd()
         || matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
@@ -293,7 +305,7 @@ pub(super) fn progress_of_member(observed: &Derived, ordinal: u32) -> Option<Pro
         || has_lost_quorum(observed);
 
     // Without a quorum the member can't leave, and needs its remedy first.
-    let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || observed.is_broken(pod);
+    let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || inputs.is_broken(pod);
     let is_stuck = needs_person && !has_quorum(observed);
     let leaves = observed.is_to_leave(pod) && !is_stuck;
     let has_started = pod.proves_quorum() || pod.is_outvoted();

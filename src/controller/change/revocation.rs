@@ -2,23 +2,24 @@
 
 use super::departure::{DueEviction, evictions, is_evicting};
 use crate::base::member::MemberId;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Need, Plan, Write};
 use crate::etcd::OwnedStatus;
 
 /// Revokes the requests that were carried out, or whose member is wanted again.
 pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
+    let inputs = &observed.inputs;
     // Until the objects reflect a departure, only the request shows that the member has left.
     let is_pending = plan.unmet(&[Need::Template, Need::Configuration]).is_some();
-    let evictions = if observed.etcd.is_terminating { None } else { evictions(observed) };
-    for pod in &observed.pods {
+    let evictions = if inputs.etcd.is_terminating { None } else { evictions(observed) };
+    for pod in &inputs.pods {
         let status = &plan.status;
         let stays = |id: MemberId| is_pending || is_removed_by_operation(status, id);
 
         // Each of the three needs is `None` if the pod has no such request.
         let needs_removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
         let needs_eviction = pod.eviction_requested.map(|id| {
-            can_evict(observed, pod, id)
+            can_evict(inputs, pod, id)
                 && (stays(id) || may_be_evicting(observed, evictions.as_deref(), id))
         });
 
@@ -31,11 +32,11 @@ pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
         let is_any_obsolete = all.contains(&Some(false));
 
         if needs_task == Some(false) && is_any_needed {
-            plan.provide(observed, Need::Requests, [Write::RevokeTask(pod.into())]);
+            plan.provide(inputs, Need::Requests, [Write::RevokeTask(pod.into())]);
         } else if is_any_obsolete && needs_task != Some(true) {
-            plan.provide(observed, Need::Requests, [Write::RevokeRequests(pod.into())]);
+            plan.provide(inputs, Need::Requests, [Write::RevokeRequests(pod.into())]);
         } else if has_obsolete_comparison(observed, pod) {
-            plan.provide(observed, Need::Requests, [Write::RevokeTask(pod.into())]);
+            plan.provide(inputs, Need::Requests, [Write::RevokeTask(pod.into())]);
         }
     }
 }
@@ -46,9 +47,9 @@ fn is_removed_by_operation(status: &OwnedStatus, member: MemberId) -> bool {
 
 /// Whether a pod can still remove a member, or has done so. Another pod takes over from a pod that
 /// has failed.
-fn can_evict(observed: &Observed, pod: &Pod, member: MemberId) -> bool {
-    let is_itself = observed.member_id(pod.ordinal) == Some(member);
-    if is_itself && (!pod.is_running || observed.is_stranded(pod)) {
+fn can_evict(inputs: &Inputs, pod: &Pod, member: MemberId) -> bool {
+    let is_itself = inputs.member_id(pod.ordinal) == Some(member);
+    if is_itself && (!pod.is_running || inputs.is_stranded(pod)) {
         return false;
     }
     let has_failed = pod.is_unresponsive() || pod.runs_no_etcd();
@@ -70,32 +71,32 @@ fn has_obsolete_comparison(observed: &Observed, pod: &Pod) -> bool {
 
 /// Revokes the requests for snapshots that have ended: a backup process that restarts would repeat
 /// the snapshots.
-pub(super) fn revoke_snapshot_requests(observed: &Observed, plan: &mut Plan) {
-    for pod in &observed.pods {
+pub(super) fn revoke_snapshot_requests(inputs: &Inputs, plan: &mut Plan) {
+    for pod in &inputs.pods {
         if pod
             .snapshot_requested
             .as_ref()
-            .is_some_and(|occasion| !is_awaited(&plan.status, occasion))
+            .is_some_and(|request_id| !is_awaited(&plan.status, request_id))
         {
             plan.write([Write::RequestSnapshot(pod.into(), None)]);
         }
     }
 }
 
-/// Whether the result of a request with this occasion is still awaited. An earlier release made
+/// Whether the result of a request with this id is still awaited. An earlier release made
 /// requests without a record. Such a request stands while any operation is active.
-fn is_awaited(status: &OwnedStatus, occasion: &str) -> bool {
-    match status.operations.iter().find(|operation| operation.has_requested(occasion)) {
+fn is_awaited(status: &OwnedStatus, request_id: &str) -> bool {
+    match status.operations.iter().find(|operation| operation.has_requested(request_id)) {
         Some(owner) => owner.is_active(),
         None => status.active_operations().next().is_some(),
     }
 }
 
-/// Whether an operation may still use what a member has prepared on this occasion.
-fn is_prepared(status: &OwnedStatus, occasion: &str) -> bool {
+/// Whether an operation may still use what a member has prepared for this request.
+fn is_prepared(status: &OwnedStatus, request_id: &str) -> bool {
     status
         .active_operations()
-        .any(|operation| operation.cluster_id.is_some() && operation.occasion() == occasion)
+        .any(|operation| operation.cluster_id.is_some() && operation.request_id() == request_id)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::restart::{NEW_TEMPLATE, check_replaceable, next_pod, propose};
 use super::upgrade::awaits_turn;
 use crate::base::member::Role;
 use crate::controller::observe::resize::{RESIZING, Resize, resize};
-use crate::controller::observe::{NOSPACE, Observed, Pod};
+use crate::controller::observe::{LiveObject, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::controller::render::{CONFIG_HASH, POD_HASH};
 use crate::etcd::{ConditionStatus, ConditionType};
@@ -23,32 +23,40 @@ use crate::etcd::{ConditionStatus, ConditionType};
 const SECRET_SPREAD_SECONDS: i64 = 180;
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
-    match next_update(observed) {
-        Ok((proposal, message)) => draft.propose(Mechanism::Rollout, proposal, message),
-        Err(progress) => progress,
-    }
-}
-
-/// Returns the proposal for the next pod, and its message. The error says why nothing is proposed.
-fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
-    let set = observed.stateful_set().ok_or(Progress::Done)?;
-    let unseen = "the StatefulSet's last change has not been seen by its controller yet";
-    let revision = observed.revision().ok_or_else(|| Progress::Waits(unseen.to_owned()))?;
+    let Some(set) = observed.inputs.stateful_set() else { return Progress::Done };
+    let Some(revision) = observed.inputs.revision() else {
+        let why = "the StatefulSet's last change has not been seen by its controller yet";
+        return Progress::Waits(why.to_owned());
+    };
 
     // A pod whose member is about to leave isn't replaced.
-    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let staying = observed.inputs.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let outdated: Vec<&Pod> = staying
         .filter(|pod| is_due(observed, pod) && reason_to_replace(observed, pod, revision).is_some())
         .collect();
     if outdated.is_empty() {
-        return Err(Progress::Done);
+        return Progress::Done;
     }
 
+    match next_update(observed, set, revision, &outdated) {
+        Ok((proposal, message)) => draft.propose(Mechanism::Rollout, proposal, message),
+        Err(wait) => wait,
+    }
+}
+
+/// Returns the proposal for the next pod, and its message. The error says what the rollout waits
+/// for.
+fn next_update(
+    observed: &Observed,
+    set: &LiveObject,
+    revision: &str,
+    outdated: &[&Pod],
+) -> Result<(Proposal, String), Progress> {
     check_replaceable(observed)?;
     let resized = |pod: &Pod| format!("{} gets its new CPU and memory", pod.name);
 
     // A lost node never completes a resize.
-    for pod in outdated.iter().copied().filter(|pod| observed.lost_node(pod).is_none()) {
+    for pod in outdated.iter().copied().filter(|pod| observed.inputs.lost_node(pod).is_none()) {
         match resize(observed, pod, set) {
             Resize::Done => {
                 let mark = Write::MarkRevision(pod.into(), revision.to_owned());
@@ -62,11 +70,11 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
         }
     }
 
-    if let Some(why) = leader_before_others(observed, &outdated, revision) {
+    if let Some(why) = leader_before_others(observed, outdated, revision) {
         return Err(Progress::Waits(why));
     }
 
-    let pod = next_pod(observed, &outdated)?;
+    let pod = next_pod(observed, outdated)?;
     let because = reason_to_replace(observed, pod, revision).unwrap_or_default();
     let (write, message) = match resize(observed, pod, set) {
         Resize::Needed(_) if pod.revision != RESIZING => {
@@ -79,7 +87,8 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
     };
 
     // Other settings of etcd may have a higher quota.
-    let is_remedy = observed.has_alarm(NOSPACE) && observed.differs_in(pod, CONFIG_HASH);
+    let is_remedy =
+        observed.inputs.has_alarm(NOSPACE) && observed.inputs.differs_in(pod, CONFIG_HASH);
     let priority = if is_remedy { Priority::Remedy } else { Priority::Rollout };
     Ok((propose(observed, pod, write, priority), message))
 }
@@ -89,7 +98,7 @@ fn is_due(observed: &Observed, pod: &Pod) -> bool {
     if !awaits_turn(observed.upgrade.as_ref()) || !pod.is_ready {
         return true;
     }
-    pod.outdated.is_some() && !observed.differs_in(pod, POD_HASH)
+    pod.outdated.is_some() && !observed.inputs.differs_in(pod, POD_HASH)
 }
 
 /// Says why a pod has to be replaced. Returns `None` if the pod is up to date.
@@ -97,7 +106,11 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
     if pod.revision != revision {
         return Some(NEW_TEMPLATE);
     }
-    if pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now)) {
+    if pod
+        .claim
+        .as_ref()
+        .is_some_and(|claim| claim.needs_another_pod(pod.created, observed.inputs.now))
+    {
         return Some("its volume has grown, and its file system grows when it is mounted again");
     }
 
@@ -115,6 +128,7 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
 /// Makes a leader wait that is the first member to see a changed CA, until the other members see
 /// the CA too. Otherwise leadership would go to a member that restarts next.
 fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
+    let inputs = &observed.inputs;
     let [leader] = outdated else { return None };
     let is_current_leader = leader.role() == Some(Role::Leader) && leader.revision == revision;
     let has_other_reason = leader.has_stale_watches() || awaits_hash_check(observed, leader);
@@ -122,17 +136,17 @@ fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) 
         return None;
     }
 
-    let before = observed
+    let before = inputs
         .etcd
         .status
         .find(ConditionType::AllMembersUpdated)
         .filter(|before| before.status == ConditionStatus::False);
     let began = before.and_then(|before| before.last_transition_time.parse::<Timestamp>().ok());
-    let began = began.unwrap_or(observed.now);
+    let began = began.unwrap_or(inputs.now);
 
-    let mut followers = observed.pods.iter().filter(|pod| pod.name != leader.name);
+    let mut followers = inputs.pods.iter().filter(|pod| pod.name != leader.name);
     let other = followers.find(|pod| has_started_before(pod, began))?;
-    if observed.now.as_second() - began.as_second() >= SECRET_SPREAD_SECONDS {
+    if inputs.now.as_second() - began.as_second() >= SECRET_SPREAD_SECONDS {
         return None;
     }
 

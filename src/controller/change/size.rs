@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use crate::base::member::{MemberId, Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
-use crate::controller::observe::{Claim, Derived, LiveObject, Pod, ReportState};
+use crate::controller::observe::{Claim, Inputs, LiveObject, Observed, Pod, ReportState};
 use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::{Edit, WayOut};
 use crate::etcd::MemberNames;
 
-pub(super) fn shape(observed: &mut Derived) {
-    if observed.target.members > 0 && observed.held_pods().is_none() {
+pub(super) fn shape(observed: &mut Observed) {
+    if observed.target.members > 0 && observed.inputs.held_pods().is_none() {
         observed.target.pods = needed_pods(observed);
     }
     // Until the cluster is recorded, the quorum may need every initial member.
@@ -22,21 +22,22 @@ pub(super) fn shape(observed: &mut Derived) {
     observed.target.others = others(observed);
     // A pod with the last copy of the data must not be evicted either, even if the pod reports no
     // vote.
-    observed.target.has_voter = observed.etcd.status.members.iter().any(has_vote)
+    observed.target.has_voter = observed.inputs.etcd.status.members.iter().any(has_vote)
         || !observed.irreplaceable_pods().is_empty();
     observed.target.departed = departed(observed);
 }
 
 /// Returns how many pods there must be: the wanted pods, and every pod up to the last pod whose
 /// member hasn't left.
-fn needed_pods(observed: &Derived) -> u32 {
+fn needed_pods(observed: &Observed) -> u32 {
+    let inputs = &observed.inputs;
     let wanted = observed.target.members;
-    if !has_begun(observed) || are_further_pods_unused(observed, wanted) {
+    if !has_begun(inputs) || are_further_pods_unused(inputs, wanted) {
         return wanted;
     }
 
-    let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
-    let known = observed.etcd.pods_of_known_members();
+    let existing = inputs.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
+    let known = inputs.etcd.pods_of_known_members();
     let is_size_announced = is_size_announced(observed, wanted);
     let last = (wanted..existing.max(known))
         .rev()
@@ -46,17 +47,17 @@ fn needed_pods(observed: &Derived) -> u32 {
 
 /// Whether an Etcd was created with more pods than there were volumes, and no member has started
 /// since.
-fn are_further_pods_unused(observed: &Derived, wanted: u32) -> bool {
-    let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
+fn are_further_pods_unused(inputs: &Inputs, wanted: u32) -> bool {
+    let existing = inputs.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
     let fits = |pod: &Pod| pod.stamp().volume.stored_replicas == Some(wanted);
-    let volumes = observed.pods.iter().filter(|pod| fits(pod)).count();
-    let is_unused = |ordinal| observed.pod(ordinal).is_some_and(|pod| is_unused(pod, wanted));
+    let volumes = inputs.pods.iter().filter(|pod| fits(pod)).count();
+    let is_unused = |ordinal| inputs.pod(ordinal).is_some_and(|pod| is_unused(pod, wanted));
 
-    observed.cluster_record().is_none()
-        && observed.etcd.status.bootstrap_attempt.is_none()
-        && !observed.is_joining()
+    inputs.cluster_record().is_none()
+        && inputs.etcd.status.bootstrap_attempt.is_none()
+        && !inputs.is_joining()
         && volumes >= quorum(usize::try_from(wanted).unwrap_or(usize::MAX))
-        && (0..existing.max(observed.etcd.pods_of_known_members())).all(is_unused)
+        && (0..existing.max(inputs.etcd.pods_of_known_members())).all(is_unused)
 }
 
 /// Whether a pod runs no member, and has no data other than that of a cluster with `wanted`
@@ -72,15 +73,16 @@ fn is_unused(pod: &Pod, wanted: u32) -> bool {
 
 /// Returns how many pods the voters need, according to the member lists on the waiting members'
 /// volumes.
-fn stored_replicas(observed: &Derived) -> Option<u32> {
+fn stored_replicas(inputs: &Inputs) -> Option<u32> {
     let waits = |pod: &&Pod| pod.wait_reason().is_some_and(|why| why != WaitReason::ForeignData);
-    observed.pods.iter().filter(waits).filter_map(|pod| pod.stamp().volume.stored_replicas).max()
+    inputs.pods.iter().filter(waits).filter_map(|pod| pod.stamp().volume.stored_replicas).max()
 }
 
 /// Returns how many pods the PVCs of a former Etcd need, if no present pod can read the former
 /// member list.
-fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
-    if observed.cluster_record().is_some() || observed.pods.iter().any(Pod::has_data) {
+fn find_pods_of_former_etcd(observed: &Observed) -> Option<u32> {
+    if observed.inputs.cluster_record().is_some() || observed.inputs.pods.iter().any(Pod::has_data)
+    {
         return None;
     }
     earlier_claims(observed).last().map(|(ordinal, _)| ordinal + 1)
@@ -88,14 +90,14 @@ fn find_pods_of_former_etcd(observed: &Derived) -> Option<u32> {
 
 /// Lists the PVCs of members beyond the present pods, with their ordinals. A PVC that this very
 /// StatefulSet has created before it was scaled in has no data of an earlier Etcd.
-pub(super) fn earlier_claims(observed: &Derived) -> impl Iterator<Item = (u32, &Claim)> {
-    let changed = observed.typed_set().filter(|set| set.metadata.generation > Some(1));
+pub(super) fn earlier_claims(observed: &Observed) -> impl Iterator<Item = (u32, &Claim)> {
+    let changed = observed.inputs.typed_set().filter(|set| set.metadata.generation > Some(1));
     let set_created = changed.and_then(|set| set.metadata.created());
     let is_of_set = move |claim: &Claim| {
         !claim.is_unlabelled && set_created.is_some() && claim.created >= set_created
     };
 
-    let further = observed.bound_claims.range(observed.target.pods..);
+    let further = observed.inputs.bound_claims.range(observed.target.pods..);
     further.map(|(ordinal, claim)| (*ordinal, claim)).filter(move |(_, claim)| !is_of_set(claim))
 }
 
@@ -112,11 +114,12 @@ impl SizeAdvice {
     }
 }
 
-pub(crate) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
-    let etcd = &observed.etcd;
-    let remaining = || observed.pods.iter().filter(|pod| pod.ordinal < etcd.spec.replicas);
+pub(crate) fn advise_size(observed: &Observed) -> Option<SizeAdvice> {
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
+    let remaining = || inputs.pods.iter().filter(|pod| pod.ordinal < etcd.spec.replicas);
     if etcd.spec.replicas == 0
-        || observed.succession().is_some()
+        || inputs.succession().is_some()
         || remaining().any(Pod::proves_quorum)
     {
         return None;
@@ -124,17 +127,16 @@ pub(crate) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
 
     // A join freezes `spec.replicas`, and without any data only a backup helps.
     let is_empty = |pod: &Pod| pod.report().is_some_and(|report| report.volume == Volume::Empty);
-    if observed.is_joining() || observed.pods.iter().all(is_empty) {
+    if inputs.is_joining() || inputs.pods.iter().all(is_empty) {
         return None;
     }
 
     let is_stuck = has_lost_quorum(observed)
-        || remaining().any(|pod| {
-            observed.is_broken(pod) || pod.wait_reason() == Some(WaitReason::RolledBack)
-        });
+        || remaining()
+            .any(|pod| inputs.is_broken(pod) || pod.wait_reason() == Some(WaitReason::RolledBack));
 
-    let stored = stored_replicas(observed).filter(|stored| {
-        *stored > observed.target.pods || are_further_pods_unused(observed, *stored)
+    let stored = stored_replicas(inputs).filter(|stored| {
+        *stored > observed.target.pods || are_further_pods_unused(inputs, *stored)
     });
     let (replicas, evidence) = match stored {
         Some(stored) if stored != etcd.spec.replicas => {
@@ -154,33 +156,34 @@ pub(crate) fn advise_size(observed: &Derived) -> Option<SizeAdvice> {
 }
 
 /// Whether a cluster was formed or joined, or may be at any moment.
-fn has_begun(observed: &Derived) -> bool {
-    let status = &observed.etcd.status;
-    observed.cluster_record().is_some()
+fn has_begun(inputs: &Inputs) -> bool {
+    let status = &inputs.etcd.status;
+    inputs.cluster_record().is_some()
         || status.bootstrap_attempt.is_some()
         || !status.members.is_empty()
-        || observed.etcd.spec.source().is_some()
+        || inputs.etcd.spec.source().is_some()
 }
 
 /// Whether the members' configuration already has the wanted size, so that no further member joins.
-fn is_size_announced(observed: &Derived, wanted: u32) -> bool {
-    observed.config().is_some_and(|config| !config.wants(wanted))
+fn is_size_announced(observed: &Observed, wanted: u32) -> bool {
+    observed.inputs.config().is_some_and(|config| !config.wants(wanted))
 }
 
 /// Whether the member with this ordinal is out of the cluster for good, and the other members have
 /// seen the departure.
-fn is_gone_for_good(observed: &Derived, ordinal: u32, is_size_announced: bool) -> bool {
-    let pod = observed.pod(ordinal);
-    let name = observed.etcd.member(ordinal);
-    let id = observed.member_id(ordinal);
+fn is_gone_for_good(observed: &Observed, ordinal: u32, is_size_announced: bool) -> bool {
+    let inputs = &observed.inputs;
+    let pod = inputs.pod(ordinal);
+    let name = inputs.etcd.member(ordinal);
+    let id = inputs.member_id(ordinal);
 
     // Without an agent, nothing can add a member. An agent that starts now reads the configuration
     // first.
     let never_ran = || {
         pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing))
     };
-    let has_left = pod.is_some_and(|pod| observed.membership(pod).is_departed())
-        || id.is_some_and(|id| observed.is_evicted(id));
+    let has_left = pod.is_some_and(|pod| inputs.membership(pod).is_departed())
+        || id.is_some_and(|id| inputs.is_evicted(id));
     let has_no_member = is_size_announced && id.is_none() && never_ran();
     let may_join = pod.is_some_and(|pod| pod.is_running && pod.may_join());
     (has_left || has_no_member) && !may_join && !is_listed(observed, &name, id)
@@ -188,9 +191,9 @@ fn is_gone_for_good(observed: &Derived, ordinal: u32, is_size_announced: bool) -
 
 /// Whether an answering member lists this member, or lists an unstarted member that may be this
 /// member. If there is a cluster and no member answers, the member counts as listed.
-fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
-    let has_cluster =
-        observed.cluster_record().is_some() || !observed.etcd.status.members.is_empty();
+fn is_listed(observed: &Observed, name: &str, id: Option<MemberId>) -> bool {
+    let has_cluster = observed.inputs.cluster_record().is_some()
+        || !observed.inputs.etcd.status.members.is_empty();
     if has_cluster && seen_in_cluster(observed).next().is_none() {
         return true;
     }
@@ -205,7 +208,7 @@ fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
 /// Returns the last id of each member that leaves or has left in a scale-in. A member is entered
 /// before it is asked to leave: the request is deleted with the pod, perhaps before the agent has
 /// recorded the result.
-fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
+fn departed(observed: &Observed) -> BTreeMap<String, MemberId> {
     let target = &observed.target;
     let mut departed =
         target.frozen.as_ref().map_or_default(|frozen| frozen.config.departed.clone());
@@ -213,7 +216,7 @@ fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
 
     let remaining = target.members.min(target.pods);
     if remaining > 0 {
-        let names = MemberNames { prefix: None, name: &observed.etcd.name };
+        let names = MemberNames { prefix: None, name: &observed.inputs.etcd.name };
         for (pod, seen) in target.starts.pods() {
             if names.ordinal(pod).is_some_and(|ordinal| ordinal >= u64::from(remaining)) {
                 departed.insert(pod.to_owned(), seen.member);
@@ -225,13 +228,14 @@ fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
 }
 
 /// Whether a member is wanted again and still serves, and no agent is asked to remove the member.
-fn has_stayed(observed: &Derived, member: MemberId) -> bool {
+fn has_stayed(observed: &Observed, member: MemberId) -> bool {
     let is_asked =
         |pod: &Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(member));
     let mut serving = observed
+        .inputs
         .pods
         .iter()
         .filter(|pod| pod.ordinal < observed.target.members && pod.proves_quorum());
     let serves = serving.any(|pod| pod.member_id() == Some(member));
-    serves && !observed.pods.iter().any(is_asked)
+    serves && !observed.inputs.pods.iter().any(is_asked)
 }

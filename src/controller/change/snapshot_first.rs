@@ -5,11 +5,11 @@ use super::minor::why_minor_stays;
 use crate::base::member::Volume;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::version::cluster_version;
-use crate::controller::observe::{Derived, Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::ops_task::{OpsTask, snapshot_time};
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::problem::ProblemCode;
 use crate::controller::render::Destination;
+use crate::controller::sync_error::SyncErrorCode;
 use crate::etcd::Minor;
 
 /// A full snapshot that is taken before a change.
@@ -31,34 +31,35 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 /// Says for which snapshot a change waits.
-pub(super) fn awaited_snapshot(observed: &Derived) -> Option<String> {
+pub(super) fn awaited_snapshot(observed: &Observed) -> Option<String> {
     SnapshotFirst::find(observed)?.wait
 }
 
 impl SnapshotFirst {
     /// Returns the snapshot to take before the change that the spec asks for.
-    fn find(observed: &Derived) -> Option<Self> {
-        let etcd = &observed.etcd;
-        let tasks = observed.tasks.as_ref()?;
+    fn find(observed: &Observed) -> Option<Self> {
+        let inputs = &observed.inputs;
+        let etcd = &inputs.etcd;
+        let tasks = inputs.tasks.as_ref()?;
         let has_store = matches!(Destination::from_etcd(etcd), Destination::Store(..));
-        if etcd.is_terminating || observed.held_pods().is_some() || !has_store {
+        if etcd.is_terminating || inputs.held_pods().is_some() || !has_store {
             return None;
         }
 
-        let (occasion, what) = if etcd.spec.replicas > 0 {
+        let (purpose, what) = if etcd.spec.replicas > 0 {
             let minor = next_minor(observed)?;
             (format!("before-etcd-{minor}"), format!("the update to etcd {minor}"))
-        } else if is_hibernating(observed) {
+        } else if is_hibernating(inputs) {
             ("before-hibernation".to_owned(), "the hibernation".to_owned())
         } else {
             return None;
         };
 
-        let task = snapshot_task(etcd, &occasion);
+        let task = snapshot_task(etcd, &purpose);
         let known = tasks.iter().find(|known| known.name == task);
         let may_succeed = match known {
-            Some(known) => known.is_active() && !is_late(observed, known),
-            None => observed.pods.iter().any(Pod::can_take_snapshot),
+            Some(known) => known.is_active() && !is_late(inputs, known),
+            None => inputs.pods.iter().any(Pod::can_take_snapshot),
         };
 
         if !may_succeed {
@@ -66,42 +67,42 @@ impl SnapshotFirst {
         }
 
         let is_requested = known.is_some();
-        let is_awaited = is_requested || observed.failure(ProblemCode::CreateOpsTask).is_none();
+        let is_awaited = is_requested || inputs.write_error(SyncErrorCode::CreateOpsTask).is_none();
         let wait = is_awaited
             .then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {task}"));
         Some(Self { task, is_requested, wait })
     }
 }
 
-/// Names the task for a snapshot on an occasion.
-pub(crate) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
+/// Names the task for a snapshot with a purpose, such as `before-hibernation`.
+pub(crate) fn snapshot_task(etcd: &Etcd, purpose: &str) -> String {
     // With the generation and the UID, a later hibernation and a later Etcd each get a snapshot of
     // their own.
     let uid = etcd.uid.split('-').next().unwrap_or_default();
     // A restore ends the tasks of the former cluster, and the new cluster has other keys.
     let former = etcd.status.former_clusters.last().map(|former| format!("-{:.4}", former.id));
-    format!("{}-{occasion}-{}-{uid}{}", etcd.name, etcd.generation, former.unwrap_or_default())
+    format!("{}-{purpose}-{}-{uid}{}", etcd.name, etcd.generation, former.unwrap_or_default())
 }
 
 /// Whether a snapshot has exceeded its time limit, perhaps since other snapshots are taken first.
-fn is_late(observed: &Derived, task: &OpsTask) -> bool {
-    let passed = observed.now.as_second().saturating_sub(task.created.as_second());
-    u64::try_from(passed).is_ok_and(|passed| passed > snapshot_time(&observed.etcd))
+fn is_late(inputs: &Inputs, task: &OpsTask) -> bool {
+    let passed = inputs.now.as_second().saturating_sub(task.created.as_second());
+    u64::try_from(passed).is_ok_and(|passed| passed > snapshot_time(&inputs.etcd))
 }
 
 /// Whether the pods of the StatefulSet are to stop.
-fn is_hibernating(observed: &Derived) -> bool {
-    if observed.stateful_set().is_none() {
+fn is_hibernating(inputs: &Inputs) -> bool {
+    if inputs.stateful_set().is_none() {
         return false;
     }
-    let Some(pods) = observed.pods_to_stop() else { return false };
+    let Some(pods) = inputs.pods_to_stop() else { return false };
     // Members that are about to leave would be wanted again.
-    observed.config().is_some_and(|config| config.wants(pods - 1))
+    inputs.config().is_some_and(|config| config.wants(pods - 1))
 }
 
 /// Returns the other minor of etcd that the members are about to run.
-fn next_minor(observed: &Derived) -> Option<Minor> {
-    let before = Minor::of_image(observed.present_image()?)?;
+fn next_minor(observed: &Observed) -> Option<Minor> {
+    let before = Minor::of_image(observed.inputs.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // The image stays until every log can be read, which may take days.
     let is_due = unreadable_log(observed, before, after).is_none()
@@ -110,7 +111,7 @@ fn next_minor(observed: &Derived) -> Option<Minor> {
 }
 
 /// Names a member whose WAL etcd of the version `after` can't read, or may not be able to read.
-pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) -> Option<String> {
+pub(super) fn unreadable_log(observed: &Observed, before: Minor, after: Minor) -> Option<String> {
     // A cluster of that version has read its WAL. Members of an earlier one can't start to report.
     let has_run = cluster_version(observed).is_some_and(|version| version >= after);
     if !before.reads_v2() || after.reads_v2() || has_run {
@@ -125,8 +126,8 @@ pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) ->
     }
 
     (0..observed.target.pods).find_map(|ordinal| {
-        let name = observed.etcd.pod_name(ordinal);
-        match observed.pod(ordinal).and_then(Pod::report) {
+        let name = observed.inputs.etcd.pod_name(ordinal);
+        match observed.inputs.pod(ordinal).and_then(Pod::report) {
             // A member that joins again begins with a WAL that the later version can read.
             Some(report) if report.volume == Volume::Empty || report.holds_v2 == Some(false) => {
                 None
@@ -136,7 +137,7 @@ pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) ->
                  next snapshot takes its place, some {} writes (spec.etcd.snapshotCount) after \
                  etcd's last start or snapshot",
                 Minor::WITHOUT_V2,
-                observed.etcd.spec.etcd.snapshot_count,
+                observed.inputs.etcd.spec.etcd.snapshot_count,
             )),
             _ => Some(format!(
                 "{name} has not reported yet whether etcd {} can read its log",

@@ -26,8 +26,9 @@ pub(super) struct LeadershipTransfer {
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let set = match next_to_stop(observed) {
-        Ok(set) => set,
-        Err(progress) => return progress,
+        Ok(Some(set)) => set,
+        Ok(None) => return Progress::Done,
+        Err(wait) => return wait,
     };
 
     let member = &set.member;
@@ -40,11 +41,11 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     };
 
     // The transfer only spares clients, so a failed transfer delays nothing.
-    let mut ended = draft.status.operations.iter().filter(|operation| !operation.is_active());
+    let mut ended = draft.plan.status.operations.iter().filter(|operation| !operation.is_active());
     if let Some(LeadershipTransfer { id, to }) = transfer(observed)
         && !ended.any(|operation| operation.id == id)
     {
-        return match draft.check(observed, &proposal) {
+        return match draft.plan.check(observed, &proposal) {
             Ok(()) => Progress::Waits(format!("{to} takes over leadership before {member} stops")),
             Err(why) => why,
         };
@@ -55,9 +56,9 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
 /// Returns the transfer that precedes the next stop, unless a member of this Etcd leads.
 pub(super) fn transfer(observed: &Observed) -> Option<LeadershipTransfer> {
-    let etcd = &observed.etcd;
-    let set = next_to_stop(observed).ok()?;
-    if observed.pods.iter().any(|pod| pod.role() == Some(Role::Leader)) {
+    let etcd = &observed.inputs.etcd;
+    let Ok(Some(set)) = next_to_stop(observed) else { return None };
+    if observed.inputs.pods.iter().any(|pod| pod.role() == Some(Role::Leader)) {
         return None;
     }
 
@@ -67,52 +68,48 @@ pub(super) fn transfer(observed: &Observed) -> Option<LeadershipTransfer> {
     })
 }
 
-/// Returns the StatefulSet of the member that stops next. The error says why no member stops.
-fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
-    if observed.source_sets.is_empty() {
-        return Err(Progress::Done);
+/// Returns the StatefulSet of the member that stops next, or `None` if no member has to stop. The
+/// error says what the stop waits for.
+fn next_to_stop(observed: &Observed) -> Result<Option<&SourceSet>, Progress> {
+    let inputs = &observed.inputs;
+    if inputs.source_sets.is_empty() {
+        return Ok(None);
     }
     if let Some(why) = stopped_too_early(observed) {
         return Err(Progress::Stalled(why));
     }
 
     let evictions = evictions(observed).unwrap_or_default();
-    let is_asked = |id| observed.pods.iter().any(|pod| pod.eviction_requested == Some(id));
-    let Some(first) = evictions.first() else { return Err(Progress::Done) };
+    let is_asked = |id| inputs.pods.iter().any(|pod| pod.eviction_requested == Some(id));
+    let Some(first) = evictions.first() else { return Ok(None) };
     if first.is_down || evictions.iter().any(|eviction| is_asked(eviction.request.member)) {
-        return Err(Progress::Done);
+        return Ok(None);
     }
 
-    let set = observed.source_set(&first.request.name).ok_or(Progress::Done)?;
+    let Some(set) = observed.source_set(&first.request.name) else { return Ok(None) };
     if set.has_dropped() {
         return Err(Progress::Waits(format!("{} is being stopped", set.member)));
     }
 
-    check_permission(observed, set)?;
+    // Without permission to scale the StatefulSet down, the member is removed while it runs, unless
+    // it would rejoin.
+    if !set.is_replaced_by(&inputs.etcd) {
+        if !set.rejoins() {
+            return Ok(None);
+        }
+        let cause = format!("{} would add itself again after its removal", set.member);
+        let change = ObjectChange::AllowSourceStop { set: set.title() };
+        return Err(Stall::new(cause, WayOut::change(&inputs.etcd, change)).into());
+    }
+
     check_order(observed, set)?;
-    Ok(set)
-}
-
-/// Checks that the controller may scale a StatefulSet down. Without permission, the member is
-/// removed while it runs, unless it would rejoin.
-fn check_permission(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
-    let etcd = &observed.etcd;
-    if set.is_replaced_by(etcd) {
-        return Ok(());
-    }
-    if !set.rejoins() {
-        return Err(Progress::Done);
-    }
-
-    let cause = format!("{} would add itself again after its removal", set.member);
-    let allow = WayOut::change(etcd, ObjectChange::AllowSourceStop { set: set.title() });
-    Err(Stall::new(cause, allow).into())
+    Ok(Some(set))
 }
 
 /// Checks that no member with a higher ordinal has to stay, since a StatefulSet stops its last pod
 /// first.
 fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let member = &set.member;
     let is_later = |other: &&OwnedSourceMember| has_higher_ordinal(other, set);
 
@@ -149,14 +146,15 @@ fn has_higher_ordinal(other: &OwnedSourceMember, set: &SourceSet) -> bool {
 /// Says how to restart a stopped voter that the quorum needs.
 fn stopped_too_early(observed: &Observed) -> Option<Stall> {
     let voters = observed
+        .inputs
         .source_sets
         .iter()
-        .filter(|set| observed.etcd.status.other_voters.contains(&set.member));
+        .filter(|set| observed.inputs.etcd.status.other_voters.contains(&set.member));
     let set = voters
         .filter(|set| set.has_dropped() && !has_quorum(observed))
         .max_by_key(|set| set.ordinal)?;
 
     let cause = format!("{} is stopped, and the quorum needs its vote", set.member);
     let start = ObjectChange::ScaleSource { set: set.title(), replicas: set.ordinal + 1 };
-    Some(Stall::new(cause, WayOut::change(&observed.etcd, start)))
+    Some(Stall::new(cause, WayOut::change(&observed.inputs.etcd, start)))
 }

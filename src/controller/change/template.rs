@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::controller::diff::contains;
 use crate::controller::kind::Kind;
-use crate::controller::observe::trial::PodRefusal;
-use crate::controller::observe::{Derived, Observed};
+use crate::controller::observe::Observed;
+use crate::controller::observe::trial::PodBlocker;
 use crate::controller::plan::{Need, Plan, Progress};
 use crate::controller::render::template_of;
 use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, Rendered};
@@ -23,29 +23,31 @@ use crate::etcd::json::own::without_nulls;
 pub(super) struct PendingTemplate {
     pub(super) template: Option<Value>,
     /// Why no pod could be created from the next template.
-    pub(super) refusal: Option<PodRefusal>,
+    pub(super) blocker: Option<PodBlocker>,
 }
 
 /// Returns the next template. Keeps the present template if no pod could be created from the next.
-pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<PendingTemplate> {
+pub(super) fn shape(observed: &Observed, rendered: &mut Vec<Rendered>) -> Option<PendingTemplate> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
-    let is_applied =
-        observed.adjustments.is_applied(&wanted.object, observed.stateful_set()?.json());
+    let is_applied = observed
+        .inputs
+        .adjustments
+        .is_applied(&wanted.object, observed.inputs.stateful_set()?.json());
     if !observed.has_members || is_applied {
         return None;
     }
 
     let template = template_of(&wanted.object).clone();
-    let refusal = observed.check_template(&template).err();
-    if refusal.is_some() {
+    let blocker = observed.inputs.check_template(&template).err();
+    if blocker.is_some() {
         keep_template(observed, rendered, |_, _| {});
     }
-    Some(PendingTemplate { template: Some(template), refusal })
+    Some(PendingTemplate { template: Some(template), blocker })
 }
 
 /// Says why the present template stays, if no pod could be created from the next.
 pub(super) fn explain_kept_template(observed: &Observed) -> Option<Stall> {
-    let stall = Stall::from_refusal(observed, observed.refusal.as_ref()?);
+    let stall = Stall::from_pod_blocker(observed, observed.template_blocker.as_ref()?);
     Some(stall.after("the pods stay as they are, since new ones wouldn't start: "))
 }
 
@@ -65,11 +67,11 @@ pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
 /// Gives the rendered StatefulSet the present template. `update` gets the present and the rendered
 /// template, and may copy fields over.
 pub(super) fn keep_template(
-    observed: &Derived,
+    observed: &Observed,
     all: &mut Vec<Rendered>,
     update: impl FnOnce(&mut Value, &Value),
 ) -> Option<()> {
-    let live = observed.stateful_set()?;
+    let live = observed.inputs.stateful_set()?;
     let set = &mut all.iter_mut().find(|object| object.kind == Kind::StatefulSet)?.object;
     let images = [AGENT_IMAGE, ETCD_IMAGE]
         .into_iter()

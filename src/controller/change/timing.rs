@@ -4,17 +4,17 @@
 
 use k8s_openapi::api::core::v1::PodSpec;
 
-use crate::controller::observe::Derived;
+use crate::controller::observe::{Inputs, Observed};
 use crate::controller::plan::Progress;
 use crate::controller::render::{current_revision, settings_of_pod};
 use crate::controller::typed::PodLike as _;
 use crate::etcd::settings::{HEARTBEATS, times};
 
-pub(super) fn shape(observed: &mut Derived) {
-    observed.target.times = intermediate_times(observed);
+pub(super) fn shape(observed: &mut Observed) {
+    observed.target.times = intermediate_times(&observed.inputs);
 }
 
-pub(super) fn next(observed: &Derived) -> Progress {
+pub(super) fn next(observed: &Observed) -> Progress {
     if observed.target.times.is_none() {
         return Progress::Done;
     }
@@ -23,22 +23,22 @@ pub(super) fn next(observed: &Derived) -> Progress {
 
 /// Returns the heartbeat interval and the election timeout for the next pod template, if they
 /// differ from the spec's.
-fn intermediate_times(observed: &Derived) -> Option<[u64; 2]> {
-    if observed.pods.is_empty() {
+fn intermediate_times(inputs: &Inputs) -> Option<[u64; 2]> {
+    if inputs.pods.is_empty() {
         return None;
     }
 
-    let set = observed.typed_set()?;
+    let set = inputs.typed_set()?;
     let times_of_pod = |pod: &PodSpec| times(&settings_of_pod(pod));
     let template = times_of_pod(set.pod_spec());
-    let wanted = times(&observed.etcd.desired().settings());
+    let wanted = times(&inputs.etcd.desired().settings());
 
     // Without the StatefulSet's revision, the outdated pods aren't known.
     let next = if current_revision(set).is_some() {
         next_times(
             template,
             wanted,
-            observed
+            inputs
                 .pods
                 .iter()
                 .filter_map(|pod| Some(pod.outdated.as_ref()?.pod_spec()))

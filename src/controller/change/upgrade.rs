@@ -9,7 +9,7 @@ use super::template::keep_template;
 use crate::base::text::sha256;
 use crate::controller::kind::Kind;
 use crate::controller::observe::attendance::{absences, absences_elsewhere};
-use crate::controller::observe::{Derived, Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::template_of;
 use crate::controller::render::{POD_HASH, Rendered, agent_image, annotation, hash};
@@ -21,9 +21,12 @@ use crate::etcd::{ConditionType, MemberReadiness, Upgrade};
 /// `status.upgrade.state`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub(crate) enum UpgradeState {
+    #[strum(serialize = "Waiting")]
     Waiting,
+    #[strum(serialize = "Running")]
     Running,
     /// A member hasn't returned, and no other Etcd begins.
+    #[strum(serialize = "Stalled")]
     Stalled,
 }
 
@@ -42,7 +45,7 @@ const KINDS_WITHOUT_RESTART: [&str; 5] =
 
 /// Returns the next `status.upgrade`. Keeps the former agent in the template until the Etcd has its
 /// turn: only CPU and memory change meanwhile.
-pub(super) fn shape(observed: &Derived, all: &mut Vec<Rendered>) -> Option<Upgrade> {
+pub(super) fn shape(observed: &Observed, all: &mut Vec<Rendered>) -> Option<Upgrade> {
     let upgrade = next_upgrade(observed, all);
     if awaits_turn(upgrade.as_ref()) && has_former_agent(observed) {
         keep_template(observed, all, copy_resources);
@@ -100,18 +103,18 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 }
 
-fn has_former_agent(observed: &Derived) -> bool {
-    let present = observed.typed_set().and_then(agent_image);
-    present.is_some_and(|image| image != observed.installation.agent_image)
+fn has_former_agent(observed: &Observed) -> bool {
+    let present = observed.inputs.typed_set().and_then(agent_image);
+    present.is_some_and(|image| image != observed.inputs.installation.agent_image)
 }
 
 /// Returns the next `status.upgrade`, which has a `revision` while the upgrade is the only reason
 /// to restart.
-fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
-    let etcd = &observed.etcd;
-    let before = observed.etcd.status.upgrade.as_ref();
+fn next_upgrade(observed: &Observed, rendered: &[Rendered]) -> Option<Upgrade> {
+    let etcd = &observed.inputs.etcd;
+    let before = etcd.status.upgrade.as_ref();
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet);
-    let Some(wanted) = observed.stateful_set().and(wanted) else {
+    let Some(wanted) = observed.inputs.stateful_set().and(wanted) else {
         return before.cloned();
     };
     if observed.target.pods == 0 || etcd.is_terminating {
@@ -119,13 +122,13 @@ fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     }
 
     let has_unfinished_member =
-        (0..observed.target.pods).any(|ordinal| !has_returned(observed, ordinal));
+        (0..observed.target.pods).any(|ordinal| !has_returned(&observed.inputs, ordinal));
     let is_under_way = has_former_agent(observed) || (before.is_some() && has_unfinished_member);
     if !is_under_way {
         return None;
     }
 
-    let revision = next_revision(observed, template_of(&wanted.object));
+    let revision = next_revision(&observed.inputs, template_of(&wanted.object));
     let is_urgent = !can_wait(observed, &revision);
     let has_turn = is_urgent
         || matches!(
@@ -138,29 +141,31 @@ fn next_upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
 }
 
 /// Whether a member runs with the present template, and has a quorum.
-fn has_returned(observed: &Derived, ordinal: u32) -> bool {
-    observed
+fn has_returned(inputs: &Inputs, ordinal: u32) -> bool {
+    inputs
         .pod(ordinal)
-        .is_some_and(|pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating)
+        .is_some_and(|pod| inputs.is_current(pod) && pod.proves_quorum() && !pod.is_terminating)
 }
 
 /// Returns the members whose former pod is gone, and that have yet to return with the new agent.
-fn restarting_members(observed: &Derived) -> Vec<String> {
+fn restarting_members(observed: &Observed) -> Vec<String> {
+    let inputs = &observed.inputs;
     if has_former_agent(observed) {
         return Vec::new();
     }
     (0..observed.target.pods)
-        .filter(|ordinal| !has_returned(observed, *ordinal))
-        .filter(|ordinal| observed.pod(*ordinal).is_none_or(|pod| observed.is_current(pod)))
-        .map(|ordinal| observed.etcd.member(ordinal))
+        .filter(|ordinal| !has_returned(inputs, *ordinal))
+        .filter(|ordinal| inputs.pod(*ordinal).is_none_or(|pod| inputs.is_current(pod)))
+        .map(|ordinal| inputs.etcd.member(ordinal))
         .collect()
 }
 
 /// Returns the next state and message.
-fn next_turn(observed: &Derived, has_turn: bool) -> (UpgradeState, String) {
+fn next_turn(observed: &Observed, has_turn: bool) -> (UpgradeState, String) {
     let restarting = restarting_members(observed);
     let mut absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
-    if has_turn && let Some(member) = restarting.iter().find(|member| is_overdue(observed, member))
+    if has_turn
+        && let Some(member) = restarting.iter().find(|member| is_overdue(&observed.inputs, member))
     {
         return (
             UpgradeState::Stalled,
@@ -172,36 +177,36 @@ fn next_turn(observed: &Derived, has_turn: bool) -> (UpgradeState, String) {
     // absences are expected.
     if Safeguard::ReturnTurn.is_on()
         && let Some(obstacle) =
-            absences.find(|absence| !has_turn || is_overdue(observed, &absence.member))
+            absences.find(|absence| !has_turn || is_overdue(&observed.inputs, &absence.member))
     {
         return (UpgradeState::Waiting, obstacle.why);
     }
-    if !has_turn && let Some(wait) = why_no_turn(observed) {
+    if !has_turn && let Some(wait) = why_no_turn(&observed.inputs) {
         return (UpgradeState::Waiting, wait);
     }
 
     (UpgradeState::Running, "the members restart".to_owned())
 }
 
-fn why_no_turn(observed: &Derived) -> Option<String> {
-    if !observed.is_maintenance_time() {
+fn why_no_turn(inputs: &Inputs) -> Option<String> {
+    if !inputs.is_maintenance_time() {
         return Some("spec.maintenanceWindow is closed".to_owned());
     }
-    if observed.etcd.status.upgrade.is_none() {
+    if inputs.etcd.status.upgrade.is_none() {
         return Some("it joins the queue".to_owned());
     }
-    observed.upgrade_waits.clone()
+    inputs.upgrade_waits.clone()
 }
 
 /// Identifies the agent, and all else in a template that needs a restart.
-fn next_revision(observed: &Derived, template: &Value) -> String {
+fn next_revision(inputs: &Inputs, template: &Value) -> String {
     // `POD_HASH` leaves out the fields that can change in a running pod, so that such a change
     // doesn't skip the queue.
     let pod_hash = match annotation(template, POD_HASH) {
         Some(lasting) if Safeguard::UpgradeInTurn.is_on() => lasting.to_owned(),
         _ => hash(template),
     };
-    let agent = sha256(observed.installation.agent_image.as_bytes());
+    let agent = sha256(inputs.installation.agent_image.as_bytes());
     format!("{agent:.8}/{pod_hash:.16}")
 }
 
@@ -217,9 +222,9 @@ fn shows_template_change(before: &str, now: &str) -> bool {
 }
 
 /// Whether the members have no other reason to restart. A broken cluster may need the new agent.
-fn can_wait(observed: &Derived, revision: &str) -> bool {
-    let etcd = &observed.etcd;
-    let status = &observed.etcd.status;
+fn can_wait(observed: &Observed, revision: &str) -> bool {
+    let etcd = &observed.inputs.etcd;
+    let status = &etcd.status;
     let is_unchanged = match &status.upgrade {
         None => {
             status.observed_generation == Some(etcd.generation)
@@ -237,31 +242,28 @@ fn can_wait(observed: &Derived, revision: &str) -> bool {
                 && !is_correction
         }
     };
-    is_unchanged && !needs_restart(observed)
+    is_unchanged && !needs_restart(&observed.inputs)
 }
 
-fn needs_restart(observed: &Derived) -> bool {
-    let mut active = observed.etcd.status.active_operations();
-    observed.pods.iter().any(|pod| needs_new_pod(observed, pod))
+fn needs_restart(inputs: &Inputs) -> bool {
+    let mut active = inputs.etcd.status.active_operations();
+    inputs.pods.iter().any(|pod| needs_new_pod(inputs, pod))
         || active.any(|operation| !KINDS_WITHOUT_RESTART.contains(&operation.kind.as_str()))
 }
 
 /// Whether a pod has to be replaced for a changed CA, to end watches, or to grow its file system.
-fn needs_new_pod(observed: &Derived, pod: &Pod) -> bool {
+fn needs_new_pod(inputs: &Inputs, pod: &Pod) -> bool {
     pod.report().is_some_and(|report| report.ca_changed)
         || pod.has_stale_watches()
-        || pod
-            .claim
-            .as_ref()
-            .is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
+        || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, inputs.now))
 }
 
-fn is_overdue(observed: &Derived, member: &str) -> bool {
-    let down = observed
+fn is_overdue(inputs: &Inputs, member: &str) -> bool {
+    let down = inputs
         .etcd
         .status
         .members
         .iter()
         .find(|known| known.name == member && known.status != MemberReadiness::Ready);
-    down.is_some_and(|down| observed.is_older(&down.last_transition_time, RETURNS_WITHIN))
+    down.is_some_and(|down| inputs.is_older(&down.last_transition_time, RETURNS_WITHIN))
 }

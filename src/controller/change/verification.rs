@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::CronJob;
 
 use crate::controller::diff::with_hash;
-use crate::controller::observe::namesake::was_created_for;
+use crate::controller::observe::earlier_etcd::was_created_for;
 use crate::controller::observe::{Inputs, Observed};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::render::{verification, verification_name};
@@ -16,34 +16,36 @@ fn own_job(inputs: &Inputs) -> Option<&Whole<CronJob>> {
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let name = verification_name(&observed.etcd.name);
-    let own = own_job(observed);
+    let inputs = &observed.inputs;
+    let name = verification_name(&inputs.etcd.name);
+    let own = own_job(inputs);
     let uid = own.and_then(|job| job.metadata.uid.clone());
-    let pending = observed
-        .verification_fault
+    let pending = inputs
+        .verification_error
         .clone()
         .unwrap_or_else(|| format!("the CronJob {name} is being written"));
-    let wanted = match verification(&observed.installation, &observed.etcd, &observed.target) {
+    let wanted = match verification(&inputs.installation, &inputs.etcd, &observed.target) {
         Some(Ok(wanted)) => wanted,
         Some(Err(why)) => {
             plan.write(uid.map(Write::DeleteJob));
             return Progress::Waits(why.to_string());
         }
-        None if own.is_none() && observed.verification_fault.is_none() => return Progress::Done,
+        None if own.is_none() && inputs.verification_error.is_none() => {
+            return Progress::Done;
+        }
         None => {
             plan.write(uid.map(Write::DeleteJob));
             return Progress::Waits(pending);
         }
     };
 
-    if observed.verification.is_some() && own.is_none() {
+    if inputs.verification.is_some() && own.is_none() {
         let way_out = WayOut::for_foreign_object(observed, "CronJob", &name);
         return Progress::Waits(format!(
             "the CronJob {name} exists and isn't this Etcd's. {way_out}"
         ));
     }
-    let Some(job) = own.filter(|job| observed.adjustments.is_applied(&wanted, &job.to_json()))
-    else {
+    let Some(job) = own.filter(|job| inputs.adjustments.is_applied(&wanted, &job.to_json())) else {
         plan.write([Write::ApplyJob(with_hash(wanted), uid)]);
         return Progress::Waits(pending);
     };

@@ -1,26 +1,27 @@
 //! Derives from the agents' reports whether the members have the same keys, and so which source
 //! members may leave.
 
-use super::derived::Derived;
 use super::membership::{is_dead, is_down, is_own, listed};
+use super::observed::Observed;
 use super::pod::Pod;
 use super::source_set::{SourceSet, leaving};
-use super::stored_clearances::read_clearances;
+use super::stored_approvals::read_approvals;
 use crate::base::member::comparison::{Comparison, SEE_PAGE, Scope, Verdict};
 use crate::base::member::{Listed, MemberId};
-use crate::controller::render::{Clearance, Clearances, Cleared};
+use crate::controller::render::{Approval, ApprovalReason, Approvals};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::annotations::{ALLOW_PAUSE, ALLOW_SOURCE_REMOVAL, COMPARE, member_names};
 use crate::etcd::{ConditionType, Reason};
 
-impl Derived {
+impl Observed {
     fn listed_members(&self) -> impl Iterator<Item = &Listed> {
         listed(self).unwrap_or_default().iter()
     }
 
     /// Whether a member is a source member that the spec no longer lists.
     fn is_retired(&self, member: &Listed) -> bool {
-        leaving(&self.etcd).iter().any(|source| source.name == member.name) && !is_own(self, member)
+        leaving(&self.inputs.etcd).iter().any(|source| source.name == member.name)
+            && !is_own(self, member)
     }
 
     fn remaining_voters(&self) -> Vec<MemberId> {
@@ -29,10 +30,11 @@ impl Derived {
         remaining.map(|member| member.id).collect()
     }
 
-    /// Returns the occasion of the comparison that is needed now. A known difference is checked
+    /// Returns the id of the comparison that is needed now. A known difference is checked
     /// again until the members agree.
-    pub(crate) fn comparison_occasion(&self) -> Option<String> {
-        let had_difference = self.is_joined() && self.etcd.status.recorded_difference().is_some();
+    pub(crate) fn comparison_id(&self) -> Option<String> {
+        let had_difference =
+            self.inputs.is_joined() && self.inputs.etcd.status.recorded_difference().is_some();
         let is_needed = had_difference
             || self.wished_comparison().is_some()
             || self.listed_members().any(|member| self.is_retired(member));
@@ -42,28 +44,34 @@ impl Derived {
 
         let voters: Vec<String> = self.remaining_voters().iter().map(ToString::to_string).collect();
         let wish = self.wished_comparison().map_or_default(|wish| format!(", {wish}"));
-        Some(format!("generation {}, voters {}{wish}", self.etcd.generation, voters.join(" ")))
+        Some(format!(
+            "generation {}, voters {}{wish}",
+            self.inputs.etcd.generation,
+            voters.join(" ")
+        ))
     }
 
     /// Returns the value of the annotation with which a person requests a comparison.
     pub(crate) fn wished_comparison(&self) -> Option<&str> {
-        if !self.is_joined()
-            || (self.etcd.sources() == 0 && self.etcd.status.recorded_difference().is_none())
+        let etcd = &self.inputs.etcd;
+        if !self.inputs.is_joined()
+            || (etcd.sources() == 0 && etcd.status.recorded_difference().is_none())
         {
             return None;
         }
-        self.etcd.annotations.get(COMPARE).map(String::as_str)
+        etcd.annotations.get(COMPARE).map(String::as_str)
     }
 
     /// Returns the pod that was asked for the needed comparison, if the pod can still answer.
     pub(crate) fn comparing_pod(&self) -> Option<&Pod> {
-        let occasion = self.comparison_occasion()?;
+        let request_id = self.comparison_id()?;
         // A comparison can make the comparing member unready for a moment.
         let mut able = self
+            .inputs
             .pods
             .iter()
             .filter(|pod| pod.is_voter() && !pod.is_terminating && !pod.is_unresponsive());
-        able.find(|pod| pod.comparison_requested.as_ref() == Some(&occasion))
+        able.find(|pod| pod.comparison_requested.as_ref() == Some(&request_id))
     }
 
     pub(crate) fn requested_comparison(&self) -> Option<&Comparison> {
@@ -72,19 +80,19 @@ impl Derived {
             .keys
             .comparison
             .as_ref()
-            .filter(|comparison| comparison.occasion == pod.comparison_requested)
+            .filter(|comparison| comparison.request_id == pod.comparison_requested)
     }
 
     /// Returns the comparison that a pod reports for the present members. During a join, a learner
     /// has made the comparison. Later, the controller has requested it.
     pub(crate) fn latest_comparison(&self) -> Option<&Comparison> {
-        if !self.is_joining() {
+        if !self.inputs.is_joining() {
             return self
                 .requested_comparison()
                 .filter(|comparison| comparison.verdict != Verdict::Undecided);
         }
 
-        let reporting = self.pods.iter().filter(|pod| pod.report().is_some());
+        let reporting = self.inputs.pods.iter().filter(|pod| pod.report().is_some());
         let reported = reporting.filter_map(|pod| pod.stamp().keys.comparison.as_ref());
         let find = |verdict| reported.clone().find(|comparison| comparison.verdict == verdict);
         if let Some(failed) = find(Verdict::Different).or_else(|| find(Verdict::NoHash)) {
@@ -108,7 +116,7 @@ impl Derived {
         if self.latest_comparison().is_some_and(|comparison| self.ends_difference(comparison)) {
             return None;
         }
-        self.etcd.status.recorded_difference().cloned()
+        self.inputs.etcd.status.recorded_difference().cloned()
     }
 
     /// Says which members differ according to a comparison that a pod still reports.
@@ -142,10 +150,10 @@ impl Derived {
 
     /// Returns a difference that answers a standing request, even if the spec has changed since.
     fn requested_difference(&self) -> Option<&Comparison> {
-        self.pods.iter().find_map(|pod| {
+        self.inputs.pods.iter().find_map(|pod| {
             let comparison = pod.stamp().keys.comparison.as_ref()?;
-            let is_requested =
-                comparison.occasion.is_some() && comparison.occasion == pod.comparison_requested;
+            let is_requested = comparison.request_id.is_some()
+                && comparison.request_id == pod.comparison_requested;
             (is_requested && comparison.verdict == Verdict::Different).then_some(comparison)
         })
     }
@@ -155,44 +163,44 @@ impl Derived {
         let is_reported = self
             .requested_difference()
             .is_some_and(|comparison| comparison.scope == Some(Scope::History));
-        let recorded = self.etcd.status.find(ConditionType::MembersAgree);
+        let recorded = self.inputs.etcd.status.find(ConditionType::MembersAgree);
         is_reported || recorded.is_some_and(|condition| condition.reason == Reason::HashesDiffer)
     }
 
     /// Decides whether a source voter may leave. The first row that matches counts.
-    fn clearance(&self, source: &Listed) -> Option<Clearance> {
+    fn approval_reason(&self, source: &Listed) -> Option<ApprovalReason> {
         let is_undisputed = self.difference().is_none();
         let is_equal = self.is_found_equal(source) || self.was_stopped_as_equal(source);
         let rows = [
-            (Clearance::Equal, is_undisputed && is_equal),
-            (Clearance::Named, self.is_allowed_by_name(source)),
-            (Clearance::Dead, is_undisputed && is_dead(self, source.id)),
+            (ApprovalReason::Equal, is_undisputed && is_equal),
+            (ApprovalReason::Named, self.is_allowed_by_name(source)),
+            (ApprovalReason::Dead, is_undisputed && is_dead(self, source.id)),
         ];
-        rows.into_iter().find_map(|(clearance, matches)| matches.then_some(clearance))
+        rows.into_iter().find_map(|(approval_reason, matches)| matches.then_some(approval_reason))
     }
 
     /// Whether a member was equal when its StatefulSet stopped it. It can't be compared again.
     fn was_stopped_as_equal(&self, source: &Listed) -> bool {
-        let equal = Cleared { id: Some(source.id), why: Clearance::Equal };
-        self.target.clearances.members.get(&source.name) == Some(&equal)
+        let equal = Approval { id: Some(source.id), why: ApprovalReason::Equal };
+        self.target.approvals.members.get(&source.name) == Some(&equal)
             && self.source_set(&source.name).is_some_and(SourceSet::has_dropped)
     }
 
-    /// Adds the present clearances to the stored ones. The gate stops or removes no member before
+    /// Adds the present approvals to the stored ones. The gate stops or removes no member before
     /// the ConfigMap has them.
-    pub(super) fn shape_clearances(&mut self) {
-        if !self.is_joined() {
+    pub(super) fn shape_approvals(&mut self) {
+        if !self.inputs.is_joined() {
             return;
         }
-        let stored = self.config_map().and_then(|map| Clearances::read(map.as_config_map()?));
-        self.target.clearances = stored.unwrap_or_else(|| read_clearances(&self.etcd.status));
+        let stored = self.inputs.config_map().and_then(|map| Approvals::read(map.as_config_map()?));
+        self.target.approvals = stored.unwrap_or_else(|| read_approvals(&self.inputs.etcd.status));
 
-        let cleared = self.retired_voters().filter_map(|source| {
-            let why = self.clearance(source)?;
-            Some((source.name.clone(), Cleared { id: Some(source.id), why }))
+        let approved = self.retired_voters().filter_map(|source| {
+            let why = self.approval_reason(source)?;
+            Some((source.name.clone(), Approval { id: Some(source.id), why }))
         });
-        let cleared: Vec<_> = cleared.collect();
-        self.target.clearances.members.extend(cleared);
+        let approved: Vec<_> = approved.collect();
+        self.target.approvals.members.extend(approved);
     }
 
     fn retired_voters(&self) -> impl Iterator<Item = &Listed> {
@@ -201,8 +209,11 @@ impl Derived {
             .filter(move |member| is_checked && !member.learner && self.is_retired(member))
     }
 
-    fn retired_voters_with(&self, clearance: Option<Clearance>) -> impl Iterator<Item = &Listed> {
-        self.retired_voters().filter(move |source| self.clearance(source) == clearance)
+    fn retired_voters_with(
+        &self,
+        approval_reason: Option<ApprovalReason>,
+    ) -> impl Iterator<Item = &Listed> {
+        self.retired_voters().filter(move |source| self.approval_reason(source) == approval_reason)
     }
 
     /// Names the source members that would leave, if their data were known to be on the other
@@ -229,7 +240,7 @@ impl Derived {
 
     /// Names the source members that leave by a person's annotation.
     pub(crate) fn named_sources(&self) -> Vec<&str> {
-        self.retired_voters_with(Some(Clearance::Named))
+        self.retired_voters_with(Some(ApprovalReason::Named))
             .map(|source| source.name.as_str())
             .collect()
     }
@@ -237,8 +248,8 @@ impl Derived {
     /// Names the held source members that a person's annotation has named before.
     pub(crate) fn formerly_named_sources(&self) -> Vec<&str> {
         let was_named = |source: &&Listed| {
-            let named = Cleared { id: Some(source.id), why: Clearance::Named };
-            self.target.clearances.members.get(&source.name) == Some(&named)
+            let named = Approval { id: Some(source.id), why: ApprovalReason::Named };
+            self.target.approvals.members.get(&source.name) == Some(&named)
         };
         let held = self.retired_voters_with(None);
         held.filter(was_named).map(|source| source.name.as_str()).collect()
@@ -247,20 +258,26 @@ impl Derived {
     /// Names the source members that leave or have left without a comparison, and without a
     /// person's consent.
     pub(crate) fn uncompared_sources(&self) -> impl Iterator<Item = &str> {
-        let is_uncompared = |(name, cleared): &(&String, &Cleared)| {
+        let is_uncompared = |(name, approved): &(&String, &Approval)| {
             let entry = self.retired_voters().find(|source| source.name == **name);
-            let now = entry.map_or(Some(cleared.why), |source| self.clearance(source));
-            now == Some(Clearance::Dead)
+            let now = entry.map_or(Some(approved.why), |source| self.approval_reason(source));
+            now == Some(ApprovalReason::Dead)
         };
-        self.target.clearances.members.iter().filter(is_uncompared).map(|(name, _)| name.as_str())
+        self.target.approvals.members.iter().filter(is_uncompared).map(|(name, _)| name.as_str())
     }
 
     /// Whether the annotation names a source member. Messages show a member's name in etcd, so that
     /// name counts too, unless several members may have it.
     fn is_allowed_by_name(&self, source: &Listed) -> bool {
-        let Some(allowed) = self.etcd.annotations.get(ALLOW_SOURCE_REMOVAL) else { return false };
-        let real =
-            self.pods.iter().find_map(|pod| pod.real_names.get(&source.id)).map(String::as_str);
+        let Some(allowed) = self.inputs.etcd.annotations.get(ALLOW_SOURCE_REMOVAL) else {
+            return false;
+        };
+        let real = self
+            .inputs
+            .pods
+            .iter()
+            .find_map(|pod| pod.real_names.get(&source.id))
+            .map(String::as_str);
         let unique = real.filter(|name| *name != "default");
         member_names(allowed).any(|name| name == source.name || Some(name) == unique)
     }

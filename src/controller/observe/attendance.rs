@@ -2,9 +2,10 @@
 //! objects of related Etcds.
 
 use super::absence::{Absence, Indication, evicted_members, requested_members};
-use super::derived::Derived;
+use super::inputs::Inputs;
 use super::membership::{VoterCount, listed, other_voters, seen_in_cluster};
 use super::object::LiveObject;
+use super::observed::Observed;
 use super::pod::{Membership, Pod};
 use super::resize::is_being_resized;
 use crate::controller::kind::Kind;
@@ -13,23 +14,24 @@ use crate::controller::safeguard::Safeguard;
 use crate::controller::typed::PodLike as _;
 
 /// Lists the absent members of an Etcd's cluster, according to the Etcd's own objects.
-pub(crate) fn absences(observed: &Derived) -> Vec<Absence> {
-    let etcd = &observed.etcd;
+pub(crate) fn absences(observed: &Observed) -> Vec<Absence> {
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
     let is_gone = |pod: &Pod| has_departed(observed, pod);
-    let mut all = requested_members(etcd, &observed.pods, observed.target.members, &is_gone);
+    let mut all = requested_members(etcd, &inputs.pods, observed.target.members, &is_gone);
     all.extend(unready_voters(observed));
     all.extend(without_pod(observed));
 
-    let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
-    all.extend(evicted_members(etcd, &observed.pods, budget.and_then(LiveObject::as_budget)));
-    all.extend(learners_and_unhealthy(observed));
-    for link in observed.broken_links() {
+    let budget = inputs.object(Kind::PodDisruptionBudget, &etcd.name);
+    all.extend(evicted_members(etcd, &inputs.pods, budget.and_then(LiveObject::as_budget)));
+    all.extend(learners_and_unhealthy(inputs));
+    for link in inputs.broken_links() {
         let why = link.describe();
         all.push(Absence::new(link.to, Indication::SeenBy(link.from), why));
     }
 
     all.extend(stopping(observed));
-    for pod in observed.pods.iter().filter(|pod| is_being_resized(observed, pod)) {
+    for pod in inputs.pods.iter().filter(|pod| is_being_resized(observed, pod)) {
         let why = format!("{} gets its new CPU and memory", pod.name);
         all.push(Absence::new(etcd.member(pod.ordinal), Indication::Request, why));
     }
@@ -38,19 +40,21 @@ pub(crate) fn absences(observed: &Derived) -> Vec<Absence> {
 
 /// Whether a member that is to leave has left, or never will by itself. A member on a lost node
 /// never answers the request to leave, so another member has to remove it.
-fn has_departed(observed: &Derived, pod: &Pod) -> bool {
+fn has_departed(observed: &Observed, pod: &Pod) -> bool {
     observed.is_to_leave(pod)
-        && (observed.membership(pod).is_departed() || observed.lost_node(pod).is_some())
+        && (observed.inputs.membership(pod).is_departed()
+            || observed.inputs.lost_node(pod).is_some())
 }
 
 /// Lists the required voters that don't vote, and then the required voters that report a wait.
-fn unready_voters(observed: &Derived) -> Vec<Absence> {
-    let absence =
-        |pod: &Pod, why| Absence::new(observed.etcd.member(pod.ordinal), Indication::Pod, why);
-    let voters = || observed.pods.iter().filter(|pod| is_required_voter(observed, pod));
+fn unready_voters(observed: &Observed) -> Vec<Absence> {
+    let absence = |pod: &Pod, why| {
+        Absence::new(observed.inputs.etcd.member(pod.ordinal), Indication::Pod, why)
+    };
+    let voters = || observed.inputs.pods.iter().filter(|pod| is_required_voter(observed, pod));
     let mut all = Vec::new();
     for pod in voters() {
-        if !votes(observed, pod) {
+        if !votes(&observed.inputs, pod) {
             all.push(absence(pod, pod.explain_unready()));
         }
     }
@@ -66,18 +70,19 @@ fn unready_voters(observed: &Derived) -> Vec<Absence> {
 }
 
 /// Lists the absent members of the other Etcds in the cluster.
-pub(crate) fn absences_elsewhere(observed: &Derived) -> impl Iterator<Item = Absence> {
-    observed.related_etcds.iter().flat_map(|related| related.absences.clone())
+pub(crate) fn absences_elsewhere(observed: &Observed) -> impl Iterator<Item = Absence> {
+    observed.inputs.related_etcds.iter().flat_map(|related| related.absences.clone())
 }
 
 /// Counts all voters, and the voters of other owners that are known to be present. Each pod of this
 /// Etcd counts as a voter, since a joining member may get its vote at any moment. Returns `None`
 /// unless the cluster has both own and other voters.
-pub(crate) fn count_other_voters(observed: &Derived) -> Option<VoterCount> {
+pub(crate) fn count_other_voters(observed: &Observed) -> Option<VoterCount> {
     let mut others = other_voters(observed);
-    if others.is_empty() && observed.is_joining() {
-        others
-            .extend(observed.etcd.spec.source()?.members.iter().map(|member| member.name.clone()));
+    if others.is_empty() && observed.inputs.is_joining() {
+        others.extend(
+            observed.inputs.etcd.spec.source()?.members.iter().map(|member| member.name.clone()),
+        );
     }
 
     let own = count_own_voters(observed);
@@ -92,9 +97,9 @@ pub(crate) fn count_other_voters(observed: &Derived) -> Option<VoterCount> {
 }
 
 /// Whether a report shows a voter of another owner, and nothing contradicts the report.
-fn is_present(observed: &Derived, absences: &[Absence], name: &String) -> bool {
+fn is_present(observed: &Observed, absences: &[Absence], name: &String) -> bool {
     let is_proved = seen_in_cluster(observed).next().is_some()
-        || observed.related_etcds.iter().any(|related| related.serving.contains(name))
+        || observed.inputs.related_etcds.iter().any(|related| related.serving.contains(name))
         || !Safeguard::ProvePresence.is_on();
     // A member that has just been removed is still in some lists.
     let is_listed =
@@ -102,21 +107,22 @@ fn is_present(observed: &Derived, absences: &[Absence], name: &String) -> bool {
     is_proved && is_listed && absences.iter().all(|absence| absence.member != *name)
 }
 
-fn count_own_voters(observed: &Derived) -> usize {
+fn count_own_voters(observed: &Observed) -> usize {
+    let inputs = &observed.inputs;
     let is_gone = |ordinal: &u32| {
-        observed.pod(*ordinal).is_some_and(|pod| {
-            pod.membership().is_removed() || observed.membership(pod).is_departed()
+        inputs.pod(*ordinal).is_some_and(|pod| {
+            pod.membership().is_removed() || inputs.membership(pod).is_departed()
         })
     };
     // A deletion creates no further pod, whatever the spec says.
-    let pods = observed.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
-    let is_member = |ordinal: &u32| *ordinal < pods || observed.member_id(*ordinal).is_some();
+    let pods = inputs.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
+    let is_member = |ordinal: &u32| *ordinal < pods || inputs.member_id(*ordinal).is_some();
     (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_gone(ordinal)).count()
 }
 
 /// Whether a pod's member votes. For a pod of etcd-druid, readiness is the only evidence.
-fn votes(observed: &Derived, pod: &Pod) -> bool {
-    let is_druids = observed.inventory.is_some()
+fn votes(inputs: &Inputs, pod: &Pod) -> bool {
+    let is_druids = inputs.inventory.is_some()
         && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole.pod_spec()).is_none());
     let runs_for_druid = is_druids && !pod.is_terminating;
     pod.is_ready && (pod.is_voter() || runs_for_druid)
@@ -124,7 +130,7 @@ fn votes(observed: &Derived, pod: &Pod) -> bool {
 
 /// Lists the source members that their StatefulSet is about to stop. Once such a member is down,
 /// the other members report it.
-fn stopping(observed: &Derived) -> Vec<Absence> {
+fn stopping(observed: &Observed) -> Vec<Absence> {
     let mut all = Vec::new();
     for member in listed(observed).unwrap_or_default() {
         if !member.unhealthy
@@ -140,30 +146,31 @@ fn stopping(observed: &Derived) -> Vec<Absence> {
 }
 
 /// Lists the members that the cluster has, and that have no pod.
-fn without_pod(observed: &Derived) -> Vec<Absence> {
+fn without_pod(observed: &Observed) -> Vec<Absence> {
     let ordinals = (0..observed.target.pods).filter(|ordinal| lacks_pod(observed, *ordinal));
-    let missing = ordinals.map(|ordinal| observed.etcd.member(ordinal));
+    let missing = ordinals.map(|ordinal| observed.inputs.etcd.member(ordinal));
     missing
         .map(|name| Absence::new(name.clone(), Indication::Pod, format!("{name} has no pod")))
         .collect()
 }
 
-fn lacks_pod(observed: &Derived, ordinal: u32) -> bool {
-    let name = observed.etcd.member(ordinal);
+fn lacks_pod(observed: &Observed, ordinal: u32) -> bool {
+    let etcd = &observed.inputs.etcd;
+    let name = etcd.member(ordinal);
     let is_wanted = ordinal < observed.target.members;
-    let is_removed =
-        !is_wanted && observed.member_id(ordinal).is_some_and(|id| observed.is_evicted(id));
-    let is_known = observed.etcd.status.members.iter().any(|member| member.name == name);
+    let is_removed = !is_wanted
+        && observed.inputs.member_id(ordinal).is_some_and(|id| observed.inputs.is_evicted(id));
+    let is_known = etcd.status.members.iter().any(|member| member.name == name);
 
     // The status forgets a member that is being replaced.
-    let is_expected = is_wanted && !observed.etcd.is_terminating;
-    observed.pod(ordinal).is_none() && (is_known || is_expected) && !is_removed
+    let is_expected = is_wanted && !etcd.is_terminating;
+    observed.inputs.pod(ordinal).is_none() && (is_known || is_expected) && !is_removed
 }
 
 /// Whether the cluster may count on the member of a pod. A pod that is to leave doesn't join any
 /// more. If such a pod has no member, it keeps no other member from leaving.
-fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
-    let has_no_member = observed.membership(pod) != Membership::Presumed
+fn is_required_voter(observed: &Observed, pod: &Pod) -> bool {
+    let has_no_member = observed.inputs.membership(pod) != Membership::Presumed
         || pod.gave_up_joining()
         || !is_known(observed, pod);
     !(observed.is_to_leave(pod) && has_no_member)
@@ -171,16 +178,18 @@ fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
 
 /// Whether the pod itself, the status, or a list of the cluster's members shows a member in this
 /// pod.
-fn is_known(observed: &Derived, pod: &Pod) -> bool {
-    let name = observed.etcd.member(pod.ordinal);
-    let mut listed = observed.reports().flat_map(|report| &report.members);
-    pod.member_id().is_some() || observed.lists(pod) || listed.any(|member| member.name == name)
+fn is_known(observed: &Observed, pod: &Pod) -> bool {
+    let name = observed.inputs.etcd.member(pod.ordinal);
+    let mut listed = observed.inputs.reports().flat_map(|report| &report.members);
+    pod.member_id().is_some()
+        || observed.inputs.lists(pod)
+        || listed.any(|member| member.name == name)
 }
 
 /// Lists the learners and the unhealthy voters in the lists that members report.
-fn learners_and_unhealthy(observed: &Derived) -> Vec<Absence> {
+fn learners_and_unhealthy(inputs: &Inputs) -> Vec<Absence> {
     let mut all = Vec::new();
-    for pod in &observed.pods {
+    for pod in &inputs.pods {
         let Some(report) = pod.report() else { continue };
         for member in &report.members {
             // The readiness probe shows a member's own health. A member that lists itself as
@@ -196,7 +205,7 @@ fn learners_and_unhealthy(observed: &Derived) -> Vec<Absence> {
             } else {
                 continue;
             };
-            let cause = Indication::SeenBy(observed.etcd.member(pod.ordinal));
+            let cause = Indication::SeenBy(inputs.etcd.member(pod.ordinal));
             all.push(Absence::new(member.name.clone(), cause, why));
         }
     }

@@ -12,7 +12,7 @@ use crate::etcd::checks::Quantity;
 const ONLINE_EXPANSION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 /// Conditions in which Kubernetes tells why a volume doesn't grow.
-const FAULT_CONDITIONS: [&str; 2] = ["ControllerResizeError", "NodeResizeError"];
+const ERROR_CONDITIONS: [&str; 2] = ["ControllerResizeError", "NodeResizeError"];
 /// The condition of a volume that has grown, and whose file system hasn't yet.
 const AWAITS_NODE: &str = "FileSystemResizePending";
 
@@ -46,7 +46,7 @@ pub(crate) struct Claim {
     /// The size of the volume. `None` until the PVC is bound.
     pub(crate) capacity: Option<String>,
     /// Why the volume doesn't grow, in Kubernetes' own words.
-    pub(crate) fault: Option<String>,
+    pub(crate) error: Option<String>,
     /// Since when only the file system has to grow, which the node does.
     pub(crate) awaits_node: Option<Timestamp>,
 }
@@ -74,8 +74,8 @@ impl Claim {
         let capacity = status.and_then(|status| status.capacity.as_ref());
         let conditions = status.and_then(|status| status.conditions.as_deref()).unwrap_or_default();
         let holding = || conditions.iter().filter(|condition| condition.status == "True");
-        let fault =
-            holding().find(|condition| FAULT_CONDITIONS.contains(&condition.type_.as_str()));
+        let error =
+            holding().find(|condition| ERROR_CONDITIONS.contains(&condition.type_.as_str()));
         let awaits_node = holding().find(|condition| condition.type_ == AWAITS_NODE);
         let is_lost = status.is_some_and(|status| status.phase.as_deref() == Some("Lost"));
         let mut owners = metadata.owner_references.iter().flatten();
@@ -100,7 +100,7 @@ impl Claim {
                 .and_then(|sizes| Some(sizes.get("storage")?.0.clone()))
                 .unwrap_or_default(),
             capacity: capacity.and_then(|sizes| Some(sizes.get("storage")?.0.clone())),
-            fault: fault.map(|fault| fault.message.clone().unwrap_or_else(|| fault.type_.clone())),
+            error: error.map(|error| error.message.clone().unwrap_or_else(|| error.type_.clone())),
             awaits_node: awaits_node
                 .and_then(|condition| Some(condition.last_transition_time.as_ref()?.0)),
         })
@@ -130,7 +130,7 @@ impl Claim {
     /// Whether the volume has to be mounted again to grow, by a pod that is newer than `created`.
     pub(crate) fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool {
         // If the node can't grow the volume, another pod couldn't even start.
-        if self.fault.is_some() {
+        if self.error.is_some() {
             return false;
         }
         let Some(since) = self.awaits_node else { return false };
@@ -178,9 +178,9 @@ mod tests {
     }
 
     #[test]
-    fn fault_is_told_in_kubernetes_own_words() {
-        assert_eq!(claim("2Gi", "1Gi", "Resizing").fault, None);
-        assert_eq!(claim("2Gi", "1Gi", "ControllerResizeError").fault.as_deref(), Some("no room"));
+    fn error_has_the_words_of_kubernetes() {
+        assert_eq!(claim("2Gi", "1Gi", "Resizing").error, None);
+        assert_eq!(claim("2Gi", "1Gi", "ControllerResizeError").error.as_deref(), Some("no room"));
     }
 
     #[test]

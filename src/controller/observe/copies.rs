@@ -1,8 +1,8 @@
 //! Finds the lasting copies of a cluster's data. The volume of a deleted PVC lasts only until its
 //! pod terminates, perhaps weeks later.
 
-use super::derived::Derived;
 use super::membership::{is_own, listed};
+use super::observed::Observed;
 use super::pod::Pod;
 use crate::base::member::{Listed, MemberId, quorum};
 use crate::controller::render::{RETENTION, claim_name};
@@ -46,7 +46,7 @@ fn describe_deleted_claims(claims: &[String]) -> String {
     }
 }
 
-impl Derived {
+impl Observed {
     /// Checks that the data outlasts a step. The error names the endangered volumes.
     pub(crate) fn check_copies(&self, loss: LostCopies<'_>) -> Result<(), DataRisk> {
         if matches!(loss, LostCopies::AllPods | LostCopies::Cluster) {
@@ -75,7 +75,7 @@ impl Derived {
 
     /// Checks that Kubernetes keeps the PVCs when the StatefulSet is scaled down or deleted.
     pub(crate) fn check_retention(&self) -> Result<(), DataRisk> {
-        let Some(set) = self.stateful_set() else { return Ok(()) };
+        let Some(set) = self.inputs.stateful_set() else { return Ok(()) };
         let spec = set.as_set().and_then(|set| set.spec.as_ref());
         let policy = spec.and_then(|spec| spec.persistent_volume_claim_retention_policy.as_ref());
         let mut actions = policy.into_iter().flat_map(|it| [&it.when_scaled, &it.when_deleted]);
@@ -90,14 +90,18 @@ impl Derived {
     /// Checks that no PVC has an owner. Kubernetes removes the owner references of an earlier
     /// retention policy only from PVCs that have a pod.
     fn check_owners(&self) -> Result<(), DataRisk> {
-        let Some(claim) = self.claims.values().find(|claim| claim.has_owner) else { return Ok(()) };
+        let Some(claim) = self.inputs.claims.values().find(|claim| claim.has_owner) else {
+            return Ok(());
+        };
         Err(DataRisk::OwnedClaim { claim: claim.name.clone() })
     }
 
     /// Lists the pods that alone keep a deleted PVC with a member's data.
     pub(crate) fn on_deleted_claims(&self) -> impl Iterator<Item = &Pod> {
-        self.pods.iter().filter(|pod| {
-            self.has_members && pod.keeps_deleted_claim() && !self.membership(pod).is_departed()
+        self.inputs.pods.iter().filter(|pod| {
+            self.has_members
+                && pod.keeps_deleted_claim()
+                && !self.inputs.membership(pod).is_departed()
         })
     }
 
@@ -116,7 +120,8 @@ impl Derived {
 
         // A voter that is down may return with its data. But no rescue can begin until a lost voter
         // is replaced.
-        let is_replaced = self.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
+        let is_replaced =
+            self.inputs.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
         let is_lost = member.unhealthy && is_replaced;
         let has_no_lasting_copy = member.learner || is_lost || self.is_endangered(&member.name);
         has_no_lasting_copy
@@ -134,7 +139,9 @@ impl Derived {
 
     fn has_lasting_copy(&self, voter: &Listed) -> bool {
         let runs = if is_own(self, voter) {
-            self.pod_of(&voter.name).is_some_and(|pod| pod.proves_quorum() && !pod.is_terminating)
+            self.inputs
+                .pod_of(&voter.name)
+                .is_some_and(|pod| pod.proves_quorum() && !pod.is_terminating)
         } else {
             !voter.unhealthy
         };
@@ -143,21 +150,22 @@ impl Derived {
 
     /// Whether a member of any Etcd loses its data with its pod.
     fn is_endangered(&self, member: &str) -> bool {
-        let mut elsewhere = self.related_etcds.iter().flat_map(|related| &related.endangered);
-        self.pod_of(member).is_some_and(Pod::has_deleted_claim)
+        let mut elsewhere =
+            self.inputs.related_etcds.iter().flat_map(|related| &related.endangered);
+        self.inputs.pod_of(member).is_some_and(Pod::has_deleted_claim)
             || elsewhere.any(|name| name == member)
     }
 
     /// Names the deleted PVCs that have a member's data. Returns `None` if there are none.
     pub(crate) fn find_deleted_claims(&self) -> Option<DataRisk> {
         let claims: Vec<String> =
-            self.on_deleted_claims().map(|pod| claim_name(&self.etcd, &pod.name)).collect();
+            self.on_deleted_claims().map(|pod| claim_name(&self.inputs.etcd, &pod.name)).collect();
         (!claims.is_empty()).then_some(DataRisk::DeletedClaims(claims))
     }
 
     fn check_claims_of_others(&self) -> Result<(), DataRisk> {
         let Some(related) =
-            self.related_etcds.iter().find(|related| !related.endangered.is_empty())
+            self.inputs.related_etcds.iter().find(|related| !related.endangered.is_empty())
         else {
             return Ok(());
         };

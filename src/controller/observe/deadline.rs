@@ -44,7 +44,7 @@ pub(crate) struct Waits {
     /// When a member has failed to start or join.
     pub(crate) failures: Streak,
     /// When anything has hindered the controller.
-    pub(crate) hindrances: Streak,
+    pub(crate) stalls: Streak,
 }
 
 /// The first and the last time at which something was seen since the last milestone.
@@ -85,7 +85,7 @@ impl Waits {
         if !next.milestones.contains(&milestone) {
             next.since.clear();
             next.failures = Streak::default();
-            next.hindrances = Streak::default();
+            next.stalls = Streak::default();
             next.milestones.push_front(milestone);
             next.milestones.truncate(MILESTONES_MAX);
         }
@@ -110,7 +110,7 @@ impl Waits {
     pub(crate) fn time_to_deadline(&self, now: Timestamp) -> Option<Duration> {
         let left =
             self.since.iter().map(|(wait, since)| wait.deadline() - now.duration_since(*since));
-        let patience = [self.failures, self.hindrances].map(|streak| streak.time_left(now));
+        let patience = [self.failures, self.stalls].map(|streak| streak.time_left(now));
         left.chain(patience.into_iter().flatten()).filter_map(|left| left.try_into().ok()).min()
     }
 }

@@ -17,19 +17,19 @@ use super::object::LiveObject;
 use super::pod::{Membership, Pod};
 use super::quota::Trial;
 use super::related_etcd::RelatedEtcd;
-use super::setback::Setback;
 use super::source_set::SourceSet;
 use super::succession::Succession;
+use super::write_backoff::WriteBackoff;
 use crate::base::member::{ClusterId, ClusterRecord, Config, MemberId, Report, SeenStarts};
 use crate::controller::diff::Adjustments;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::ops_task::OpsTask;
-use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::template_of;
 use crate::controller::render::{ETCD_IMAGE, Installation, current_revision, image};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::secret::Secret;
+use crate::controller::sync_error::{SyncError, SyncErrorCode};
 use crate::controller::typed::{MetadataExt as _, PodLike, Whole};
 
 /// All that a decision depends on: what the API server has about an Etcd, what the administrator
@@ -67,11 +67,11 @@ pub(crate) struct Inputs {
     /// The Etcd's Certificates of cert-manager, by name.
     pub(crate) certificates: BTreeMap<String, Value>,
     /// Why a Secret or a Certificate can't be read or written.
-    pub(crate) secrets_fault: Option<String>,
+    pub(crate) secrets_error: Option<String>,
     /// The `CronJob` of any owner that has the name of the verification job.
     pub(crate) verification: Option<Whole<CronJob>>,
     /// Why the verification job can't be read or written.
-    pub(crate) verification_fault: Option<String>,
+    pub(crate) verification_error: Option<String>,
     /// Whether the `ServiceAccount` that the spec names doesn't exist.
     pub(crate) lacks_account: bool,
     /// Why the administrator forbids the store in the spec.
@@ -85,8 +85,8 @@ pub(crate) struct Inputs {
     /// The pods and PVCs of any manager, if the Etcd is or was etcd-druid's.
     pub(crate) inventory: Option<Inventory>,
     /// What failed when the last decision was applied.
-    pub(crate) failures: Vec<Problem>,
-    pub(crate) setback: Option<Setback>,
+    pub(crate) write_errors: Vec<SyncError>,
+    pub(crate) backoff: Option<WriteBackoff>,
     pub(crate) waits: Waits,
     pub(crate) adjustments: Adjustments,
     pub(crate) now: Timestamp,
@@ -182,8 +182,8 @@ impl Inputs {
     }
 
     /// Returns why the last write of a kind has failed.
-    pub(crate) fn failure(&self, code: ProblemCode) -> Option<&String> {
-        self.failures.iter().find(|problem| problem.code == code).map(|problem| &problem.message)
+    pub(crate) fn write_error(&self, code: SyncErrorCode) -> Option<&String> {
+        self.write_errors.iter().find(|error| error.code == code).map(|error| &error.message)
     }
 
     /// Whether a time in the status lies at least `span` back.
@@ -243,7 +243,7 @@ impl Inputs {
         Config::read(found.entry(Config::KEY)?).ok()
     }
 
-    /// Whether a disruption may begin that nobody has requested, and that can wait.
+    /// Whether an automatic disruption that isn't urgent may begin now.
     pub(crate) fn is_maintenance_time(&self) -> bool {
         self.etcd.spec.maintenance_window.as_ref().is_none_or(|window| window.is_open(self.now))
     }

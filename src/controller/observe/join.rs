@@ -1,27 +1,90 @@
-//! The controller's part of a join: the configuration of the pods, when the join is complete, and
-//! what the status says about it. The agents add and promote their own members.
+//! The controller's part of a migration: its stage, the source with which the pods are configured,
+//! and what the status says about the join. The agents add and promote their own members.
 //!
-//! | stage | the pods are configured with | `BootstrappedWithExistingCluster` | snapshot |
-//! |---|---|---|---|
-//! | [`Join::Waits`] | the source's members and endpoints | `False` | none |
-//! | [`Join::Unrecorded`] | the same, while the cluster's id is recorded | `False` | none |
-//! | [`Join::Proved`] | the same | `True` | is written, with `joinedAt` |
-//! | [`Join::Done`] | the endpoints that they have, whatever the spec says | `True` | never changes |
-//! | the source has left | a flag to ignore those endpoints | `True` | never changes |
+//! | [`MigrationStage`] | the pods are configured with |
+//! |---|---|
+//! | `None`, `NoRecord` | no source |
+//! | `Joining` | the source's members and endpoints in the spec |
+//! | `Joined` | the endpoints that they have, whatever the spec says |
+//! | `JoinSkipped`, `SourceRemoved`, `Complete` | a flag to ignore the source's endpoints |
 //!
-//! An Etcd that is created again goes to the last stage at once, if its volumes show that an
-//! earlier Etcd has reached that stage. So does an Etcd that is recovered without its lost source.
+//! | [`Join`] | `BootstrappedWithExistingCluster` | `status.bootstrapWithExistingCluster` |
+//! |---|---|---|
+//! | `Waits`, `Unrecorded` | `False` | absent |
+//! | `Proved` | `True` | is written, with `joinedAt` |
+//! | `Done` | `True` | never changes |
 
 use std::collections::BTreeSet;
 
-use super::derived::Derived;
 use super::inputs::Inputs;
 use super::membership::{has_only_own_members, lists_no_source_member};
+use super::migration_stage::MigrationStage;
+use super::observed::Observed;
 use super::pod::Pod;
 use crate::base::member::{ClusterId, Config, Report, SOURCES_LEFT_KEY, Volume};
 use crate::controller::kind::Kind;
 use crate::controller::render::source_endpoints;
-use crate::etcd::{ConditionType, OwnedBootstrap, OwnedSnapshot};
+use crate::etcd::{ConditionType, OwnedBootstrap, OwnedSnapshot as JoinRecord};
+
+impl MigrationStage {
+    pub(super) fn from_observed(observed: &Observed) -> Self {
+        let inputs = &observed.inputs;
+        let status = &inputs.etcd.status;
+
+        // A restore or a recovery leaves a cluster that has only this Etcd's members.
+        if inputs.is_joining() && (observed.is_new || has_migrated_volume(observed)) {
+            return Self::JoinSkipped;
+        }
+        if status.holds(ConditionType::SourcesLeft) || (inputs.is_joined() && observed.is_new) {
+            return Self::Complete;
+        }
+        if inputs.is_joining() {
+            return Self::Joining;
+        }
+        if inputs.is_joined() {
+            return if is_source_removed(observed) { Self::SourceRemoved } else { Self::Joined };
+        }
+        if !observed.has_members {
+            return Self::None;
+        }
+
+        // If the Etcd was restored without its status, only its pods show the former source.
+        let had_source = endpoints_in_pods(inputs).is_some_and(|endpoints| !endpoints.is_empty());
+        if had_source && status.other_voters.is_empty() {
+            Self::SourceRemoved
+        } else {
+            Self::NoRecord
+        }
+    }
+}
+
+/// Whether a volume shows that an earlier Etcd has completed this migration, and no pod may have a
+/// member elsewhere. One volume is proof, since a removal is never undone.
+fn has_migrated_volume(observed: &Observed) -> bool {
+    let inputs = &observed.inputs;
+    let known: BTreeSet<ClusterId> =
+        inputs.reports().flat_map(clusters).chain(observed.cluster()).collect();
+    let has_report = |name: &str| inputs.pod_of(name).and_then(Pod::report).is_some();
+
+    inputs.reports().any(|report| report.stamp.volume.source_left)
+        && known.len() == 1
+        && inputs.etcd.status.members.iter().all(|member| has_report(&member.name))
+}
+
+/// Whether the cluster has no member of the source any more. While other Etcds remain, no condition
+/// shows that, so the ConfigMap remembers it for a time without a member list.
+fn is_source_removed(observed: &Observed) -> bool {
+    let inputs = &observed.inputs;
+    let config_map = inputs.object(Kind::ConfigMap, &Config::name(&inputs.etcd.name));
+    let is_recorded = config_map.is_some_and(|map| map.entry(SOURCES_LEFT_KEY).is_some());
+
+    is_recorded || has_only_own_members(observed) || lists_no_source_member(observed)
+}
+
+/// Returns the source's endpoints with which the pods were last created.
+fn endpoints_in_pods(inputs: &Inputs) -> Option<Vec<String>> {
+    source_endpoints(inputs.last_template()?.pod_spec())
+}
 
 /// How far a join is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +101,7 @@ pub(crate) enum Join {
     Unrecorded(ClusterId),
     /// The same holds, and the cluster is recorded. Or the source is gone from the volumes' cluster.
     Proved,
-    /// The status has the snapshot. No later failure of a member undoes the join.
+    /// The status records the join. No later failure of a member undoes the join.
     Done,
 }
 
@@ -52,85 +115,54 @@ enum IncompleteJoin {
 }
 
 impl Inputs {
-    /// Whether the join is done. Only the snapshot shows that, since it is written on proof.
-    pub(crate) const fn is_joined(&self) -> bool {
-        self.etcd.status.bootstrap_with_existing_cluster.is_some()
-    }
-}
-
-impl Derived {
     /// Whether the members have yet to join the source cluster that the spec names.
     pub(crate) fn is_joining(&self) -> bool {
         self.etcd.is_joining()
     }
 
-    /// Whether the source has left. A member that joins the cluster later doesn't belong to it.
-    pub(crate) fn has_source_left(&self) -> bool {
-        self.etcd.status.holds(ConditionType::SourcesLeft)
-            || (self.is_joined() && has_only_own_members(self))
-            || self.has_moved_before()
-            || self.has_recovered_alone()
+    /// Whether the join is done. Only its record shows that, since that is written on proof.
+    pub(crate) const fn is_joined(&self) -> bool {
+        self.etcd.status.bootstrap_with_existing_cluster.is_some()
     }
+}
 
-    /// Whether a new cluster, which has only this Etcd's members, has just succeeded the source's.
-    fn has_recovered_alone(&self) -> bool {
-        self.is_new && (self.is_joined() || self.is_joining())
-    }
+impl Observed {
+    /// Decides which source the pods are configured with.
+    pub(super) fn shape_join(&mut self) {
+        use MigrationStage::{Complete, JoinSkipped, Joined, Joining, NoRecord, SourceRemoved};
 
-    /// Whether a volume shows that an earlier Etcd has completed this move, and no pod may have a
-    /// member elsewhere. One volume is proof, since a removal is never undone.
-    fn has_moved_before(&self) -> bool {
-        let held: BTreeSet<ClusterId> =
-            self.reports().flat_map(clusters).chain(self.cluster()).collect();
-        let has_report = |name: &str| self.pod_of(name).and_then(Pod::report).is_some();
-
-        self.is_joining()
-            && self.reports().any(|report| report.stamp.volume.source_left)
-            && held.len() == 1
-            && self.etcd.status.members.iter().all(|member| has_report(&member.name))
-    }
-
-    /// Decides which source the pods are configured with. Until the join is done, that is the one
-    /// in the spec.
-    pub(crate) fn shape_join(&mut self) {
-        let in_pods = self.last_template().and_then(|pod| source_endpoints(pod.pod_spec()));
-        // A restored Etcd may have no status that would show a completed migration.
-        let may_have_moved =
-            self.has_members && self.etcd.spec.source().is_none() && !self.is_joined();
-        let has_moved_unrecorded = may_have_moved
-            && self.etcd.status.other_voters.is_empty()
-            && in_pods.as_ref().is_some_and(|endpoints| !endpoints.is_empty());
-
-        self.target.is_joined = self.is_joined();
+        self.target.is_joined = self.inputs.is_joined();
         self.target.has_source_left =
-            self.has_source_left() || has_moved_unrecorded || self.has_only_etcds_left();
-        self.target.source_endpoints = if self.target.has_source_left || may_have_moved {
-            Some(Vec::new())
-        } else {
-            in_pods.filter(|_| self.is_joined())
+            matches!(self.migration, JoinSkipped | SourceRemoved | Complete);
+        // Without a value, the pods get the endpoints in the spec.
+        self.target.source_endpoints = match self.migration {
+            MigrationStage::None | Joining => None,
+            Joined => endpoints_in_pods(&self.inputs),
+            NoRecord | JoinSkipped | SourceRemoved | Complete => Some(Vec::new()),
         };
     }
 
-    /// Whether the source has left a cluster in which other Etcds remain. No condition shows that,
-    /// so the ConfigMap remembers it for a time without a member list.
-    fn has_only_etcds_left(&self) -> bool {
-        let config_map = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name));
-        let is_recorded = config_map.is_some_and(|map| map.entry(SOURCES_LEFT_KEY).is_some());
-        self.is_joined() && (is_recorded || lists_no_source_member(self))
+    /// Whether the condition `SourcesLeft` is `True`. A member that joins the cluster later doesn't
+    /// belong to the source.
+    pub(crate) fn has_source_left(&self) -> bool {
+        // Which members are this Etcd's depends on the final number of pods, so the stage can't
+        // decide this alone.
+        matches!(self.migration, MigrationStage::JoinSkipped | MigrationStage::Complete)
+            || (self.inputs.is_joined() && has_only_own_members(self))
     }
 
     /// Returns how far the join is. `None` if the Etcd has no source.
     pub(crate) fn join(&self) -> Option<Join> {
-        if self.is_joined() {
+        if self.inputs.is_joined() {
             return Some(Join::Done);
         }
-        if self.has_moved_before() || self.has_recovered_alone() {
+        if self.migration == MigrationStage::JoinSkipped {
             return Some(Join::Proved);
         }
 
-        let source = self.etcd.spec.source()?;
+        let source = self.inputs.etcd.spec.source()?;
         let wanted = self.target.pods;
-        let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| self.pod(ordinal)).collect();
+        let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| self.inputs.pod(ordinal)).collect();
         let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
         let mut why = self.waits(why_not_joined);
         let reports: Option<Vec<&Report>> =
@@ -156,20 +188,22 @@ impl Derived {
 
     /// Returns `status.bootstrapWithExistingCluster`, which is written once. It has the members of
     /// the spec that are in the cluster.
-    pub(crate) fn snapshot(&self, now: String) -> Option<OwnedSnapshot> {
+    pub(crate) fn join_record(&self, now: String) -> Option<JoinRecord> {
         match self.join()? {
             Join::Waits { .. } | Join::Unrecorded(_) => None,
             Join::Proved => {
-                let named = &self.etcd.spec.source()?.members;
+                let named = &self.inputs.etcd.spec.source()?.members;
                 let mut members = named.clone();
-                members.retain(|member| self.reports().any(|report| lists(report, &member.name)));
+                members.retain(|member| {
+                    self.inputs.reports().any(|report| lists(report, &member.name))
+                });
                 // The CRD demands a member. Only a source that has left has none.
                 if members.is_empty() {
                     members.clone_from(named);
                 }
-                Some(OwnedSnapshot { joined_at: now, members })
+                Some(JoinRecord { joined_at: now, members })
             }
-            Join::Done => self.etcd.status.bootstrap_with_existing_cluster.clone(),
+            Join::Done => self.inputs.etcd.status.bootstrap_with_existing_cluster.clone(),
         }
     }
 }

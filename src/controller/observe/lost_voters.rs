@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use super::derived::Derived;
 use super::join::clusters;
 use super::membership::{LEARNER, has_quorum};
+use super::observed::Observed;
 use super::pod::Pod;
 use super::related_etcd::RelatedEtcd;
 use crate::base::member::stamp::VoterProbe;
@@ -29,10 +29,10 @@ impl Pod {
     }
 }
 
-impl Derived {
+impl Observed {
     /// Returns a pod that reaches voters of other owners, with their names.
     pub(crate) fn find_answering_voters(&self) -> Option<(&Pod, &[String])> {
-        self.pods.iter().find_map(|pod| {
+        self.inputs.pods.iter().find_map(|pod| {
             let names = pod.probe()?.answering.as_slice();
             (!names.is_empty()).then_some((pod, names))
         })
@@ -40,14 +40,14 @@ impl Derived {
 
     /// Whether a pod has just probed all voters of other owners, and no pod reaches one.
     pub(crate) fn proves_silence(&self, pod: &Pod) -> bool {
-        pod.probe().is_some_and(|probe| probe.proves_silence(self.now))
+        pod.probe().is_some_and(|probe| probe.proves_silence(self.inputs.now))
             && self.find_answering_voters().is_none()
     }
 
     /// Returns another Etcd that is in the cluster, and has a member that may return. A hibernated
     /// Etcd keeps its votes.
     pub(crate) fn find_etcd_in_cluster(&self) -> Option<&RelatedEtcd> {
-        self.related_etcds.iter().find(|related| {
+        self.inputs.related_etcds.iter().find(|related| {
             let is_inside = !related.has_left || self.has_voter_of(related);
             let is_lost = !related.names.is_empty()
                 && related.names.iter().all(|name| related.lost.contains(name));
@@ -57,7 +57,7 @@ impl Derived {
 
     /// Returns an Etcd that had voters in the cluster, and now serves another one.
     pub(crate) fn find_departed_etcd(&self) -> Option<&RelatedEtcd> {
-        let mut related = self.related_etcds.iter();
+        let mut related = self.inputs.related_etcds.iter();
         related.find(|related| self.serves_another_cluster(related) && self.has_voter_of(related))
     }
 
@@ -66,39 +66,42 @@ impl Derived {
     }
 
     fn has_voter_of(&self, related: &RelatedEtcd) -> bool {
-        related.names.iter().any(|name| self.etcd.status.other_voters.contains(name))
+        related.names.iter().any(|name| self.inputs.etcd.status.other_voters.contains(name))
     }
 
     /// Returns the shared cluster of an Etcd without a record, once a member votes there. The join
     /// is incomplete, or an earlier Etcd has made it. A learner may lack any part of the data.
     pub(crate) fn unrecorded_shared_cluster(&self) -> Option<ClusterId> {
-        let held: BTreeSet<ClusterId> = self.reports().flat_map(clusters).collect();
-        let is_shared = self.is_joining() || !self.etcd.status.other_voters.is_empty();
-        let is_proved = is_shared && held.len() == 1 && self.pods.iter().any(Pod::has_vote);
+        let inputs = &self.inputs;
+        let held: BTreeSet<ClusterId> = inputs.reports().flat_map(clusters).collect();
+        let is_shared = inputs.is_joining() || !inputs.etcd.status.other_voters.is_empty();
+        let is_proved = is_shared && held.len() == 1 && inputs.pods.iter().any(Pod::has_vote);
         if is_proved { held.first().copied() } else { None }
     }
 
     /// Names the voters of other owners, if only a recovery would end an outage without them.
     pub(crate) fn voters_to_give_up(&self) -> Option<&[String]> {
-        let status = &self.etcd.status;
-        let is_outage = !has_quorum(self) && !self.etcd.is_terminating;
-        let has_data = self.pods.iter().any(|pod| pod.has_data() && !self.has_lost_data(pod));
+        let inputs = &self.inputs;
+        let status = &inputs.etcd.status;
+        let is_outage = !has_quorum(self) && !inputs.etcd.is_terminating;
+        let has_data = inputs.pods.iter().any(|pod| pod.has_data() && !self.has_lost_data(pod));
         let has_cluster = self.cluster().or_else(|| self.unrecorded_shared_cluster()).is_some();
         let may_be_lost = !status.other_voters.is_empty()
             && self.find_answering_voters().is_none()
             && self.find_etcd_in_cluster().is_none();
-        if !is_outage || !has_data || !has_cluster || !may_be_lost || self.succession().is_some() {
+        if !is_outage || !has_data || !has_cluster || !may_be_lost || inputs.succession().is_some()
+        {
             return None;
         }
 
         let own = status.members.iter().filter(|member| member.role.as_deref() != Some(LEARNER));
         let needed = quorum(own.clone().count() + status.other_voters.len());
-        let is_lost = |name: &str| self.pod_of(name).is_some_and(|pod| self.has_lost_data(pod));
+        let is_lost = |name: &str| inputs.pod_of(name).is_some_and(|pod| self.has_lost_data(pod));
         let intact = own.filter(|member| !is_lost(&member.name)).count();
         (intact < needed).then_some(status.other_voters.as_slice())
     }
 
     fn has_lost_data(&self, pod: &Pod) -> bool {
-        pod.has_lost_data() || self.is_stranded(pod)
+        pod.has_lost_data() || self.inputs.is_stranded(pod)
     }
 }

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 
-use super::derived::Derived;
+use super::inputs::Inputs;
+use super::observed::Observed;
 use super::pod::Pod;
 use crate::base::member::{Listed, MemberId, quorum};
 use crate::controller::render::Others;
@@ -28,12 +29,12 @@ pub(crate) fn has_vote(member: &OwnedMemberStatus) -> bool {
 }
 
 /// Names the wanted members that have no vote yet.
-pub(crate) fn new_members(observed: &Derived) -> impl Iterator<Item = String> + '_ {
-    let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
+pub(crate) fn new_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
+    let names = (0..observed.target.pods).map(|ordinal| observed.inputs.etcd.member(ordinal));
     let listed = listed(observed);
 
     names.filter(move |name| {
-        let known = observed.etcd.status.members.iter().find(|member| member.name == *name);
+        let known = observed.inputs.etcd.status.members.iter().find(|member| member.name == *name);
         !known.is_some_and(|member| counts_as_voter(member, listed))
     })
 }
@@ -54,8 +55,8 @@ fn counts_as_voter(member: &OwnedMemberStatus, listed: Option<&[Listed]>) -> boo
 
 /// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no
 /// voter reports a member list.
-pub(crate) fn other_voters(observed: &Derived) -> Vec<String> {
-    if has_left_completely(observed) || observed.is_new {
+pub(crate) fn other_voters(observed: &Observed) -> Vec<String> {
+    if has_left_completely(&observed.inputs) || observed.is_new {
         return Vec::new();
     }
     let Some(listed) = listed(observed) else { return last_known_voters(observed) };
@@ -74,12 +75,14 @@ pub(crate) fn other_voters(observed: &Derived) -> Vec<String> {
 /// Names the other voters without a member list. Only a member's data names them if no list has
 /// reached the status: the source has failed right after the first promotion, the Etcd was created
 /// again, or a restored volume is newer than the restored status.
-fn last_known_voters(observed: &Derived) -> Vec<String> {
-    let known = &observed.etcd.status.other_voters;
+fn last_known_voters(observed: &Observed) -> Vec<String> {
+    let known = &observed.inputs.etcd.status.other_voters;
     let may_know_more = |pod: &&Pod| {
-        observed.is_joining() || observed.record.is_none() || pod.stamp().volume.restored.is_some()
+        observed.inputs.is_joining()
+            || observed.record.is_none()
+            || pod.stamp().volume.restored.is_some()
     };
-    let mut probes = observed.pods.iter().filter(may_know_more).filter_map(Pod::probe);
+    let mut probes = observed.inputs.pods.iter().filter(may_know_more).filter_map(Pod::probe);
     if known.is_empty()
         && let Some(probe) = probes.find(|probe| probe.is_voter)
     {
@@ -91,30 +94,32 @@ fn last_known_voters(observed: &Derived) -> Vec<String> {
 
 /// Counts the cluster's voters that don't belong to this Etcd, and how many of these voters are
 /// unhealthy.
-pub(crate) fn others(observed: &Derived) -> Others {
+pub(crate) fn others(observed: &Observed) -> Others {
+    let etcd = &observed.inputs.etcd;
     let all = match listed(observed) {
         Some(listed) if Safeguard::CountListedVoters.is_on() => {
             listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count()
         }
-        _ if observed.has_source_left() => observed.etcd.status.other_voters.len(),
-        _ => observed.etcd.status.other_voters.len().max(observed.etcd.sources()),
+        _ if observed.has_source_left() => etcd.status.other_voters.len(),
+        _ => etcd.status.other_voters.len().max(etcd.sources()),
     };
 
     // A member that serves and can't report doesn't tell when the others fail or leave.
     let is_mute = |pod: &Pod| pod.is_ready && pod.report_state.is_rejected();
-    let is_blind = listed(observed).is_none() && observed.pods.iter().any(is_mute);
+    let is_blind = listed(observed).is_none() && observed.inputs.pods.iter().any(is_mute);
     Others { all, dead: if is_blind { all } else { unhealthy_others(observed).len() } }
 }
 
 /// Lists the members that belong to no known Etcd, and that the join didn't name, learners first.
 /// The source's owner has added or renamed such a member since, so no change of the spec removes it.
-pub(crate) fn unnamed_members(observed: &Derived) -> Vec<&Listed> {
-    if !observed.is_joined() || observed.has_source_left() {
+pub(crate) fn unnamed_members(observed: &Observed) -> Vec<&Listed> {
+    if !observed.inputs.is_joined() || observed.has_source_left() {
         return Vec::new();
     }
 
     // A member has no name until it starts, so it may be one that an Etcd is adding.
-    let may_be_added = new_members(observed).next().is_some() || observed.sharing_etcd().is_some();
+    let may_be_added =
+        new_members(observed).next().is_some() || observed.inputs.sharing_etcd().is_some();
     let is_known = |member: &Listed| {
         is_own(observed, member)
             || is_named_by_join(observed, member)
@@ -128,7 +133,7 @@ pub(crate) fn unnamed_members(observed: &Derived) -> Vec<&Listed> {
 }
 
 /// Whether a quorum lists only members of this Etcd, and of other Etcds that weren't its source.
-pub(crate) fn lists_no_source_member(observed: &Derived) -> bool {
+pub(crate) fn lists_no_source_member(observed: &Observed) -> bool {
     let is_no_source = |member: &Listed| {
         is_own(observed, member)
             || (is_of_related_etcd(observed, member) && !is_named_by_join(observed, member))
@@ -136,18 +141,18 @@ pub(crate) fn lists_no_source_member(observed: &Derived) -> bool {
     seen_in_cluster(observed).any(|list| !list.is_empty() && list.iter().all(is_no_source))
 }
 
-fn is_named_by_join(observed: &Derived, member: &Listed) -> bool {
-    let joined = observed.etcd.status.bootstrap_with_existing_cluster.iter();
+fn is_named_by_join(observed: &Observed, member: &Listed) -> bool {
+    let joined = observed.inputs.etcd.status.bootstrap_with_existing_cluster.iter();
     joined.flat_map(|joined| &joined.members).any(|source| source.name == member.name)
 }
 
-fn is_of_related_etcd(observed: &Derived, member: &Listed) -> bool {
-    observed.related_etcds.iter().any(|related| related.names.contains(&member.name))
+fn is_of_related_etcd(observed: &Observed, member: &Listed) -> bool {
+    observed.inputs.related_etcds.iter().any(|related| related.names.contains(&member.name))
 }
 
 /// Returns the names, by id, of the voters of other owners that any voter of this Etcd finds
 /// unhealthy.
-pub(crate) fn unhealthy_others(observed: &Derived) -> BTreeMap<MemberId, String> {
+pub(crate) fn unhealthy_others(observed: &Observed) -> BTreeMap<MemberId, String> {
     let unhealthy = lists(observed).flatten().filter(|member| member.unhealthy && !member.learner);
     let others = unhealthy.filter(|member| !is_own(observed, member));
     others.map(|member| (member.id, member.name.clone())).collect()
@@ -155,25 +160,25 @@ pub(crate) fn unhealthy_others(observed: &Derived) -> BTreeMap<MemberId, String>
 
 /// Whether a member is down: at least one member of this Etcd has a quorum, and no such observer
 /// finds the member healthy. A member that is only busy still answers at its peer port.
-pub(crate) fn is_down(observed: &Derived, id: MemberId) -> bool {
+pub(crate) fn is_down(observed: &Observed, id: MemberId) -> bool {
     seen_in_cluster(observed).next().is_some()
         && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
 }
 
 /// Whether a member list lacks this member. etcd raises an alarm for the id 0 if it can't tell the
 /// member.
-pub(crate) fn has_departed(observed: &Derived, id: MemberId) -> bool {
+pub(crate) fn has_departed(observed: &Observed, id: MemberId) -> bool {
     id != MemberId(0) && listed(observed).is_some_and(|list| list.iter().all(|it| it.id != id))
 }
 
 /// Whether a member is dead: every voter of this Etcd has missed the member for longer than a
 /// machine needs to restart, or has itself been down for that long.
-pub(crate) fn is_dead(observed: &Derived, id: MemberId) -> bool {
+pub(crate) fn is_dead(observed: &Observed, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
     let has_missed = |pod: &Pod, id: MemberId| {
         let since = pod.stamp().cluster.unhealthy_since.get(&id);
-        since.is_some_and(|since| observed.is_older(since, RESTARTS_WITHIN))
+        since.is_some_and(|since| observed.inputs.is_older(since, RESTARTS_WITHIN))
     };
 
     // An observer that has seen the member's removal no longer reports since when the member is
@@ -181,11 +186,12 @@ pub(crate) fn is_dead(observed: &Derived, id: MemberId) -> bool {
     let lists_member = |pod: &&Pod| {
         pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id))
     };
-    let observers = || observed.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_member);
+    let observers =
+        || observed.inputs.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_member);
 
     // A voter that is no observer now may have reached the member a moment ago.
     let may_have_reached = |voter: &Listed| {
-        let pod = observed.pod_of(&voter.name);
+        let pod = observed.inputs.pod_of(&voter.name);
         !pod.is_some_and(|pod| pod.proves_quorum() || has_missed(pod, id))
             && !observers().any(|observer| has_missed(observer, voter.id))
     };
@@ -198,39 +204,40 @@ pub(crate) fn is_dead(observed: &Derived, id: MemberId) -> bool {
 }
 
 /// Whether no member of this Etcd is in the cluster any more: each left, or was removed.
-fn has_left_completely(observed: &Derived) -> bool {
-    !observed.pods.is_empty() && observed.pods.iter().all(|pod| pod.membership().is_removed())
+fn has_left_completely(inputs: &Inputs) -> bool {
+    !inputs.pods.is_empty() && inputs.pods.iter().all(|pod| pod.membership().is_removed())
 }
 
 /// Whether at least one voter of this Etcd reports a member list, and all such lists have only
 /// members of this Etcd.
-pub(crate) fn has_only_own_members(observed: &Derived) -> bool {
+pub(crate) fn has_only_own_members(observed: &Observed) -> bool {
     listed(observed).is_some() && lists(observed).flatten().all(|member| is_own(observed, member))
 }
 
 /// Returns the member lists that the voters of this Etcd report.
-fn lists(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
-    let voters = observed.pods.iter().filter(|pod| pod.is_voter()).filter_map(Pod::report);
+fn lists(observed: &Observed) -> impl Iterator<Item = &[Listed]> {
+    let voters = observed.inputs.pods.iter().filter(|pod| pod.is_voter()).filter_map(Pod::report);
     voters.map(|report| report.members.as_slice()).filter(|members| !members.is_empty())
 }
 
 /// Returns the member lists of the members that answer linearizable reads.
-pub(crate) fn seen_in_cluster(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
-    let answering = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
+pub(crate) fn seen_in_cluster(observed: &Observed) -> impl Iterator<Item = &[Listed]> {
+    let answering =
+        observed.inputs.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
     answering.map(|report| report.members.as_slice())
 }
 
 /// Returns the cluster's members. The list of a voter without a quorum may be old, so it counts only
 /// if no other voter reports a list.
-pub(crate) fn listed(observed: &Derived) -> Option<&[Listed]> {
+pub(crate) fn listed(observed: &Observed) -> Option<&[Listed]> {
     seen_in_cluster(observed).find(|list| !list.is_empty()).or_else(|| lists(observed).next())
 }
 
 /// Counts all voters, and the available voters apart from `without`. An own voter counts by its
 /// pod, since the other members take a while to notice that a pod is gone.
-pub(crate) fn count_voters(observed: &Derived, without: Option<&str>) -> Option<VoterCount> {
+pub(crate) fn count_voters(observed: &Observed, without: Option<&str>) -> Option<VoterCount> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
-    let is_there = |voter: &&Listed| match observed.pod_of(&voter.name) {
+    let is_there = |voter: &&Listed| match observed.inputs.pod_of(&voter.name) {
         _ if !is_own(observed, voter) => !voter.unhealthy,
         // A new pod may have an empty volume.
         Some(pod) => pod.is_running && (pod.is_ready || pod.member_id() == Some(voter.id)),
@@ -241,30 +248,30 @@ pub(crate) fn count_voters(observed: &Derived, without: Option<&str>) -> Option<
 }
 
 /// Counts the voters, if too few voters are available for a quorum.
-pub(crate) fn missing_quorum(observed: &Derived) -> Option<VoterCount> {
+pub(crate) fn missing_quorum(observed: &Observed) -> Option<VoterCount> {
     count_voters(observed, None).filter(|voters| voters.available < quorum(voters.all))
 }
 
 /// Whether a member answers linearizable reads, and enough voters are available for a quorum.
-pub(crate) fn has_quorum(observed: &Derived) -> bool {
-    observed.pods.iter().any(Pod::proves_quorum) && missing_quorum(observed).is_none()
+pub(crate) fn has_quorum(observed: &Observed) -> bool {
+    observed.inputs.pods.iter().any(Pod::proves_quorum) && missing_quorum(observed).is_none()
 }
 
-pub(crate) fn is_own(observed: &Derived, listed: &Listed) -> bool {
+pub(crate) fn is_own(observed: &Observed, listed: &Listed) -> bool {
     let is_id = |id: &str| id == listed.id.to_string();
-    let mut known = observed.etcd.status.members.iter();
-    let mut reported = observed.pods.iter().filter_map(Pod::member_id);
-    let mut named = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
+    let mut known = observed.inputs.etcd.status.members.iter();
+    let mut reported = observed.inputs.pods.iter().filter_map(Pod::member_id);
+    let mut named = (0..observed.target.pods).map(|ordinal| observed.inputs.etcd.member(ordinal));
     known.any(|member| member.name == listed.name || member.id.as_deref().is_some_and(is_id))
         || reported.any(|id| id == listed.id)
         || named.any(|name| name == listed.name)
 }
 
 /// Whether the pods have had no quorum for longer than a restart or an election takes.
-pub(crate) fn has_lost_quorum(observed: &Derived) -> bool {
-    let Some(ready) = observed.etcd.status.find(ConditionType::Ready) else { return false };
+pub(crate) fn has_lost_quorum(observed: &Observed) -> bool {
+    let Some(ready) = observed.inputs.etcd.status.find(ConditionType::Ready) else { return false };
     let had_no_quorum = ready.reason == Reason::QuorumLost || ready.reason == Reason::NotQuorateYet;
     had_no_quorum
         && !has_quorum(observed)
-        && observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
+        && observed.inputs.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
 }

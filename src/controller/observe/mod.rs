@@ -1,7 +1,7 @@
 //! The inputs of a decision, and the facts that follow from the inputs.
 //!
-//! [`Inputs`] has what was read. [`Derived`] adds the derived facts and the target, and
-//! [`Observed`] adds the rendered objects.
+//! [`Inputs`] has what was read. [`Observed`] adds the derived facts, the target, and the rendered
+//! objects.
 
 pub(super) mod absence;
 pub(super) mod agreement;
@@ -13,14 +13,14 @@ pub(super) mod condition;
 mod connection;
 pub(super) mod copies;
 pub(crate) mod deadline;
-mod derived;
+pub(super) mod earlier_etcd;
 mod inherited;
 mod inputs;
 mod join;
 pub(super) mod links;
 mod lost_voters;
 pub(super) mod membership;
-pub(super) mod namesake;
+mod migration_stage;
 pub(crate) mod node;
 mod object;
 mod observed;
@@ -34,25 +34,24 @@ pub(super) mod replacement;
 pub(super) mod resize;
 pub(crate) mod secrets;
 pub(super) mod security;
-pub(crate) mod setback;
 pub(crate) mod source_set;
 pub(crate) mod status_record;
-pub(super) mod stored_clearances;
+pub(super) mod stored_approvals;
 pub(super) mod succession;
 mod token;
 pub(super) mod trial;
 pub(super) mod version;
 mod volumes;
+pub(crate) mod write_backoff;
 
 pub(crate) use claim::Claim;
-pub(super) use derived::{Derived, RecordError};
 pub(crate) use inputs::{Inputs, Inventory};
 pub(super) use join::Join;
 pub(crate) use join::clusters;
 #[cfg(test)]
 pub(crate) use object::JsonEdit;
 pub(crate) use object::{LiveObject, TypedObject};
-pub(super) use observed::Observed;
+pub(super) use observed::{Observed, RecordError};
 pub(super) use pod::REVISION;
 pub(crate) use pod::{HeldPermit, Membership, Pod, ReportState};
 pub(crate) use related_etcd::{RelatedEtcd, connected};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::derived::Derived;
 use super::membership::listed;
+use super::observed::Observed;
 use super::pod::{HAS_OTHER_DATA, Pod};
 use crate::base::member::{Listed, MemberId};
 use crate::controller::safeguard::Safeguard;
@@ -24,10 +24,11 @@ impl Pod {
     }
 }
 
-impl Derived {
+impl Observed {
     /// Lists the outvoted members that are still in the cluster, also those of other owners.
     pub(crate) fn outvoted(&self) -> Vec<&Listed> {
-        let found: BTreeSet<&MemberId> = self.pods.iter().flat_map(Pod::found_outvoted).collect();
+        let found: BTreeSet<&MemberId> =
+            self.inputs.pods.iter().flat_map(Pod::found_outvoted).collect();
         let members = listed(self).unwrap_or_default().iter();
         members.filter(|member| found.contains(&member.id)).collect()
     }

@@ -54,12 +54,12 @@ pub(crate) struct Pod {
     pub(crate) removal_requested: Option<MemberId>,
     /// Another member that the agent was asked to remove.
     pub(crate) eviction_requested: Option<MemberId>,
-    /// The occasion of the last task that the agent was given.
+    /// The request id of the last task that the agent was given.
     pub(crate) task_requested: Option<String>,
-    /// The occasion on which the agent is to compare the members. Unlike a task, a comparison keeps
+    /// The id of the request to compare the members. Unlike a task, a comparison keeps
     /// nothing else waiting.
     pub(crate) comparison_requested: Option<String>,
-    /// The occasion of the last snapshot that was requested of the backup process.
+    /// The request id of the last snapshot that was requested of the backup process.
     pub(crate) snapshot_requested: Option<String>,
     pub(crate) created: Option<Timestamp>,
     /// The agent's report.
@@ -309,14 +309,14 @@ impl Pod {
         self.removal_requested.is_some_and(|member| self.member_id().is_none_or(|id| id == member))
     }
 
-    /// Returns the result of the task with this occasion.
-    pub(crate) fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
-        self.report()?.result_of(occasion)
+    /// Returns the result of the task with this request id.
+    pub(crate) fn result_of(&self, request_id: &str) -> Option<&TaskResult> {
+        self.report()?.result_of(request_id)
     }
 
-    /// Returns the occasion of a task for which the agent has reported no result yet.
+    /// Returns the request id of a task for which the agent has reported no result yet.
     pub(crate) fn open_task(&self) -> Option<&str> {
-        self.task_requested.as_deref().filter(|occasion| self.result_of(occasion).is_none())
+        self.task_requested.as_deref().filter(|request_id| self.result_of(request_id).is_none())
     }
 
     /// Whether the pod runs no etcd because an alarm, or the size of the database, keeps the member
@@ -360,7 +360,8 @@ impl Pod {
 
     /// Whether the agent has set an unfinished copy aside, and waits for room in the leader's quota.
     pub(crate) fn is_withdrawn(&self) -> bool {
-        self.stamp().cluster.shortage.is_some() && self.wait_reason() == Some(WaitReason::Unhealthy)
+        self.stamp().cluster.quota_blocker.is_some()
+            && self.wait_reason() == Some(WaitReason::Unhealthy)
     }
 
     /// Whether the agent reports a member's data on the pod's volume.
@@ -423,7 +424,7 @@ impl Pod {
             ReportState::Current(report) => {
                 // The manual is ordered by wait reasons, so the message names the reason.
                 let waiting = report.waiting.as_ref()?;
-                format!(": {} [{:?}]", waiting.message, waiting.why)
+                format!(": {} [{}]", waiting.message, waiting.why)
             }
         };
         Some(format!("{}{what}", self.name))

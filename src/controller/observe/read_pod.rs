@@ -105,7 +105,7 @@ impl Pod {
             comparison_requested: None,
             real_names: BTreeMap::new(),
             snapshot_requested: decoded(annotation(SNAPSHOT_REQUEST))
-                .map(|request: SnapshotRequest| request.occasion),
+                .map(|request: SnapshotRequest| request.request_id),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
             report_state,
             backup: annotation(BACKUP_REPORT)
@@ -132,8 +132,8 @@ impl Pod {
 
     pub(crate) fn set_task(&mut self, mut request: Option<TaskRequest>) {
         let comparison = request.take_if(|request| request.task.is_comparison());
-        self.comparison_requested = comparison.map(|request| request.occasion);
-        self.task_requested = request.map(|request| request.occasion);
+        self.comparison_requested = comparison.map(|request| request.request_id);
+        self.task_requested = request.map(|request| request.request_id);
     }
 
     /// Renames the source members in the report to their names in the spec.

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use super::node::condition;
 use super::object::LiveObject;
 use crate::controller::diff::contains;
-use crate::controller::observe::{Derived, Pod};
-use crate::controller::problem::ProblemCode;
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::render::template_of;
 use crate::controller::render::{POD_HASH, annotation};
+use crate::controller::sync_error::SyncErrorCode;
 use crate::controller::typed::{MetadataExt as _, PodLike as _};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::RESIZABLE;
@@ -44,10 +44,11 @@ pub(crate) enum Resize {
 type Sizes<'a> = BTreeMap<(&'static str, &'static str), &'a str>;
 
 /// Compares a pod of an earlier revision with the present template of its StatefulSet.
-pub(crate) fn resize(observed: &Derived, pod: &Pod, set: &LiveObject) -> Resize {
+pub(crate) fn resize(observed: &Observed, pod: &Pod, set: &LiveObject) -> Resize {
     let Some(live) = &pod.outdated else { return Resize::Impossible };
     let Some(template) = set.as_set() else { return Resize::Impossible };
-    if pod.is_terminating || observed.failure(ProblemCode::ResizeUnsupported).is_some() {
+    if pod.is_terminating || observed.inputs.write_error(SyncErrorCode::ResizeUnsupported).is_some()
+    {
         return Resize::Impossible;
     }
 
@@ -82,15 +83,19 @@ pub(crate) fn resize(observed: &Derived, pod: &Pod, set: &LiveObject) -> Resize 
         }
     }
 
-    if needed.is_empty() { progress(live, seen, observed.now) } else { Resize::Needed(needed) }
+    if needed.is_empty() {
+        progress(live, seen, observed.inputs.now)
+    } else {
+        Resize::Needed(needed)
+    }
 }
 
 /// Whether the node of a ready pod has yet to resize the pod.
-pub(crate) fn is_being_resized(observed: &Derived, pod: &Pod) -> bool {
+pub(crate) fn is_being_resized(observed: &Observed, pod: &Pod) -> bool {
     if !pod.is_ready || pod.revision != RESIZING {
         return false;
     }
-    let Some(set) = observed.stateful_set() else { return false };
+    let Some(set) = observed.inputs.stateful_set() else { return false };
     matches!(resize(observed, pod, set), Resize::UnderWay(_))
 }
 

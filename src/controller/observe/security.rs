@@ -19,7 +19,7 @@ pub(crate) struct Security {
     /// Whether all members run with `next`.
     pub(crate) is_rolled_out: bool,
     /// Why the Secrets that the spec names for TLS can't be used.
-    pub(crate) faults: Vec<String>,
+    pub(crate) errors: Vec<String>,
     /// Why a member that restarts wouldn't return.
     pub(crate) hazard: Option<Hazard>,
     /// Whether peers keep their scheme, since members of others would have to follow.

@@ -175,7 +175,7 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
 /// Returns what a restored or copied Etcd takes from the earlier Etcd: the facts about the data,
 /// and nothing that was under way.
 fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
-    let has_moved = earlier.holds(ConditionType::SourcesLeft);
+    let has_source_left = earlier.holds(ConditionType::SourcesLeft);
     let mut status = OwnedStatus {
         autoscaling: earlier.autoscaling,
         former_clusters: earlier.former_clusters,
@@ -189,7 +189,7 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
     }
 
     let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };
-    if !has_moved {
+    if !has_source_left {
         // A recorded member that the spec lacks would be removed, and admission hasn't announced
         // such a removal for this Etcd.
         let named = etcd.spec.source().map_or_default(|source| source.members.as_slice());

@@ -100,7 +100,7 @@ pub(crate) fn references(value: &Value) -> Vec<PodReference<'_>> {
 
 /// Why a pod couldn't be created or started.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum PodRefusal {
+pub(crate) enum PodBlocker {
     #[error("the StatefulSet {name} is being deleted, and is created again once it is gone")]
     TerminatingSet { name: String, finalizers: Vec<String> },
     /// The dry run has failed, or the pod refers to a Secret, a ConfigMap or a key that is missing.
@@ -114,7 +114,7 @@ pub(crate) enum PodRefusal {
 #[derive(Debug)]
 pub(crate) struct NoSuccessor {
     pub(crate) pod: String,
-    pub(crate) refusal: PodRefusal,
+    pub(crate) blocker: PodBlocker,
 }
 
 impl Inputs {
@@ -125,7 +125,7 @@ impl Inputs {
 
     /// Checks that the present template can give a member its next pod, once the pod with this name
     /// is gone.
-    pub(crate) fn check_successor(&self, pod: &str) -> Result<(), PodRefusal> {
+    pub(crate) fn check_successor(&self, pod: &str) -> Result<(), PodBlocker> {
         self.check_set_stays()?;
         let Some(template) = self.template() else { return Ok(()) };
         let gone: Vec<&PodSpec> = self
@@ -139,10 +139,10 @@ impl Inputs {
 
     /// Checks that the StatefulSet isn't being deleted. A terminating StatefulSet creates no pods,
     /// and can't be replaced yet.
-    pub(crate) fn check_set_stays(&self) -> Result<(), PodRefusal> {
+    pub(crate) fn check_set_stays(&self) -> Result<(), PodBlocker> {
         let Some(set) = self.stateful_set().filter(|set| set.is_terminating) else { return Ok(()) };
 
-        Err(PodRefusal::TerminatingSet {
+        Err(PodBlocker::TerminatingSet {
             name: set.name.clone(),
             finalizers: set.metadata().finalizers.clone().unwrap_or_default(),
         })
@@ -150,12 +150,12 @@ impl Inputs {
 
     /// Checks that a pod which is about to be deleted can have a successor.
     pub(crate) fn check_deletion(&self, pod: &str) -> Result<(), NoSuccessor> {
-        self.check_successor(pod).map_err(|refusal| NoSuccessor { pod: pod.to_owned(), refusal })
+        self.check_successor(pod).map_err(|blocker| NoSuccessor { pod: pod.to_owned(), blocker })
     }
 
     /// Checks that all members can get pods of another template. A quota that is exceeded already
     /// is no reason to refuse a template that demands no more than the present template.
-    pub(crate) fn check_template(&self, template: &Value) -> Result<(), PodRefusal> {
+    pub(crate) fn check_template(&self, template: &Value) -> Result<(), PodBlocker> {
         let present = self.template_spec().map_or_default(|present| self.estimate(present));
         let count = self.pods.len().max(self.etcd.status.members.len());
         self.check_pods(template, &self.pod_specs(), count, &present)
@@ -167,16 +167,16 @@ impl Inputs {
         gone: &[&PodSpec],
         count: usize,
         granted: &QuotaDemand,
-    ) -> Result<(), PodRefusal> {
+    ) -> Result<(), PodBlocker> {
         if !Safeguard::TrySuccessor.is_on() {
             return Ok(());
         }
 
         let tried = self.trials.iter().find(|(tried, _)| tried == template);
         let Some((_, trial)) = tried else { return Ok(()) };
-        let verdict = trial.as_ref().map_err(|why| PodRefusal::FailedTrial(why.clone()))?;
+        let verdict = trial.as_ref().map_err(|why| PodBlocker::FailedTrial(why.clone()))?;
         let template = PodTemplateSpec::deserialize(template)
-            .map_err(|why| PodRefusal::FailedTrial(TrialError::Rejected(why.to_string())))?;
+            .map_err(|why| PodBlocker::FailedTrial(TrialError::Rejected(why.to_string())))?;
         let template = template.pod_spec();
         let (known, rooms) = match verdict {
             PodVerdict::Admitted(pod) => {
@@ -201,7 +201,7 @@ impl Inputs {
                 } else {
                     format!("{lack}m")
                 };
-                return Err(PodRefusal::OverQuota { quota: quota.to_owned(), resource, lack });
+                return Err(PodBlocker::OverQuota { quota: quota.to_owned(), resource, lack });
             }
         }
 

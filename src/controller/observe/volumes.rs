@@ -3,8 +3,8 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 
 use super::claim::Claim;
-use super::derived::Derived;
 use super::inputs::Inputs;
+use super::observed::Observed;
 use crate::controller::render::{storage, storage_class};
 use crate::etcd::checks::Quantity;
 use crate::etcd::{DEFAULT_CAPACITY, IntOrText, Text};
@@ -27,9 +27,9 @@ impl Inputs {
     }
 }
 
-impl Derived {
+impl Observed {
     pub(crate) fn wanted_class(&self) -> Option<&str> {
-        self.etcd.desired().storage_class()
+        self.inputs.etcd.desired().storage_class()
     }
 
     pub(crate) fn wanted_size(&self) -> Option<Quantity> {
@@ -39,19 +39,19 @@ impl Derived {
     /// Returns the size to which existing volumes are brought. Without a size from the spec or from
     /// autoscaling, each keeps its own.
     pub(crate) fn demanded_size(&self) -> Option<Quantity> {
-        let scaled = self.etcd.status.autoscaling.as_ref();
+        let scaled = self.inputs.etcd.status.autoscaling.as_ref();
         let is_scaled = scaled.is_some_and(|scaled| scaled.storage_capacity.is_some());
-        self.wanted_size().filter(|_| is_scaled || self.etcd.spec.storage_capacity.is_some())
+        self.wanted_size().filter(|_| is_scaled || self.inputs.etcd.spec.storage_capacity.is_some())
     }
 
     /// Returns the PVC of a pod if the PVC is to be replaced. Without a class in the spec, every
     /// class fits.
     pub(crate) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
-        if !self.etcd.spec.replace_volumes {
+        if !self.inputs.etcd.spec.replace_volumes {
             return None;
         }
 
-        let claim = self.claims.get(pod)?;
+        let claim = self.inputs.claims.get(pod)?;
         let is_larger = self.demanded_size().is_some_and(|wanted| claim.requested() > Some(wanted));
         let is_elsewhere =
             self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
@@ -74,13 +74,13 @@ impl Derived {
 
     /// Whether the spec asks for other volumes than the members have, or would get.
     pub(crate) fn wants_other_volumes(&self) -> bool {
-        if !self.etcd.spec.replace_volumes || self.target.members == 0 {
+        if !self.inputs.etcd.spec.replace_volumes || self.target.members == 0 {
             return false;
         }
         let is_larger =
             if self.demanded_size().is_some() { Quantity::gt } else { |_: &_, _: &_| false };
-        let mut staying = self.pods.iter().filter(|pod| !self.is_to_leave(pod));
+        let mut staying = self.inputs.pods.iter().filter(|pod| !self.is_to_leave(pod));
         staying.any(|pod| self.claim_to_replace(&pod.name).is_some())
-            || self.typed_set().is_some_and(|set| self.creates_other_claims(set, is_larger))
+            || self.inputs.typed_set().is_some_and(|set| self.creates_other_claims(set, is_larger))
     }
 }

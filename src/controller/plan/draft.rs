@@ -1,19 +1,17 @@
 //! A plan before the gate. Only a draft takes proposals, and only the gate turns a draft into a
 //! plan, so no proposal can come too late.
 
-use std::ops::{Deref, DerefMut};
-
-use super::gate::{Gate, setback};
+use super::gate::{Gate, backoff};
 use super::{Mechanism, Plan, Progress, Proposal, Write};
 use crate::controller::kind::Kind;
 use crate::controller::observe::Observed;
 use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
 
-/// A plan with the proposals that the gate has yet to answer. Dereferences to [`Plan`].
+/// A plan with the proposals that the gate has yet to answer.
 #[derive(Debug)]
 pub(crate) struct Draft {
-    plan: Plan,
+    pub(crate) plan: Plan,
     proposals: Vec<(Proposer, Proposal)>,
 }
 
@@ -25,26 +23,13 @@ enum Proposer {
     Operation(Box<Operation>),
 }
 
-impl Deref for Draft {
-    type Target = Plan;
-
-    fn deref(&self) -> &Plan {
-        &self.plan
-    }
-}
-
-impl DerefMut for Draft {
-    fn deref_mut(&mut self) -> &mut Plan {
-        &mut self.plan
-    }
-}
-
 impl Draft {
     pub(crate) fn new(observed: &Observed) -> Self {
-        Self { plan: Plan::new(observed), proposals: Vec::new() }
+        Self { plan: Plan::new(&observed.inputs), proposals: Vec::new() }
     }
 
-    /// Asks the gate for a disruption. Returns the progress with a grant, which a refusal replaces.
+    /// Asks the gate for a disruption. Returns the progress with a grant. Otherwise the
+    /// gate's reason replaces it.
     pub(crate) fn propose(
         &mut self,
         mechanism: Mechanism,
@@ -63,9 +48,10 @@ impl Draft {
 
     /// Lets the gate choose among all proposals, and records the answers.
     pub(crate) fn pass_gate(self, observed: &Observed) -> Plan {
+        let inputs = &observed.inputs;
         let Self { mut plan, proposals } = self;
         // A deletion acts alone, and doesn't change the PodDisruptionBudget.
-        if observed.etcd.is_terminating {
+        if inputs.etcd.is_terminating {
             debug_assert!(proposals.is_empty(), "{proposals:?} during a deletion");
             return plan;
         }
@@ -89,22 +75,22 @@ impl Draft {
             let answer = answer.map_err(|why| why.after(&proposal.preface));
             // Another attempt doesn't end a stall.
             let lasting_failure =
-                setback(observed, &proposal).and_then(|setback| setback.explain(observed.now));
+                backoff(inputs, &proposal).and_then(|backoff| backoff.explain(inputs.now));
             if let Some(why) = lasting_failure {
                 note_stall(&mut plan, &proposer, Stall::from_rejection(why));
             }
-            let failure = proposal.write.explain_failure(observed);
+            let write_error = proposal.write.explain_failure(inputs);
             if answer.is_ok() {
                 plan.writes.push(proposal.write);
             }
 
             match proposer {
                 Proposer::Mechanism(mechanism) => {
-                    let attempt = failure.map_or(Ok(()), |why| Err(Progress::Waits(why)));
+                    let attempt = write_error.map_or(Ok(()), |why| Err(Progress::Waits(why)));
                     note_answer(&mut plan, mechanism, answer.and(attempt));
                 }
                 Proposer::Operation(mut entered) => {
-                    if let Some(why) = failure {
+                    if let Some(why) = write_error {
                         entered.say(&format!("waits: {why}"));
                     }
                     note_stage(&mut plan, *entered, answer);

@@ -9,10 +9,11 @@ impl Write {
     /// Names the write with the error of its last attempt, which may be some reconciliations ago.
     pub(crate) fn explain_failure(&self, inputs: &Inputs) -> Option<String> {
         let title = self.at_gate()?.title;
-        let setback = inputs.setback.as_ref().filter(|setback| setback.is_about(self.code()))?;
-        let is_current = inputs.failure(self.code()?).is_some() || setback.is_recent(inputs.now);
+        let backoff = inputs.backoff.as_ref().filter(|backoff| backoff.is_about(self.code()))?;
+        let is_current =
+            inputs.write_error(self.code()?).is_some() || backoff.is_recent(inputs.now);
 
         (is_current && Safeguard::AdmitFailure.is_on())
-            .then(|| format!("{title} can't begin: {}", setback.error()))
+            .then(|| format!("{title} can't begin: {}", backoff.error()))
     }
 }

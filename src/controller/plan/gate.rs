@@ -41,11 +41,11 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Indication};
 use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
 use crate::controller::observe::membership::{VoterCount, count_voters};
-use crate::controller::observe::setback::Setback;
-use crate::controller::observe::{CORRUPT, Derived, Inputs, Pod};
-use crate::controller::problem::{Problem, ProblemCode};
+use crate::controller::observe::write_backoff::WriteBackoff;
+use crate::controller::observe::{CORRUPT, Inputs, Observed, Pod};
 use crate::controller::render::{Hold, Rendered};
 use crate::controller::safeguard::Safeguard;
+use crate::controller::sync_error::{SyncError, SyncErrorCode};
 use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 use crate::etcd::MemberReadiness;
 
@@ -72,15 +72,15 @@ fn present_hold(inputs: &Inputs) -> Option<Hold> {
 }
 
 /// Returns the failures of a proposal's write, if evictions are held back for the write.
-pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i Setback> {
+pub(super) fn backoff<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i WriteBackoff> {
     if !proposal.cost.takes_votes() {
         return None;
     }
-    inputs.setback.as_ref().filter(|setback| setback.is_about(proposal.write.code()))
+    inputs.backoff.as_ref().filter(|backoff| backoff.is_about(proposal.write.code()))
 }
 
 /// Checks that the voters of other owners are a quorum without this Etcd's voters.
-pub(crate) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
+pub(crate) fn check_other_votes(observed: &Observed) -> Result<(), Progress> {
     let Some(VoterCount { available: remaining, all }) = count_other_voters(observed) else {
         return Ok(());
     };
@@ -88,7 +88,7 @@ pub(crate) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
         return Ok(());
     }
 
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let keep_quorum = if etcd.is_terminating {
         WayOut::repair(Cause::Manual("operate.md#stop-an-etcd-that-shares-its-cluster"))
             .saying("Let the members in status.otherVoters leave first")
@@ -103,7 +103,7 @@ pub(crate) fn check_other_votes(observed: &Derived) -> Result<(), Progress> {
 
 /// Knows who is absent in a cluster.
 pub(super) struct Gate<'g> {
-    observed: &'g Derived,
+    observed: &'g Observed,
     unmet: &'g Unmet,
     absences: Vec<Absence>,
     /// Whether this Etcd has an open request.
@@ -123,13 +123,14 @@ pub(super) struct GateDecision {
 }
 
 impl<'g> Gate<'g> {
-    pub(super) fn new(observed: &'g Derived, unmet: &'g Unmet) -> Self {
+    pub(super) fn new(observed: &'g Observed, unmet: &'g Unmet) -> Self {
         let mut absences = absences(observed);
         let has_request = absences.iter().any(|absence| absence.cause == Indication::Request);
         absences.extend(absences_elsewhere(observed));
-        let waiting = observed.pods.iter().filter(|pod| pod.awaits_alarm());
-        let own = waiting.map(|pod| observed.etcd.member(pod.ordinal));
-        let others = observed.related_etcds.iter().flat_map(|related| related.await_alarm.clone());
+        let waiting = observed.inputs.pods.iter().filter(|pod| pod.awaits_alarm());
+        let own = waiting.map(|pod| observed.inputs.etcd.member(pod.ordinal));
+        let others =
+            observed.inputs.related_etcds.iter().flat_map(|related| related.await_alarm.clone());
         Self { observed, unmet, absences, has_request, await_alarm: own.chain(others).collect() }
     }
 
@@ -138,7 +139,7 @@ impl<'g> Gate<'g> {
     pub(super) fn decide(
         &self,
         proposals: &[Proposal],
-        rendered: &Result<Vec<Rendered>, Problem>,
+        rendered: &Result<Vec<Rendered>, SyncError>,
     ) -> GateDecision {
         let mut answers: Vec<_> = proposals.iter().map(|proposal| self.check(proposal)).collect();
         let bearable =
@@ -147,7 +148,7 @@ impl<'g> Gate<'g> {
         let first =
             bearable.min_by_key(|(_, proposal)| (self.has_failed(proposal), proposal.priority));
 
-        let present = present_hold(self.observed);
+        let present = present_hold(&self.observed.inputs);
         let hold =
             present.map(|present| self.next_hold(present, first.map(|(_, proposal)| proposal)));
         let changes_hold = hold != present;
@@ -181,9 +182,9 @@ impl<'g> Gate<'g> {
     /// Whether the last attempt has failed: the proposal's own write, or the write of the budget
     /// that the proposal needs.
     fn has_failed(&self, proposal: &Proposal) -> bool {
-        let has_failed = |code| self.observed.failure(code).is_some();
-        let lacks_budget =
-            proposal.cost.takes_votes() && has_failed(ProblemCode::Sync(Kind::PodDisruptionBudget));
+        let has_failed = |code| self.observed.inputs.write_error(code).is_some();
+        let lacks_budget = proposal.cost.takes_votes()
+            && has_failed(SyncErrorCode::Sync(Kind::PodDisruptionBudget));
         proposal.write.code().is_some_and(has_failed) || lacks_budget
     }
 
@@ -192,7 +193,7 @@ impl<'g> Gate<'g> {
         let mut budget =
             rendered.iter().find(|object| object.kind == Kind::PodDisruptionBudget)?.clone();
         hold.apply(&mut budget, self.observed.target.pods);
-        Write::apply(self.observed, &budget)
+        Write::apply(&self.observed.inputs, &budget)
     }
 
     fn unmet(&self, proposal: &Proposal) -> Option<Progress> {
@@ -215,13 +216,17 @@ impl<'g> Gate<'g> {
         // A proposal that may proceed although a member is absent removes or replaces that member.
         let is_repair = proposal.priority <= Priority::Remedy
             || !self.absences.is_empty()
-            || observed.has_alarm(CORRUPT);
+            || observed.inputs.has_alarm(CORRUPT);
         if proposal.cost != Cost::Voter || is_repair {
             return None;
         }
 
-        let pod = observed.pods.iter().find(|pod| observed.time_to_reconnect(pod).is_some())?;
-        let seconds = observed.installation.platform.reconnect_time.as_secs();
+        let pod = observed
+            .inputs
+            .pods
+            .iter()
+            .find(|pod| observed.inputs.time_to_reconnect(pod).is_some())?;
+        let seconds = observed.inputs.installation.platform.reconnect_time.as_secs();
         Some(Progress::Waits(format!("clients get {seconds} s to connect to {}", pod.name)))
     }
 
@@ -230,7 +235,7 @@ impl<'g> Gate<'g> {
         &self,
         proposal: &Proposal,
         changes_hold: bool,
-        render_problem: Option<&Problem>,
+        render_error: Option<&SyncError>,
     ) -> Option<Progress> {
         if !proposal.cost.takes_votes() {
             return None;
@@ -242,10 +247,11 @@ impl<'g> Gate<'g> {
             return Some(Progress::Waits(why));
         }
 
-        let write_error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
+        let write_error =
+            self.observed.inputs.write_error(SyncErrorCode::Sync(Kind::PodDisruptionBudget));
         let error = write_error
             .map(Stall::from_rejection)
-            .or_else(|| Some(Stall::from_problem(self.observed, render_problem?)));
+            .or_else(|| Some(Stall::from_sync_error(self.observed, render_error?)));
         match error {
             None => Some(Progress::Waits("node drains are being paused".to_owned())),
             Some(_) if proposal.priority == Priority::Succession => None,
@@ -262,10 +268,10 @@ impl<'g> Gate<'g> {
                 .map_err(|risk| Stall::from_risk(self.observed, &risk))?;
         }
 
-        let now = self.observed.now;
-        if let Some(setback) = setback(self.observed, proposal)
-            && setback.is_pausing(now)
-            && let Some(why) = setback.explain(now)
+        let now = self.observed.inputs.now;
+        if let Some(backoff) = backoff(&self.observed.inputs, proposal)
+            && backoff.is_pausing(now)
+            && let Some(why) = backoff.explain(now)
         {
             return Err(Stall::from_rejection(why).into());
         }
@@ -287,6 +293,7 @@ impl<'g> Gate<'g> {
             && !self.unmet.contains_key(&Need::Template)
         {
             self.observed
+                .inputs
                 .check_deletion(pod)
                 .map_err(|error| Stall::from_no_successor(self.observed, &error))?;
         }
@@ -301,7 +308,7 @@ impl<'g> Gate<'g> {
             None => Progress::Waits(why),
         };
 
-        if let Some(succession) = self.observed.succession()
+        if let Some(succession) = self.observed.inputs.succession()
             && succession.is_exclusive()
             && proposal.priority != Priority::Succession
         {
@@ -345,10 +352,10 @@ impl<'g> Gate<'g> {
         let leaving = proposal.excused.first().map(String::as_str);
 
         // etcd may refuse a successor while a voter is down, so a healthy member isn't replaced.
-        let is_broken =
-            leaving.is_some_and(|name| !observed.pod_of(name).is_some_and(Pod::proves_quorum));
+        let is_broken = leaving
+            .is_some_and(|name| !observed.inputs.pod_of(name).is_some_and(Pod::proves_quorum));
         let is_repair = proposal.priority <= Priority::Remedy || (removes && is_broken);
-        let is_cancellation = removes && observed.etcd.is_terminating;
+        let is_cancellation = removes && observed.inputs.etcd.is_terminating;
 
         let is_exempt = (is_repair && observed.held_and_down_sources().contains(&member))
             || (is_cancellation && observed.is_retired_and_down(member));
@@ -375,7 +382,7 @@ impl<'g> Gate<'g> {
         // Each new voter adds to both numbers. An even size would tolerate no further failure.
         let lacking = u32::try_from((all + 1).saturating_sub(2 * remaining)).unwrap_or_default();
         let replicas = (self.observed.target.members + lacking) | 1;
-        let raise = WayOut::edit(&self.observed.etcd, Edit::Scale(replicas))
+        let raise = WayOut::edit(&self.observed.inputs.etcd, Edit::Scale(replicas))
             .saying(format!("Raise spec.replicas until {member} has left"));
         Err(Stall::new(format!("{remaining} of {all} voters would be no quorum"), raise).into())
     }
@@ -390,7 +397,12 @@ impl<'g> Gate<'g> {
 
         // The members that remain after an eviction may not reach each other. A restart of one such
         // member proves nothing yet.
-        if observed.broken_links().iter().any(|link| link.is_confirmed || present == Hold::Own) {
+        if observed
+            .inputs
+            .broken_links()
+            .iter()
+            .any(|link| link.is_confirmed || present == Hold::Own)
+        {
             return Hold::Own;
         }
         if next.is_some_and(|proposal| self.unmet(proposal).is_some()) {
@@ -405,11 +417,11 @@ impl<'g> Gate<'g> {
         let takes_voter = next.is_some_and(|proposal| proposal.cost.takes_votes());
         if takes_voter
             || self.is_disruption_under_way(present)
-            || observed.has_unfound_pod(RETURNS_WITHIN)
+            || observed.inputs.has_unfound_pod(RETURNS_WITHIN)
         {
             return Hold::Own;
         }
-        if observed.related_etcds.iter().any(|related| related.hold == Some(Hold::Own)) {
+        if observed.inputs.related_etcds.iter().any(|related| related.hold == Some(Hold::Own)) {
             return Hold::ForNeighbour;
         }
         Hold::None
@@ -419,9 +431,9 @@ impl<'g> Gate<'g> {
     fn is_disruption_under_way(&self, present: Hold) -> bool {
         // An agent that finds its request later checks for itself that the other voters are a
         // quorum.
-        let requested_since = self.observed.waits.requested_since;
+        let requested_since = self.observed.inputs.waits.requested_since;
         let is_overdue = requested_since
-            .is_some_and(|since| self.observed.now.duration_since(since) >= RETURNS_WITHIN);
+            .is_some_and(|since| self.observed.inputs.now.duration_since(since) >= RETURNS_WITHIN);
         if is_overdue {
             return false;
         }
@@ -438,27 +450,32 @@ impl<'g> Gate<'g> {
     fn expects_return(&self) -> bool {
         let observed = self.observed;
         let mut down = (0..observed.target.members)
-            .filter(|ordinal| observed.pod(*ordinal).is_none_or(is_unready_voter));
-        down.any(|ordinal| self.has_recently_changed(&observed.etcd.member(ordinal)))
+            .filter(|ordinal| observed.inputs.pod(*ordinal).is_none_or(is_unready_voter));
+        down.any(|ordinal| self.has_recently_changed(&observed.inputs.etcd.member(ordinal)))
     }
 
     /// Whether the status still shows a member that is down as ready, or has only just changed.
     fn has_recently_changed(&self, name: &str) -> bool {
         let observed = self.observed;
-        let mut entries = observed.etcd.status.members.iter().filter(|member| member.name == name);
+        let mut entries =
+            observed.inputs.etcd.status.members.iter().filter(|member| member.name == name);
         entries.any(|member| {
             member.status == MemberReadiness::Ready
-                || !observed.is_older(&member.last_transition_time, RETURNS_WITHIN)
+                || !observed.inputs.is_older(&member.last_transition_time, RETURNS_WITHIN)
         })
     }
 
     /// Names another Etcd of the cluster whose budget still allows evictions.
     fn neighbour_without_hold(&self) -> Option<&str> {
-        let neighbour =
-            self.observed.related_etcds.iter().find(|related| related.hold == Some(Hold::None))?;
+        let neighbour = self
+            .observed
+            .inputs
+            .related_etcds
+            .iter()
+            .find(|related| related.hold == Some(Hold::None))?;
 
         // Only a hold of this Etcd's own budget asks the other Etcds to hold evictions back.
-        if present_hold(self.observed) != Some(Hold::Own) {
+        if present_hold(&self.observed.inputs) != Some(Hold::Own) {
             return None;
         }
         Some(&neighbour.etcd)

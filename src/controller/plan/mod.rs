@@ -12,8 +12,8 @@ mod write;
 use std::collections::BTreeMap;
 
 use super::observe::deadline::Waits;
-use super::observe::{Derived, Inputs};
-use super::problem::Problem;
+use super::observe::{Inputs, Observed};
+use super::sync_error::SyncError;
 use super::way_out::Stall;
 use crate::base::member::comparison::Verdict;
 use crate::etcd::OwnedStatus;
@@ -37,7 +37,7 @@ pub(crate) struct Plan {
     /// The next status, with the mechanisms' state. The status is written before the writes.
     pub(super) status: OwnedStatus,
     /// What failed, or can't be done.
-    pub(super) problems: Vec<Problem>,
+    pub(super) errors: Vec<SyncError>,
     /// Whether every object matches the spec.
     pub(super) is_applied: bool,
     pub(super) holds_evictions: bool,
@@ -91,13 +91,13 @@ impl Plan {
     }
 
     pub(super) fn new(inputs: &Inputs) -> Self {
-        let problems = inputs
-            .failures
+        let errors = inputs
+            .write_errors
             .iter()
-            .filter(|problem| !problem.code.is_shown_elsewhere())
+            .filter(|error| !error.code.is_shown_elsewhere())
             .cloned()
             .collect();
-        Self { status: inputs.etcd.status.clone(), problems, ..Self::default() }
+        Self { status: inputs.etcd.status.clone(), errors, ..Self::default() }
     }
 
     pub(super) fn writes(&self) -> &[Write] {
@@ -124,7 +124,7 @@ impl Plan {
         writes: impl IntoIterator<Item = Write>,
     ) {
         for write in writes {
-            let error = write.code().and_then(|code| inputs.failure(code));
+            let error = write.code().and_then(|code| inputs.write_error(code));
             self.lack(need, error.map(Stall::from_rejection));
             self.write([write]);
         }
@@ -144,12 +144,12 @@ impl Plan {
     }
 
     /// Checks that the cluster could bear a disruption now, without proposing the disruption.
-    pub(super) fn check(&self, observed: &Derived, proposal: &Proposal) -> Result<(), Progress> {
+    pub(super) fn check(&self, observed: &Observed, proposal: &Proposal) -> Result<(), Progress> {
         Gate::new(observed, &self.unmet).check(proposal).map_err(|why| why.after(&proposal.preface))
     }
 
     /// Asks the gate at once, for a mechanism that acts alone and keeps the budget itself.
-    pub(super) fn pass(&mut self, observed: &Derived, proposal: Proposal) -> Result<(), Progress> {
+    pub(super) fn pass(&mut self, observed: &Observed, proposal: Proposal) -> Result<(), Progress> {
         self.check(observed, &proposal)?;
         self.may_delete_pod |= proposal.replaces.is_some();
         self.writes.push(proposal.write);

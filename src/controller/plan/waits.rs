@@ -10,7 +10,7 @@ use crate::base::member::WaitReason;
 use crate::controller::observe::absence::Indication;
 use crate::controller::observe::attendance::absences;
 use crate::controller::observe::deadline::{Wait, Waits};
-use crate::controller::observe::{Derived, Membership, Pod};
+use crate::controller::observe::{Inputs, Membership, Observed, Pod};
 use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
@@ -45,8 +45,8 @@ impl Mechanism {
     }
 
     /// Gives a wait that should have ended by itself its ways out.
-    fn explain_overdue(self, observed: &Derived, cause: &str) -> Stall {
-        let etcd = &observed.etcd;
+    fn explain_overdue(self, observed: &Observed, cause: &str) -> Stall {
+        let etcd = &observed.inputs.etcd;
         let correct = |field| WayOut::edit(etcd, Edit::Correct(field));
         let way_out = match self {
             Self::Growth => return Stall::new(cause, WayOut::repair(Cause::Storage)),
@@ -55,14 +55,14 @@ impl Mechanism {
                     .saying("Correct that, or remove spec.backup.verificationSchedule");
                 return Stall::new(cause, repair);
             }
-            // A fault of the cluster explains all other waits best.
-            _ if let Some(stall) = Stall::find_fault(observed, cause) => return stall,
+            // An unhealthy cluster explains all other waits best.
+            _ if let Some(stall) = Stall::from_cluster_state(observed, cause) => return stall,
             Self::Takeover => WayOut::repair(Cause::Manual("takeover.md")),
             Self::Secrets | Self::Tls | Self::Authentication => WayOut::repair(Cause::Secret),
             Self::Objects | Self::Template | Self::Hibernation | Self::Autoscaling => {
                 WayOut::repair(Cause::RejectedRequest)
             }
-            Self::Bootstrap if observed.is_joining() => {
+            Self::Bootstrap if observed.inputs.is_joining() => {
                 WayOut::repair(Cause::Manual("migrate.md#if-the-migration-waits"))
             }
             Self::SnapshotFirst => WayOut::repair(Cause::BackupStore),
@@ -93,45 +93,40 @@ impl Mechanism {
 struct OpenWait<'a> {
     kind: Wait,
     why: &'a str,
-    /// `None` for a fault that no mechanism repairs.
+    /// `None` for an unhealthy state that no mechanism repairs.
     mechanism: Option<Mechanism>,
 }
 
 impl Plan {
-    /// Records since when the open waits have lasted, and explains the first overdue wait. With
-    /// `changes_client_ca`, clients are being given time to change their certificates. `obstacle`
-    /// is a stall that belongs to no mechanism.
-    pub(crate) fn time_waits(
-        &mut self,
-        observed: &Derived,
-        changes_client_ca: bool,
-        obstacle: Option<Stall>,
-    ) {
-        let mut open = self.open_waits(observed, changes_client_ca);
+    /// Records since when the open waits have lasted, and explains the first overdue wait.
+    /// `obstacle` is a stall that belongs to no mechanism.
+    pub(crate) fn time_waits(&mut self, observed: &Observed, obstacle: Option<Stall>) {
+        let inputs = &observed.inputs;
+        let mut open = self.open_waits(observed);
         if let Some(obstacle) = &obstacle {
             open.push(OpenWait { kind: Wait::Step, why: obstacle.cause(), mechanism: None });
         }
 
         let kinds: Vec<Wait> = open.iter().map(|wait| wait.kind).collect();
-        let mut waits = observed.waits.next(&kinds, milestone(observed), observed.now);
-        if was_overdue_before_restart(observed) {
+        let mut waits = inputs.waits.next(&kinds, milestone(inputs), inputs.now);
+        if was_overdue_before_restart(inputs) {
             waits.expire_shortest();
         }
 
-        if let Some(since) = hindered_before_restart(observed) {
-            waits.hindrances.note(true, since);
+        if let Some(since) = hindered_before_restart(inputs) {
+            waits.stalls.note(true, since);
         }
 
         let is_hindered = self.stalls().next().is_some() || obstacle.is_some();
-        waits.hindrances.note(is_hindered, observed.now);
-        waits.failures.note(self.progress(Mechanism::Return).is_stalled(), observed.now);
+        waits.stalls.note(is_hindered, inputs.now);
+        waits.failures.note(self.progress(Mechanism::Return).is_stalled(), inputs.now);
 
         let has_request =
             absences(observed).iter().any(|absence| absence.cause == Indication::Request);
-        let since = observed.waits.requested_since.unwrap_or(observed.now);
+        let since = inputs.waits.requested_since.unwrap_or(inputs.now);
         waits.requested_since = has_request.then_some(since);
 
-        let overdue = open.iter().find(|wait| waits.is_overdue(wait.kind, observed.now));
+        let overdue = open.iter().find(|wait| waits.is_overdue(wait.kind, inputs.now));
         self.overdue = overdue.map(|wait| {
             let cause = format!("no progress for over {:#}: {}", wait.kind.deadline(), wait.why);
             match wait.mechanism {
@@ -143,15 +138,14 @@ impl Plan {
         self.waits = waits;
     }
 
-    fn open_waits<'a>(
-        &'a self,
-        observed: &'a Derived,
-        changes_client_ca: bool,
-    ) -> Vec<OpenWait<'a>> {
+    fn open_waits<'a>(&'a self, observed: &'a Observed) -> Vec<OpenWait<'a>> {
+        // Clients are given time to change their certificates.
+        let changes_client_ca = observed.security.changeover.is_some();
         let rotates_cas =
             self.status.active_operations().any(|operation| operation.is_at(&[OpStage::Overlap]));
         // Everything else may have to wait for a member that works on its data.
-        let least = if observed.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
+        let least =
+            if observed.inputs.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
         let mut open = Vec::new();
         for (mechanism, progress) in self.open() {
             let Some(why) = progress.message() else { continue };
@@ -184,9 +178,9 @@ fn works_on_data(pod: &Pod) -> bool {
     }
 }
 
-/// Says what is wrong with a cluster, whether or not a mechanism can repair the fault.
-fn find_failing_condition(observed: &Derived) -> Option<&OwnedCondition> {
-    let status = &observed.etcd.status;
+/// Says what is wrong with a cluster, whether or not a mechanism can repair it.
+fn find_failing_condition(observed: &Observed) -> Option<&OwnedCondition> {
+    let status = &observed.inputs.etcd.status;
     if observed.target.pods == 0 || status.ready != Some(false) {
         return None;
     }
@@ -208,12 +202,13 @@ fn find_failing_condition(observed: &Derived) -> Option<&OwnedCondition> {
 }
 
 /// Returns the ways out for a cluster that isn't ready, although no mechanism is at work.
-fn explain_unready(observed: &Derived, cause: &str) -> Stall {
+fn explain_unready(observed: &Observed, cause: &str) -> Stall {
     let failing = find_failing_condition(observed);
     if failing.is_some_and(|failing| failing.reason == Reason::NotInSpec) {
         let steps = WayOut::repair(Cause::Manual("users.md#authentication"));
-        let set = WayOut::edit(&observed.etcd, Edit::Correct("spec.security.authentication"))
-            .saying("Set spec.security.authentication");
+        let set =
+            WayOut::edit(&observed.inputs.etcd, Edit::Correct("spec.security.authentication"))
+                .saying("Set spec.security.authentication");
         return Stall::new(cause, set).or(steps);
     }
 
@@ -229,28 +224,28 @@ fn explain_unready(observed: &Derived, cause: &str) -> Stall {
 }
 
 /// Returns since when the status has shown an obstacle, if the controller has just started.
-fn hindered_before_restart(observed: &Derived) -> Option<Timestamp> {
-    let stalled = observed.etcd.status.find(ConditionType::Stalled)?;
-    if observed.waits != Waits::default() || stalled.status != ConditionStatus::Unknown {
+fn hindered_before_restart(inputs: &Inputs) -> Option<Timestamp> {
+    let stalled = inputs.etcd.status.find(ConditionType::Stalled)?;
+    if inputs.waits != Waits::default() || stalled.status != ConditionStatus::Unknown {
         return None;
     }
     stalled.last_transition_time.parse().ok()
 }
 
 /// The times are lost when the controller restarts. A restart alone must not end a stall.
-fn was_overdue_before_restart(observed: &Derived) -> bool {
-    let etcd = &observed.etcd;
-    observed.waits == Waits::default()
+fn was_overdue_before_restart(inputs: &Inputs) -> bool {
+    let etcd = &inputs.etcd;
+    inputs.waits == Waits::default()
         && etcd.status.observed_generation == Some(etcd.generation)
         && etcd.status.has_reason(ConditionType::Stalled, Reason::DeadlineExceeded)
 }
 
 /// Returns a number that changes with each step of any change.
-fn milestone(observed: &Derived) -> u64 {
-    let etcd = &observed.etcd;
+fn milestone(inputs: &Inputs) -> u64 {
+    let etcd = &inputs.etcd;
     let mut hasher = DefaultHasher::new();
-    (&etcd.uid, etcd.generation, observed.revision(), &etcd.status.other_voters).hash(&mut hasher);
-    for pod in &observed.pods {
+    (&etcd.uid, etcd.generation, inputs.revision(), &etcd.status.other_voters).hash(&mut hasher);
+    for pod in &inputs.pods {
         let capacity = pod.claim.as_ref().map(|claim| &claim.capacity);
         (&pod.revision, pod.proves_quorum(), pod.membership() == Membership::Left, capacity)
             .hash(&mut hasher);

@@ -11,9 +11,9 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::copies::LostCopies;
 use crate::controller::observe::{Claim, Inputs, LiveObject, Pod};
-use crate::controller::problem::ProblemCode;
 use crate::controller::render::Rendered;
 use crate::controller::secret::Secret;
+use crate::controller::sync_error::SyncErrorCode;
 
 /// One write to the API server. A write to an existing object fails if the object has changed since
 /// it was observed.
@@ -146,7 +146,7 @@ struct WriteClass {
     risk: Risk,
     /// The write's code in `status.lastErrors`. A write without a code has a condition for its
     /// failure.
-    code: Option<ProblemCode>,
+    code: Option<SyncErrorCode>,
 }
 
 /// What the gate knows about a write that needs a grant.
@@ -162,8 +162,8 @@ impl Write {
         Self::ReplacePod { pod: pod.into(), because }
     }
 
-    pub(crate) fn task(pod: &Pod, occasion: String, task: Task) -> Self {
-        Self::RequestTask(pod.into(), TaskRequest { occasion, task })
+    pub(crate) fn task(pod: &Pod, request_id: String, task: Task) -> Self {
+        Self::RequestTask(pod.into(), TaskRequest { request_id, task })
     }
 
     pub(crate) fn delete(object: &LiveObject) -> Self {
@@ -194,39 +194,39 @@ impl Write {
         use Risk::{Disruptive, Irreversible, Reversible};
 
         let (risk, code) = match self {
-            Self::AddFinalizer => (Reversible, ProblemCode::Finalizer),
-            Self::RemoveFinalizer => (Irreversible, ProblemCode::Finalizer),
-            Self::ClearQuorumLossPermission => (Reversible, ProblemCode::PatchEtcd),
+            Self::AddFinalizer => (Reversible, SyncErrorCode::Finalizer),
+            Self::RemoveFinalizer => (Irreversible, SyncErrorCode::Finalizer),
+            Self::ClearQuorumLossPermission => (Reversible, SyncErrorCode::PatchEtcd),
             Self::Apply { kind: kind @ Kind::PodDisruptionBudget, uid: Some(_), .. } => {
-                (Disruptive, ProblemCode::Sync(*kind))
+                (Disruptive, SyncErrorCode::Sync(*kind))
             }
-            Self::Apply { kind, .. } => (Reversible, ProblemCode::Sync(*kind)),
+            Self::Apply { kind, .. } => (Reversible, SyncErrorCode::Sync(*kind)),
             Self::Delete { kind: kind @ Kind::StatefulSet, .. } => {
-                (Disruptive, ProblemCode::Delete(*kind))
+                (Disruptive, SyncErrorCode::Delete(*kind))
             }
-            Self::Delete { kind, .. } => (Irreversible, ProblemCode::Delete(*kind)),
-            Self::Adopt(kind, _) => (Irreversible, ProblemCode::Sync(*kind)),
-            Self::RecordStatus { .. } => (Reversible, ProblemCode::RecordCluster),
-            Self::RecordCluster(_) => (Irreversible, ProblemCode::RecordCluster),
-            Self::ReplacePod { .. } => (Disruptive, ProblemCode::ReplacePod),
-            Self::ResizePod { .. } => (Disruptive, ProblemCode::ResizePod),
-            Self::GrowVolume { ordinal, .. } => (Irreversible, ProblemCode::GrowVolume(*ordinal)),
+            Self::Delete { kind, .. } => (Irreversible, SyncErrorCode::Delete(*kind)),
+            Self::Adopt(kind, _) => (Irreversible, SyncErrorCode::Sync(*kind)),
+            Self::RecordStatus { .. } => (Reversible, SyncErrorCode::RecordCluster),
+            Self::RecordCluster(_) => (Irreversible, SyncErrorCode::RecordCluster),
+            Self::ReplacePod { .. } => (Disruptive, SyncErrorCode::ReplacePod),
+            Self::ResizePod { .. } => (Disruptive, SyncErrorCode::ResizePod),
+            Self::GrowVolume { ordinal, .. } => (Irreversible, SyncErrorCode::GrowVolume(*ordinal)),
             Self::DeleteClaim { .. } | Self::OrphanPods { .. } => {
-                (Irreversible, ProblemCode::ReplacePod)
+                (Irreversible, SyncErrorCode::ReplacePod)
             }
             Self::MarkRevision(..)
             | Self::GrantBootstrap(..)
             | Self::RevokeBootstrap(_)
             | Self::RevokeRequests(_)
-            | Self::HandOver(_) => (Irreversible, ProblemCode::PatchPod),
+            | Self::HandOver(_) => (Irreversible, SyncErrorCode::PatchPod),
             Self::RequestRemoval(..)
             | Self::RequestEviction(..)
             | Self::RequestTask(..)
-            | Self::RevokeTask(_) => (Disruptive, ProblemCode::PatchPod),
-            Self::RequestSnapshot(..) => (Reversible, ProblemCode::PatchPod),
-            Self::CreateOpsTask(_) => (Reversible, ProblemCode::CreateOpsTask),
+            | Self::RevokeTask(_) => (Disruptive, SyncErrorCode::PatchPod),
+            Self::RequestSnapshot(..) => (Reversible, SyncErrorCode::PatchPod),
+            Self::CreateOpsTask(_) => (Reversible, SyncErrorCode::CreateOpsTask),
             Self::Hibernate { .. } | Self::StopSource(..) => {
-                (Disruptive, ProblemCode::Sync(Kind::StatefulSet))
+                (Disruptive, SyncErrorCode::Sync(Kind::StatefulSet))
             }
             Self::PutSecret(_)
             | Self::ApplyCertificate(_)
@@ -242,7 +242,7 @@ impl Write {
         self.class().risk
     }
 
-    pub(crate) const fn code(&self) -> Option<ProblemCode> {
+    pub(crate) const fn code(&self) -> Option<SyncErrorCode> {
         self.class().code
     }
 

@@ -15,7 +15,7 @@ use crate::base::member::{
 };
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Protection, Side, TlsLevel};
-use crate::controller::render::{Clearances, ETCD_IMAGE, Kind, ObjectPart, Render, RenderError};
+use crate::controller::render::{Approvals, ETCD_IMAGE, Kind, ObjectPart, Render, RenderError};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{Desired, Port};
 use crate::etcd::{IntOrText, OwnedBootstrap};
@@ -40,7 +40,7 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
         (Protection::KEY, protection.text()),
         (SOURCES_LEFT_KEY, render.target.has_source_left.then(|| true.to_string())),
         (EmptyVoters::KEY, render.target.empty_voters.as_ref().map(encode_pretty)),
-        (Clearances::KEY, render.target.clearances.text()),
+        (Approvals::KEY, render.target.approvals.text()),
     ];
     let data =
         entries.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();

@@ -5,8 +5,8 @@
 //! owner reference: foreground deletion would delete these objects before the members have left a
 //! shared cluster.
 
+mod approvals;
 mod backup;
-mod clearances;
 mod client_service;
 mod config_map;
 mod container;
@@ -48,10 +48,10 @@ use crate::etcd::desired::{COMPONENT, MEMBERS, NAME};
 use crate::etcd::{GROUP, KIND, Operator, VERSION};
 
 pub(crate) use crate::etcd::desired::{MANAGED_BY, PART_OF};
+pub(crate) use approvals::{Approval, ApprovalReason, Approvals};
 pub(super) use backup::has_local_store;
 pub(crate) use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, can_restore, restore_request};
-pub(crate) use clearances::{Clearance, Clearances, Cleared};
 pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
 pub(crate) use inputs::{

@@ -49,7 +49,7 @@ impl Platform {
     }
 
     /// Lists what a spec asks for, and the administrator doesn't allow.
-    pub(crate) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
+    pub(crate) fn blockers(&self, etcd: &Etcd) -> Vec<String> {
         let volumes =
             etcd.desired().volumes().filter_map(|volume| self.allowances.refuse_volume(&volume));
         self.refuse_account(etcd).into_iter().chain(volumes).map(|why| why.to_string()).collect()

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 
 use super::protection::Protection;
-use super::{Clearances, NeededClaims};
+use super::{Approvals, NeededClaims};
 use crate::base::member::users::Users;
 use crate::base::member::{Config, EmptyVoters, MemberId, Starts};
 use crate::controller::etcd::Etcd;
@@ -65,7 +65,7 @@ pub struct Target {
     pub(crate) source_endpoints: Option<Vec<String>>,
     /// Whether the agents ignore the source's endpoints.
     pub(crate) has_source_left: bool,
-    pub(crate) clearances: Clearances,
+    pub(crate) approvals: Approvals,
     pub(crate) empty_voters: Option<EmptyVoters>,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub(crate) related_members: BTreeMap<String, Vec<String>>,
@@ -107,7 +107,7 @@ impl Target {
             is_joined: false,
             source_endpoints: None,
             has_source_left: false,
-            clearances: Clearances::default(),
+            approvals: Approvals::default(),
             empty_voters: None,
             related_members: BTreeMap::new(),
             starts: Starts::default(),

@@ -37,11 +37,11 @@ pub(crate) struct InvalidUser {
 /// Returns the wanted users, without a revision. A list that admission would have rejected must
 /// delete no user.
 pub(crate) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Result<Users, InvalidUser> {
-    if let Some(fault) = faults(etcd.desired().users()).first() {
+    if let Some(error) = faults(etcd.desired().users()).first() {
         return Err(InvalidUser {
-            field: fault.field.clone(),
-            value: fault.value.clone(),
-            why: fault.why.to_string(),
+            field: error.field.clone(),
+            value: error.value.clone(),
+            why: error.why.to_string(),
         });
     }
 

@@ -33,7 +33,7 @@ pub(super) fn check_unwanted_authentication(observed: &Observed) -> Option<(Reas
 
 /// Whether a voter's agent has no key for tokens, and passes authentication by its certificate.
 pub(super) fn has_user_by_certificate(observed: &Observed) -> bool {
-    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+    let voters = observed.inputs.pods.iter().filter(|pod| pod.is_voter());
     voters.filter_map(Pod::security).any(|report| report.is_user_by_certificate)
 }
 
@@ -50,18 +50,19 @@ pub(super) fn find_backup_before_ca(
     observed: &Observed,
     status: &OwnedStatus,
 ) -> Option<Timestamp> {
+    let inputs = &observed.inputs;
     let origin = status.data_origin.as_ref()?;
-    let desired = observed.etcd.desired();
+    let desired = inputs.etcd.desired();
     if origin.kind.parse() != Ok(OriginType::Restored)
-        || observed.is_older(&origin.since, NEW_CA_TOLD_FOR)
+        || inputs.is_older(&origin.since, NEW_CA_TOLD_FOR)
         || !desired.has_own_ca(Port::Clients)
     {
         return None;
     }
 
     let backed_up = origin.time.as_ref()?.parse().ok()?;
-    let secret = Secrets::from_inputs(observed)?.find(&desired.ca_secret())?;
+    let secret = Secrets::from_inputs(inputs)?.find(&desired.ca_secret())?;
     let ca = authority(secret, Port::Clients)?;
     // A client that trusts a former CA accepts the successor that this CA has signed.
-    (ca.links.is_empty() && ca.is_newer_than(backed_up, observed.now)).then_some(backed_up)
+    (ca.links.is_empty() && ca.is_newer_than(backed_up, inputs.now)).then_some(backed_up)
 }

@@ -10,20 +10,20 @@ use crate::base::member::restored_data::{RestoredData, RestoredFrom};
 use crate::base::text::escaped;
 use crate::base::util::moment::TimelineId;
 use crate::controller::change::operation::REVERT;
-use crate::controller::observe::{HeldPermit, Observed, Pod};
+use crate::controller::observe::{HeldPermit, Inputs, Observed, Pod};
 use crate::controller::render::Destination;
 use crate::etcd::{DataOrigin, OriginType, OwnedStatus};
 
 /// Returns the origin, given the rest of the next status.
 pub(super) fn find(observed: &Observed, status: &OwnedStatus) -> Option<DataOrigin> {
-    let known = observed.etcd.status.data_origin.clone();
+    let known = observed.inputs.etcd.status.data_origin.clone();
     let Some(cluster) = present_cluster(observed) else {
         return if observed.has_members { known } else { None };
     };
 
     known
         .filter(|known| known.cluster_id == cluster.to_string())
-        .or_else(|| find_restored(observed, status, cluster))
+        .or_else(|| find_restored(&observed.inputs, status, cluster))
         .or_else(|| find_joined(status, cluster))
         .or_else(|| find_empty(observed, cluster))
 }
@@ -34,7 +34,7 @@ fn present_cluster(observed: &Observed) -> Option<ClusterId> {
         return observed.cluster();
     }
 
-    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+    let voters = observed.inputs.pods.iter().filter(|pod| pod.is_voter());
     let mut reported = voters.filter_map(|pod| pod.report()?.cluster);
     let first = reported.next()?;
     reported.all(|other| other == first).then_some(first)
@@ -50,12 +50,8 @@ fn new_origin(kind: OriginType, cluster: ClusterId, since: String, message: &str
     }
 }
 
-fn find_restored(
-    observed: &Observed,
-    status: &OwnedStatus,
-    cluster: ClusterId,
-) -> Option<DataOrigin> {
-    let mut reported = observed.pods.iter().filter_map(|pod| pod.stamp().volume.origin);
+fn find_restored(inputs: &Inputs, status: &OwnedStatus, cluster: ClusterId) -> Option<DataOrigin> {
+    let mut reported = inputs.pods.iter().filter_map(|pod| pod.stamp().volume.origin);
     let data = reported.find(|data| data.cluster == cluster)?;
 
     let origin = match data.from {
@@ -123,16 +119,16 @@ fn find_empty(observed: &Observed, cluster: ClusterId) -> Option<DataOrigin> {
         }
         Some(HeldPermit::Invalid) | None => false,
     };
-    if observed.record.is_some() || !observed.pods.iter().any(starts_empty) {
+    if observed.record.is_some() || !observed.inputs.pods.iter().any(starts_empty) {
         return None;
     }
 
-    let why = match Destination::from_etcd(&observed.etcd) {
+    let why = match Destination::from_etcd(&observed.inputs.etcd) {
         Destination::Store(store, _) => format!("the prefix {:?} had no backup", store.prefix),
         Destination::None | Destination::Unsupported(_) => {
             "the Etcd had no backup store".to_owned()
         }
     };
     let message = format!("started empty, since {why}");
-    Some(new_origin(OriginType::Empty, cluster, time(observed.now), &message))
+    Some(new_origin(OriginType::Empty, cluster, time(observed.inputs.now), &message))
 }

@@ -4,8 +4,8 @@ use crate::base::member::{Task, WaitReason};
 use crate::controller::change::deletion::orphaned_members;
 use crate::controller::change::growth::growth;
 use crate::controller::kind::Kind;
-use crate::controller::observe::Observed;
 use crate::controller::observe::membership::{LEARNER, has_vote};
+use crate::controller::observe::{Inputs, Observed};
 use crate::controller::plan::{Mechanism, Plan, Write};
 use crate::controller::render::claim_name;
 use crate::etcd::operation::OpState;
@@ -54,7 +54,8 @@ const TEXT_MAX: usize = 900;
 
 /// Lists what is new in a status, and the steps that are news.
 pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> Vec<EtcdEvent> {
-    let before = &observed.etcd.status;
+    let inputs = &observed.inputs;
+    let before = &inputs.etcd.status;
     let mut all = Vec::new();
     all.extend(CONDITIONS.into_iter().filter_map(|kind| condition_changed(before, after, kind)));
     all.extend(
@@ -67,8 +68,8 @@ pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> V
 
     for member in &before.members {
         let is_gone = after.members.iter().all(|other| other.name != member.name);
-        if is_gone && !observed.etcd.is_terminating {
-            all.push(departed_event(observed, after, &member.name));
+        if is_gone && !inputs.etcd.is_terminating {
+            all.push(departed_event(inputs, after, &member.name));
         }
     }
 
@@ -83,7 +84,7 @@ pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> V
     );
     all.extend(plan.writes().iter().filter_map(|write| Some(write_taken(write)?.after(write))));
     all.extend(growth_requested(observed, plan));
-    all.extend(quorum_given_up(observed, plan));
+    all.extend(quorum_given_up(inputs, plan));
     all.into_iter().map(EtcdEvent::cut).collect()
 }
 
@@ -127,13 +128,13 @@ fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
     Some(EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name).after(write))
 }
 
-fn quorum_given_up(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
+fn quorum_given_up(inputs: &Inputs, plan: &Plan) -> Option<EtcdEvent> {
     // The pods go with the StatefulSet, which is deleted once.
     let deletes_pods =
         |write: &&Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
     let write = plan.writes().iter().find(deletes_pods)?;
 
-    let members = orphaned_members(observed)?;
+    let members = orphaned_members(inputs)?;
     let text = format!(
         "the quorum is given up: {members} stay in the cluster's list as dead members; if the \
          cluster lives on, remove each: etcdctl member remove ID"
@@ -249,7 +250,7 @@ fn member_changed(
     member: &OwnedMemberStatus,
 ) -> Option<EtcdEvent> {
     // The id on such a volume is in no member list of this cluster.
-    if member.reason == format!("{:?}", WaitReason::ForeignData) {
+    if member.reason == WaitReason::ForeignData.to_string() {
         return None;
     }
 
@@ -274,9 +275,9 @@ fn member_changed(
 /// Returns the event about a member that has left. Names the command that deletes the PVC only
 /// after a scale-in, while the other members serve. When a cluster is replaced, all members leave
 /// the status, and one volume has the only copy of the new cluster.
-fn departed_event(observed: &Observed, after: &OwnedStatus, member: &str) -> EtcdEvent {
-    let etcd = &observed.etcd;
-    let others_serve = observed.succession().is_none()
+fn departed_event(inputs: &Inputs, after: &OwnedStatus, member: &str) -> EtcdEvent {
+    let etcd = &inputs.etcd;
+    let others_serve = inputs.succession().is_none()
         && etcd.spec.replicas > 0
         && after.holds(ConditionType::Ready);
     let text = match etcd.ordinal(member) {

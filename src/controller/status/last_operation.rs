@@ -7,17 +7,15 @@ use crate::base::text::{escaped, shortened};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::Plan;
-use crate::controller::problem::ProblemCode;
+use crate::controller::sync_error::SyncErrorCode;
 use crate::etcd::{LastError, LastOperation};
 
 /// Describes whether every object matches the spec. The conditions describe the members.
 pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation {
-    let (kind, what) = if observed.etcd.is_terminating {
-        ("Delete", "deletion")
-    } else {
-        ("Reconcile", "reconciliation")
-    };
-    let (state, description) = match (plan.problems.is_empty(), plan.is_applied) {
+    let etcd = &observed.inputs.etcd;
+    let (kind, what) =
+        if etcd.is_terminating { ("Delete", "deletion") } else { ("Reconcile", "reconciliation") };
+    let (state, description) = match (plan.errors.is_empty(), plan.is_applied) {
         (false, _) => {
             ("Error", format!("{what} failed, and is tried again: see status.lastErrors"))
         }
@@ -25,29 +23,30 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
         (true, false) => ("Processing", format!("{what} is in progress")),
     };
 
-    let before = observed.etcd.status.last_operation.as_ref();
+    let before = etcd.status.last_operation.as_ref();
     let mut operation = LastOperation {
         kind: kind.to_owned(),
         state: state.to_owned(),
         description,
-        run_id: format!("generation-{}", observed.etcd.generation),
+        run_id: format!("generation-{}", etcd.generation),
         last_update_time: before.map_or_default(|before| before.last_update_time.clone()),
     };
 
     // A new time alone is no reason to write the status.
     if before != Some(&operation) {
-        operation.last_update_time = time(observed.now);
+        operation.last_update_time = time(observed.inputs.now);
     }
     operation
 }
 
-/// Lists each problem once, with the time of its first observation.
+/// Lists each error once, with the time of its first observation.
 pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
     let mut errors = Vec::new();
-    for problem in &plan.problems {
-        let error = dated_error(&observed.etcd, problem.code, &problem.message, observed.now);
-        if !errors.contains(&error) {
-            errors.push(error);
+    for error in &plan.errors {
+        let dated =
+            dated_error(&observed.inputs.etcd, error.code, &error.message, observed.inputs.now);
+        if !errors.contains(&dated) {
+            errors.push(dated);
         }
     }
 
@@ -57,7 +56,7 @@ pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
 /// Returns an entry of `status.lastErrors`. An error that lasts keeps its first time.
 pub(super) fn dated_error(
     etcd: &Etcd,
-    code: ProblemCode,
+    code: SyncErrorCode,
     message: &str,
     now: Timestamp,
 ) -> LastError {

@@ -12,8 +12,9 @@ use crate::etcd::{MemberReadiness, OwnedMemberStatus};
 /// is dropped only when it reports that it has left, or is outside of the cluster for good, because
 /// listed members forbid a new bootstrap.
 pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
-    let status = &observed.etcd.status;
-    let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
+    let etcd = &observed.inputs.etcd;
+    let status = &etcd.status;
+    let names = (0..observed.target.pods).map(|ordinal| etcd.member(ordinal));
     let names: BTreeSet<String> =
         names.chain(status.members.iter().map(|member| member.name.clone())).collect();
     let needed = observed.target.pods;
@@ -21,7 +22,7 @@ pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
     let mut members = Vec::new();
     for name in names {
         // A member beyond the needed pods has left.
-        if needed > 0 && observed.etcd.ordinal(&name).is_some_and(|ordinal| ordinal >= needed) {
+        if needed > 0 && etcd.ordinal(&name).is_some_and(|ordinal| ordinal >= needed) {
             continue;
         }
         let before = status.members.iter().find(|member| member.name == name);
@@ -36,21 +37,23 @@ fn member(
     name: String,
     before: Option<&OwnedMemberStatus>,
 ) -> Option<OwnedMemberStatus> {
-    let pod = observed.pod_of(&name);
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
+    let pod = inputs.pod_of(&name);
     let report = pod.and_then(Pod::report);
 
     // A member that somebody removed joins again, but not while the Etcd is being deleted.
     let is_gone = |pod: &Pod| {
         pod.membership() == Membership::Left
-            || (observed.etcd.is_terminating && observed.membership(pod).is_departed())
+            || (etcd.is_terminating && inputs.membership(pod).is_departed())
     };
     if pod.is_some_and(is_gone) {
         return None;
     }
 
     let mut id = report.and_then(|report| report.id);
-    if id.is_none() && observed.etcd.is_terminating {
-        id = observed.etcd.ordinal(&name).and_then(|ordinal| observed.listed_id(ordinal));
+    if id.is_none() && etcd.is_terminating {
+        id = etcd.ordinal(&name).and_then(|ordinal| observed.listed_id(ordinal));
     }
 
     let id = match id {
@@ -63,12 +66,12 @@ fn member(
     }
 
     let (status, reason) = match (pod, report) {
-        _ if observed.target.pods == 0 && observed.succession().is_some() => {
+        _ if observed.target.pods == 0 && inputs.succession().is_some() => {
             (MemberReadiness::Unknown, "Restoring".to_owned())
         }
         _ if observed.target.pods == 0 => (MemberReadiness::Unknown, "Hibernated".to_owned()),
         (None, _) => (MemberReadiness::Unknown, "NoPod".to_owned()),
-        (Some(pod), _) if observed.lost_node(pod).is_some() => {
+        (Some(pod), _) if inputs.lost_node(pod).is_some() => {
             (MemberReadiness::Unknown, "NodeLost".to_owned())
         }
         (Some(_), None) => (MemberReadiness::Unknown, "NoReport".to_owned()),
@@ -76,20 +79,20 @@ fn member(
             (MemberReadiness::Ready, "Votes".to_owned())
         }
         (Some(_), Some(report)) => {
-            let reason = report.waiting.as_ref().map(|waiting| format!("{:?}", waiting.why));
+            let reason = report.waiting.as_ref().map(|waiting| waiting.why.to_string());
             (MemberReadiness::NotReady, reason.unwrap_or_else(|| "NotReady".to_owned()))
         }
     };
 
     let last_transition_time = match before {
         Some(before) if before.status == status => before.last_transition_time.clone(),
-        _ => time(observed.now),
+        _ => time(inputs.now),
     };
     Some(OwnedMemberStatus {
         name,
         id,
         role: pod
-            .and_then(|pod| pod.role_among(&observed.pods))
+            .and_then(|pod| pod.role_among(&inputs.pods))
             .map(|role| role_name(role).to_owned()),
         status: status.to_string(),
         reason,

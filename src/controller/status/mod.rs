@@ -23,7 +23,7 @@ use super::change::operation::authentication_revision;
 use super::change::record::former_clusters;
 use super::observe::membership::other_voters;
 use super::observe::version::cluster_version;
-use super::observe::{Join, Observed};
+use super::observe::{Inputs, Join, Observed};
 use super::plan::{Mechanism, Plan};
 use super::render::protection::TlsLevel;
 use super::render::selector;
@@ -49,7 +49,7 @@ const MESSAGE_MAX: usize = 2000;
 
 /// Puts the status together.
 pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let mut status = plan.status.clone();
     status.conditions = conditions::conditions(observed, plan);
     status.members = if observed.is_new { Vec::new() } else { members::members(observed) };
@@ -63,7 +63,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
 
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == TlsLevel::Tls).then_some(true);
-    if let Some(secrets) = &observed.secrets {
+    if let Some(secrets) = &observed.inputs.secrets {
         let name = OwnSecret::Binding.name(&etcd.name);
         let exists = secrets.iter().any(|secret| secret.name == name && secret.etcd.is_some());
         status.binding = exists.then_some(Binding { name });
@@ -77,14 +77,14 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.phase = Some(phase.to_string());
     status.health = Some(health(&status, phase).to_owned());
     status.join = join.map(|join| join.summary(observed.target.pods));
-    status.bootstrap_with_existing_cluster = observed.snapshot(time(observed.now));
+    status.bootstrap_with_existing_cluster = observed.join_record(time(observed.inputs.now));
     status.data_origin = data_origin::find(observed, &status);
 
     // Flux reads no condition of an earlier generation.
     if plan.is_applied || status.holds(ConditionType::Stalled) {
         status.observed_generation = Some(etcd.generation);
     }
-    record_replicas(observed, &mut status);
+    record_replicas(&observed.inputs, &mut status);
     status.ready = Some(is_ready(observed, plan, &status, phase));
     status
 }
@@ -93,21 +93,21 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
 fn record_authentication(observed: &Observed, status: &mut OwnedStatus) {
     status.authentication_revision = authentication_revision(observed, &status.operations);
     let has_changed =
-        status.authentication_revision != observed.etcd.status.authentication_revision;
+        status.authentication_revision != observed.inputs.etcd.status.authentication_revision;
     if has_changed || status.passwords_changed_at.is_none() {
         status.passwords_changed_at =
-            status.authentication_revision.is_some().then(|| time(observed.now));
+            status.authentication_revision.is_some().then(|| time(observed.inputs.now));
     }
 }
 
 /// Writes the fields about the StatefulSet and its pods.
-fn record_replicas(observed: &Observed, status: &mut OwnedStatus) {
-    let etcd = &observed.etcd;
-    let set = observed.stateful_set();
+fn record_replicas(inputs: &Inputs, status: &mut OwnedStatus) {
+    let etcd = &inputs.etcd;
+    let set = inputs.stateful_set();
     status.replicas = Some(set.and_then(|set| set.replicas()?.try_into().ok()).unwrap_or_default());
     status.current_replicas =
-        Some(count(observed.pods.iter().filter(|pod| observed.is_current(pod)).count()));
-    status.ready_replicas = Some(count(observed.pods.iter().filter(|pod| pod.is_ready).count()));
+        Some(count(inputs.pods.iter().filter(|pod| inputs.is_current(pod)).count()));
+    status.ready_replicas = Some(count(inputs.pods.iter().filter(|pod| pod.is_ready).count()));
     status.selector = Some(selector(&etcd.name));
 
     status.etcd = set.map(|_| CrossVersionRef {
@@ -119,12 +119,12 @@ fn record_replicas(observed: &Observed, status: &mut OwnedStatus) {
 
 /// Returns `status.ready`: whether the cluster is healthy, and matches the spec.
 fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase) -> bool {
-    let is_applied = status.observed_generation == Some(observed.etcd.generation)
+    let is_applied = status.observed_generation == Some(observed.inputs.etcd.generation)
         && !plan.is_open(Mechanism::Objects);
     let is_current = is_applied && status.is_up_to_date();
 
     // Members can have a quorum a moment before their cluster is recorded.
-    let has_cluster = phase != Phase::Bootstrapping && observed.succession().is_none();
+    let has_cluster = phase != Phase::Bootstrapping && observed.inputs.succession().is_none();
     let serves = [ConditionType::Ready, ConditionType::AllMembersReady, ConditionType::Writable]
         .into_iter()
         .all(|kind| status.holds(kind));

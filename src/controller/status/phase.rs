@@ -1,8 +1,8 @@
 //! The phase: what the controller is doing with an Etcd, in one word.
 
 use crate::controller::change::operation::is_maintenance;
+use crate::controller::observe::Observed;
 use crate::controller::observe::membership::new_members;
-use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::etcd::OwnedStatus;
 
@@ -11,18 +11,31 @@ use crate::etcd::OwnedStatus;
     Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::VariantNames,
 )]
 pub(crate) enum Phase {
+    #[strum(serialize = "Deleting")]
     Deleting,
+    #[strum(serialize = "Restoring")]
     Restoring,
+    #[strum(serialize = "Hibernating")]
     Hibernating,
+    #[strum(serialize = "Hibernated")]
     Hibernated,
+    #[strum(serialize = "Joining")]
     Joining,
+    #[strum(serialize = "Bootstrapping")]
     Bootstrapping,
+    #[strum(serialize = "Maintaining")]
     Maintaining,
+    #[strum(serialize = "Scaling")]
     Scaling,
+    #[strum(serialize = "Updating")]
     Updating,
+    #[strum(serialize = "Running")]
     Running,
+    #[strum(serialize = "Unmanaged")]
     Unmanaged,
+    #[strum(serialize = "TakingOver")]
     TakingOver,
+    #[strum(serialize = "HandingBack")]
     HandingBack,
 }
 
@@ -33,19 +46,20 @@ impl Phase {
 
     /// Returns the first phase that applies.
     pub(super) fn now(observed: &Observed, plan: &Plan, is_joined: bool) -> Self {
+        let inputs = &observed.inputs;
         // A member that fails in a cluster at rest is no update.
-        let was_at_rest = Self::from_status(&observed.etcd.status) == Some(Self::Running);
+        let was_at_rest = Self::from_status(&inputs.etcd.status) == Some(Self::Running);
         let updates =
             updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_at_rest);
         if plan.is_open(Mechanism::Deletion) {
             Self::Deleting
-        } else if observed.succession().is_some() {
+        } else if inputs.succession().is_some() {
             Self::Restoring
         } else if plan.is_open(Mechanism::Hibernation) {
             Self::Hibernating
         } else if observed.target.pods == 0 {
-            if observed.pods.is_empty() { Self::Hibernated } else { Self::Hibernating }
-        } else if observed.is_joining() && !is_joined {
+            if inputs.pods.is_empty() { Self::Hibernated } else { Self::Hibernating }
+        } else if inputs.is_joining() && !is_joined {
             Self::Joining
         } else if plan.is_open(Mechanism::Bootstrap) {
             Self::Bootstrapping
@@ -96,7 +110,7 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
 }
 
 /// Says what is next for the members that leave a cluster which goes on.
-pub(super) fn departure<'p>(observed: &Derived, plan: &'p Plan) -> Option<&'p str> {
+pub(super) fn departure<'p>(observed: &Observed, plan: &'p Plan) -> Option<&'p str> {
     let mut steps = vec![Mechanism::SourceStop, Mechanism::Departure];
     // A comparison that a person has requested lets no member leave.
     if observed.wished_comparison().is_none() || !observed.held_sources().is_empty() {

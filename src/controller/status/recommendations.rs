@@ -102,7 +102,7 @@ const PASSWORD_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// Lists the recommendations for the status, including the operations that end an outage.
 pub(crate) fn recommend(observed: &Observed, status: &OwnedStatus) -> Vec<Recommendation> {
-    let inputs: &Inputs = observed;
+    let inputs = &observed.inputs;
     run_checks(AdviceInputs {
         etcd: &inputs.etcd,
         pods: &inputs.pods,
@@ -149,8 +149,8 @@ impl AdviceInputs<'_> {
             Ok(way_out) => {
                 Advice { action, evidence, step: AdviceStep::Run(way_out.command(self.etcd)) }
             }
-            Err(fault) => Advice {
-                action: format!("no operation can help yet: {}", fault.message),
+            Err(error) => Advice {
+                action: format!("no operation can help yet: {}", error.message),
                 evidence,
                 step: AdviceStep::Run("etcd-warden explain docs/recover.md".to_owned()),
             },
@@ -319,12 +319,12 @@ fn oldest_release(facts: AdviceInputs<'_>) -> Option<Release> {
 fn known_data_fault(facts: AdviceInputs<'_>) -> Option<Advice> {
     let oldest = oldest_release(facts)?;
     let fixed = oldest.next_with(EtcdFix::NoKnownDataFault)?;
-    let fault = if fixed.minor == Minor::new(3, 5) {
+    let error = if fixed.minor == Minor::new(3, 5) {
         "can bring removed members back, and lose promotions, in the update to 3.6"
     } else {
         "can record a learner as a voter when its URL changes"
     };
-    Some(update_etcd(facts, oldest, fixed, fault))
+    Some(update_etcd(facts, oldest, fixed, error))
 }
 
 fn users_not_isolated(facts: AdviceInputs<'_>) -> Option<Advice> {
@@ -332,16 +332,16 @@ fn users_not_isolated(facts: AdviceInputs<'_>) -> Option<Advice> {
         return None;
     }
     let oldest = oldest_release(facts)?;
-    let fault = "lets a declared user reach keys outside of its prefixes";
-    Some(update_etcd(facts, oldest, oldest.next_with(EtcdFix::IsolatesUsers)?, fault))
+    let error = "lets a declared user reach keys outside of its prefixes";
+    Some(update_etcd(facts, oldest, oldest.next_with(EtcdFix::IsolatesUsers)?, error))
 }
 
-fn update_etcd(facts: AdviceInputs<'_>, oldest: Release, fixed: Release, fault: &str) -> Advice {
+fn update_etcd(facts: AdviceInputs<'_>, oldest: Release, fixed: Release, error: &str) -> Advice {
     let image = retagged_image(facts.etcd, oldest, fixed);
     let image = image.unwrap_or_else(|| fixed.image());
     Advice {
         action: format!("update etcd to {fixed} or newer"),
-        evidence: format!("{oldest} {fault}"),
+        evidence: format!("{oldest} {error}"),
         step: AdviceStep::Patch(json!({"etcd": {"image": image}})),
     }
 }

@@ -7,7 +7,7 @@ use super::unnamed::UnnamedVoters;
 use crate::base::member::WaitReason;
 use crate::base::member::comparison::Verdict;
 use crate::base::text::{escaped, shortened};
-use crate::controller::observe::{Derived, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::way_out::Stall;
 use crate::etcd::{ConditionType, OwnedStatus, Reason, Recommendation};
@@ -19,26 +19,26 @@ pub(crate) const MEMBER_WAY_OUT: &str = "MemberWayOut";
 
 /// A stall, with the reason of the condition `Stalled`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Hindrance {
+pub(crate) struct StalledCondition {
     pub(crate) reason: Reason,
     pub(crate) stall: Stall,
 }
 
-impl Hindrance {
+impl StalledCondition {
     /// Returns `None` if nothing blocks the controller.
-    pub(crate) fn find(observed: &Derived, plan: &Plan) -> Option<Self> {
+    pub(crate) fn find(observed: &Observed, plan: &Plan) -> Option<Self> {
         let found = |reason, stall| Some(Self { reason, stall });
         if let Some(difference) = observed.difference()
-            && !observed.etcd.is_terminating
+            && !observed.inputs.etcd.is_terminating
             && observed.target.pods > 0
         {
             return found(Reason::MembersDisagree, Stall::from_difference(difference));
         }
 
         if let Some(stall) = plan.stalls().next().or(plan.obstacle.as_ref()) {
-            let is_lasting = plan.waits.hindrances.has_lasted()
+            let is_lasting = plan.waits.stalls.has_lasted()
                 || plan.overdue.is_some()
-                || is_stalled_already(observed);
+                || is_stalled_already(&observed.inputs);
             let reason = if is_lasting { Reason::NoProgress } else { Reason::Hindered };
             return found(reason, stall.clone());
         }
@@ -59,25 +59,25 @@ impl Hindrance {
 }
 
 /// Returns what hinders a cluster although no mechanism waits for it.
-pub(crate) fn find_obstacle(observed: &Derived, plan: &Plan) -> Option<Stall> {
+pub(crate) fn find_obstacle(observed: &Observed, plan: &Plan) -> Option<Stall> {
     let is_leaving = departure(observed, plan).is_some();
     observed.explain_partition().or_else(|| UnnamedVoters::explain_stall(observed, is_leaving))
 }
 
 /// Whether `Stalled` is `True`, and the spec hasn't been corrected since.
-fn is_stalled_already(observed: &Derived) -> bool {
-    let etcd = &observed.etcd;
+fn is_stalled_already(inputs: &Inputs) -> bool {
+    let etcd = &inputs.etcd;
     let is_corrected =
-        etcd.status.observed_generation != Some(etcd.generation) && observed.inventory.is_none();
+        etcd.status.observed_generation != Some(etcd.generation) && inputs.inventory.is_none();
     etcd.status.holds(ConditionType::Stalled) && !is_corrected
 }
 
 /// Returns the first stall that doesn't merely repeat the result of a comparison.
-pub(super) fn find_unrelated_stall<'p>(observed: &Derived, plan: &'p Plan) -> Option<&'p Stall> {
+pub(super) fn find_unrelated_stall<'p>(inputs: &Inputs, plan: &'p Plan) -> Option<&'p Stall> {
     for (mechanism, progress) in plan.open() {
         let Some(stall) = progress.stall() else { continue };
         let is_verdict = mechanism == Mechanism::Comparison && plan.stalling_verdict.is_some();
-        let mut quoted = observed.pods.iter().filter(|pod| stall.quoted_pod() == Some(&pod.name));
+        let mut quoted = inputs.pods.iter().filter(|pod| stall.quoted_pod() == Some(&pod.name));
         if !is_verdict && !quoted.any(waits_for_difference) {
             return Some(stall);
         }
@@ -93,12 +93,12 @@ fn waits_for_difference(pod: &Pod) -> bool {
 
 /// Returns the next step of a stall. An outage has one too, even before it counts as a stall.
 pub(super) fn recommend_way_out(
-    observed: &Derived,
+    observed: &Observed,
     plan: &Plan,
     status: &OwnedStatus,
 ) -> Option<Recommendation> {
-    let (kind, stall) = match Hindrance::find(observed, plan) {
-        Some(Hindrance { reason, stall }) => {
+    let (kind, stall) = match StalledCondition::find(observed, plan) {
+        Some(StalledCondition { reason, stall }) => {
             let only_repeats = stall.quoted_pod().is_some() || reason == Reason::NotWritable;
             (if only_repeats { MEMBER_WAY_OUT } else { WAY_OUT }, stall)
         }
@@ -111,11 +111,11 @@ pub(super) fn recommend_way_out(
         kind: kind.to_owned(),
         action: fit(&step.instruction()),
         evidence: fit(stall.cause()),
-        command: fit(&step.command(&observed.etcd)),
+        command: fit(&step.command(&observed.inputs.etcd)),
     })
 }
 
-fn explain_outage(observed: &Derived, status: &OwnedStatus) -> Option<Stall> {
+fn explain_outage(observed: &Observed, status: &OwnedStatus) -> Option<Stall> {
     let is_down = [Reason::QuorumLost, Reason::NotReported]
         .into_iter()
         .any(|reason| status.has_reason(ConditionType::Ready, reason));

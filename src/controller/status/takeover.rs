@@ -4,7 +4,7 @@ use super::conditions::{check_stalled, dated_condition};
 use super::phase::Phase;
 use super::time;
 use crate::controller::change::takeover::TakeoverState;
-use crate::controller::observe::Derived;
+use crate::controller::observe::Observed;
 use crate::controller::plan::{Mechanism, Plan};
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, OwnedStatus};
 
@@ -26,11 +26,12 @@ pub(super) const fn condition_status(state: TakeoverState) -> ConditionStatus {
 }
 
 pub(crate) fn takeover_status(
-    observed: &Derived,
+    observed: &Observed,
     plan: &Plan,
     state: TakeoverState,
 ) -> OwnedStatus {
-    let before = &observed.etcd.status;
+    let etcd = &observed.inputs.etcd;
+    let before = &etcd.status;
     let mut status = plan.status.clone();
     let phase = takeover_phase(state);
     let condition = |kind, status, message| {
@@ -40,7 +41,7 @@ pub(crate) fn takeover_status(
             state.to_string(),
             message,
             before.find(kind),
-            &time(observed.now),
+            &time(observed.inputs.now),
         )
     };
 
@@ -63,7 +64,7 @@ pub(crate) fn takeover_status(
             status.conditions.push(stalled);
         }
         if status.holds(ConditionType::Stalled) {
-            status.observed_generation = Some(observed.etcd.generation);
+            status.observed_generation = Some(etcd.generation);
         }
 
         status.ready = Some(false);
@@ -74,7 +75,7 @@ pub(crate) fn takeover_status(
     // `observedGeneration` stays unset: etcd-druid would take it for its own, and stop halfway.
     if state == TakeoverState::DruidRuns {
         set_condition(&mut status, check_stalled(observed, plan));
-    } else if TakeoverState::from_etcd(&observed.etcd) == Some(TakeoverState::DruidRuns) {
+    } else if TakeoverState::from_etcd(etcd) == Some(TakeoverState::DruidRuns) {
         status.conditions.retain(|condition| condition.kind != ConditionType::Stalled);
     }
 

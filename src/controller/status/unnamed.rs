@@ -1,7 +1,7 @@
 //! What the status says about members that are neither this Etcd's nor named in its join.
 
 use crate::base::member::Listed;
-use crate::controller::observe::Derived;
+use crate::controller::observe::Observed;
 use crate::controller::observe::membership::unnamed_members;
 use crate::controller::way_out::{Command, Stall, WayOut};
 
@@ -21,9 +21,9 @@ impl UnnamedVoters {
     pub(super) const ACTION: &str = "remove the source's further member yourself, while all other \
                                      voters are healthy";
 
-    pub(super) fn find(observed: &Derived) -> Option<Self> {
+    pub(super) fn find(observed: &Observed) -> Option<Self> {
         let voters = unnamed_members(observed);
-        let removal = WayOut::run(&observed.etcd, Command::RemoveMember(voters.first()?.id));
+        let removal = WayOut::run(&observed.inputs.etcd, Command::RemoveMember(voters.first()?.id));
         let titles: Vec<String> = voters.iter().copied().map(title).collect();
         let evidence = format!(
             "the controller removes only the source members that the join has named, and not {}",
@@ -34,8 +34,8 @@ impl UnnamedVoters {
 
     /// Says why the source can't leave completely, if the spec asks for that. While members
     /// leave, those that the controller removes go first.
-    pub(super) fn explain_stall(observed: &Derived, is_leaving: bool) -> Option<Stall> {
-        let etcd = &observed.etcd;
+    pub(super) fn explain_stall(observed: &Observed, is_leaving: bool) -> Option<Stall> {
+        let etcd = &observed.inputs.etcd;
         if etcd.spec.source().is_some() || etcd.is_terminating {
             return None;
         }

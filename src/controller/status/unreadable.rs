@@ -6,13 +6,13 @@ use super::conditions::dated_condition;
 use super::last_operation::dated_error;
 use super::time;
 use crate::controller::etcd::Etcd;
-use crate::controller::problem::ProblemCode;
+use crate::controller::sync_error::SyncErrorCode;
 use crate::etcd::{ConditionType, OwnedStatus, Reason};
 
 /// Returns the status with the error. Nothing shows any more that the cluster serves.
 pub(crate) fn unreadable_status(etcd: &Etcd, message: &str, now: Timestamp) -> OwnedStatus {
     let mut status = etcd.status.clone();
-    status.last_errors = vec![dated_error(etcd, ProblemCode::Unreadable, message, now)];
+    status.last_errors = vec![dated_error(etcd, SyncErrorCode::Unreadable, message, now)];
 
     // Another controller may write the conditions.
     if !etcd.has_finalizer() {
@@ -25,14 +25,8 @@ pub(crate) fn unreadable_status(etcd: &Etcd, message: &str, now: Timestamp) -> O
         [(ConditionType::Ready, Reason::NotReported), (ConditionType::Stalled, Reason::NoProgress)]
     {
         let before = etcd.status.find(kind);
-        let condition = dated_condition(
-            kind,
-            reason.status(),
-            format!("{reason:?}"),
-            message,
-            before,
-            &time(now),
-        );
+        let condition =
+            dated_condition(kind, reason.status(), reason.to_string(), message, before, &time(now));
         status.conditions.retain(|other| other.kind != kind);
         status.conditions.push(condition);
     }

@@ -143,7 +143,7 @@ fn registered_urls<'a>(registered: &'a Endpoints, port: Port, member: &str) -> F
     }
 }
 
-/// Lists what the spec asks of TLS and authentication in vain.
+/// Lists the spec's settings of TLS and authentication that have no effect.
 pub(super) fn unsupported_security(security: &Security) -> Vec<String> {
     let dormant = "an earlier release ignored it, so it stays without effect until you set \
                    spec.security.authentication: {}";
@@ -166,7 +166,7 @@ pub(super) fn unsupported_sizes(observed: &Observed) -> Vec<String> {
     let rejected = growth(observed).rejected.into_iter().map(|(pod, claim, why)| {
         format!("{field}: the volume of {} stays {}: {why}", pod.name, claim.requested)
     });
-    let larger = observed.pods.iter().filter_map(|pod| explain_larger_volume(observed, pod));
+    let larger = observed.inputs.pods.iter().filter_map(|pod| explain_larger_volume(observed, pod));
     rejected.chain(larger.map(|why| format!("{field}: {why}"))).collect()
 }
 

@@ -65,10 +65,10 @@ fn quota_rises_after_the_volumes_and_up_to_its_bound() {
             .iter()
             .any(|step| matches!(step, Write::GrowVolume { size, .. } if size == "30Gi"))
     );
-    world.failures.push(Problem::new(ProblemCode::GrowVolume(1), "no resize"));
+    world.write_errors.push(SyncError::new(SyncErrorCode::GrowVolume(1), "no resize"));
     assert_eq!(world.condition("Autoscaling").reason, "VolumeNotGrown");
 
-    world.failures.clear();
+    world.write_errors.clear();
     for claim in world.pods.iter_mut().flat_map(|pod| &mut pod.claim) {
         (claim.requested, claim.capacity) = ("30Gi".to_owned(), Some("30Gi".to_owned()));
     }

@@ -12,18 +12,18 @@ const MEMBERS: [&str; 5] = ["main-0", "main-1", "main-2", "src-0", "src-1"];
 const SRC_0_DIFFERS: &[&[u64]] = &[&[3], &[0, 1, 2, 4]];
 
 /// Lets a pod report that all members are equal.
-pub(super) fn agree(pod: &mut Pod, occasion: String) {
+pub(super) fn agree(pod: &mut Pod, request_id: String) {
     let all: Vec<u64> = report_mut(pod).members.iter().map(|member| member.id.0).collect();
-    pod.comparison_requested = Some(occasion);
+    pod.comparison_requested = Some(request_id);
     answer(pod, Verdict::Equal, &[&all]);
 }
 
 fn answer(pod: &mut Pod, verdict: Verdict, groups: &[&[u64]]) {
     let groups = groups.iter().map(|group| group.iter().copied().map(MemberId).collect()).collect();
-    let occasion = pod.comparison_requested.clone();
+    let request_id = pod.comparison_requested.clone();
     let message = format!("{verdict:?}");
     report_mut(pod).stamp.keys.comparison =
-        Some(Comparison { occasion, verdict, groups, message, scope: None });
+        Some(Comparison { request_id, verdict, groups, message, scope: None });
 }
 
 impl World {
@@ -34,7 +34,7 @@ impl World {
         assert_eq!(request.task, Task::CompareMembers);
         agree(
             self.pods.iter_mut().find(|pod| pod.name == asked.name).unwrap(),
-            request.occasion.clone(),
+            request.request_id.clone(),
         );
     }
 
@@ -223,7 +223,7 @@ fn member_with_an_alias_is_known_by_its_url_alone() {
         world.record("9");
         for pod in &mut world.pods {
             report_mut(pod).members[3].name = "cp1.example.org".to_owned();
-            findings_mut(pod).peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
+            observations_mut(pod).peer_checksums.insert(MemberId(3), vec![url_checksum(url)]);
             pod.use_aliases(&world.etcd);
         }
 
@@ -322,7 +322,9 @@ fn difference_does_not_hide_the_way_out_of_a_stateful_set() {
 pub(super) fn go_down(world: &mut World, member: usize) {
     set_unhealthy(world, member, true);
     for pod in &mut world.pods {
-        findings_mut(pod).unhealthy_since.insert(MemberId(member as u64), world.now.to_string());
+        observations_mut(pod)
+            .unhealthy_since
+            .insert(MemberId(member as u64), world.now.to_string());
     }
 }
 
@@ -345,7 +347,7 @@ fn dead_or_stopped_source_stays_during_a_difference() {
 fn source_is_dead_five_minutes_after_the_last_observer() {
     let mut world = compared(&[], Verdict::Undecided, &[]);
     go_down(&mut world, 3);
-    findings_mut(&mut world.pods[0])
+    observations_mut(&mut world.pods[0])
         .unhealthy_since
         .insert(MemberId(3), "2026-01-01T00:00:00Z".to_owned());
 
@@ -382,7 +384,7 @@ fn annotation_requests_a_comparison_and_allows_its_pause() {
         };
         assert_eq!(request.task, task);
         assert_eq!(world.condition("ScaleOperationComplete").reason, "NoScaleOperation");
-        agree(&mut world.pods[2], request.occasion.clone());
+        agree(&mut world.pods[2], request.request_id.clone());
         assert_eq!(world.settle(), []);
         assert_eq!(world.condition("MembersAgree").reason, "EqualOnRequest");
     }
@@ -402,8 +404,8 @@ fn wish(world: &mut World, value: Option<&str>) {
     let name = crate::etcd::annotations::COMPARE;
     world.etcd.annotations.remove(name);
     world.etcd.annotations.extend(value.map(|value| (name.to_owned(), value.to_owned())));
-    let occasion = Derived::new(world.clone()).comparison_occasion();
-    world.pods[2].comparison_requested = occasion;
+    let request_id = Observed::new(world.clone()).comparison_id();
+    world.pods[2].comparison_requested = request_id;
 }
 
 /// Returns an Etcd from which src-0 has left as dead.
@@ -567,17 +569,17 @@ fn later_difference_does_not_hide_an_uncompared_member() {
 fn source_is_not_dead_while_a_member_that_reached_it_has_just_failed() {
     let mut world = compared(&["src-1"], Verdict::Undecided, &[]);
     report_mut(&mut world.pods[0]).members[3].unhealthy = true;
-    findings_mut(&mut world.pods[0]).unhealthy_since.insert(MemberId(3), world.now.to_string());
+    observations_mut(&mut world.pods[0]).unhealthy_since.insert(MemberId(3), world.now.to_string());
     world.pass(360);
     for frozen in [1, 2] {
         world.pods[frozen].is_ready = false;
         report_mut(&mut world.pods[0]).members[frozen].unhealthy = true;
-        findings_mut(&mut world.pods[0])
+        observations_mut(&mut world.pods[0])
             .unhealthy_since
             .insert(MemberId(frozen as u64), world.now.to_string());
     }
 
-    let is_dead = |world: &World| Derived::new(world.clone()).held_sources().is_empty();
+    let is_dead = |world: &World| Observed::new(world.clone()).held_sources().is_empty();
     world.pass(290);
     assert!(!is_dead(&world));
     world.pass(20);

@@ -153,8 +153,8 @@ fn successor_of_a_joined_cluster_has_its_own_origin() {
 }
 
 fn refuse_connections(pod: &mut Pod) {
-    let fault = Some("https://127.0.0.1:2379: Connection refused".to_owned());
-    pod.backup = Some(BackupReport { fault, ..BackupReport::default() });
+    let error = Some("https://127.0.0.1:2379: Connection refused".to_owned());
+    pod.backup = Some(BackupReport { error, ..BackupReport::default() });
 }
 
 #[test]
@@ -208,14 +208,14 @@ fn restore_in_place_shows_its_progress() {
     world.request("it", &json!({"restore": {"moment": "latest"}}));
     let asked = (0..10).find_map(|_| {
         world.settle().into_iter().find_map(|write| match write {
-            Write::RequestTask(pod, request) => Some((pod.name, request.occasion)),
+            Write::RequestTask(pod, request) => Some((pod.name, request.request_id)),
             _ => None,
         })
     });
 
-    let (name, occasion) = asked.unwrap_or_else(|| panic!("{:?}", world.operation("it")));
+    let (name, request_id) = asked.unwrap_or_else(|| panic!("{:?}", world.operation("it")));
     let pod = world.pods.iter_mut().find(|pod| pod.name == name).unwrap();
-    pod.task_requested = Some(occasion);
+    pod.task_requested = Some(request_id);
     report_mut(pod).stamp.volume.preparing = Some("replays the log: entry 5 of 9".to_owned());
     world.settle();
     assert_eq!(world.operation("it").message, format!("{name} replays the log: entry 5 of 9"));

@@ -208,7 +208,7 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     world.pods = (0..3)
         .map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty(ordinal) }))
         .collect();
-    assert!(!world.decide().writes.is_empty(), "a namesake in another Kubernetes cluster");
+    assert!(!world.decide().writes.is_empty(), "the same name in another Kubernetes cluster");
 
     let seen = SeenStarts { member: MemberId(0x102), starts: 0, committed: 0 };
     world.last_reports.push(("main-2".to_owned(), seen));
@@ -657,12 +657,12 @@ fn clusters_outlive_crd_until_deletion_is_confirmed() {
 fn deletion_that_fails_is_not_shown_as_under_way() {
     let mut world = at_rest(&three());
     world.etcd.is_terminating = true;
-    world.failures = vec![Problem::new(ProblemCode::Delete(Kind::StatefulSet), "denied")];
+    world.write_errors = vec![SyncError::new(SyncErrorCode::Delete(Kind::StatefulSet), "denied")];
     world.assert_message_has("Stalled", "its objects can't be deleted: denied");
 
     world.objects.clear();
     world.pods.clear();
-    world.failures = vec![Problem::new(ProblemCode::Finalizer, "denied")];
+    world.write_errors = vec![SyncError::new(SyncErrorCode::Finalizer, "denied")];
     world.assert_message_has("Stalled", "its finalizer can't be removed: denied");
 }
 
@@ -674,6 +674,6 @@ fn pods_that_cannot_be_created_are_given_up() {
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
     assert_eq!(world.condition("Left").reason, "LeaveInProgress");
 
-    world.failures = vec![Problem::new(ProblemCode::Sync(Kind::StatefulSet), "denied")];
+    world.write_errors = vec![SyncError::new(SyncErrorCode::Sync(Kind::StatefulSet), "denied")];
     assert_eq!(world.condition("Left").reason, "GivingUp");
 }

@@ -384,13 +384,13 @@ fn leadership_is_requested_once_before_a_source_member_stops() {
         let [Write::RequestTask(pod, request)] = &writes[..] else { panic!("{writes:?}") };
 
         assert_eq!((pod.name.as_str(), &request.task), ("main-0", &Task::Lead));
-        let (kind, occasion) = (request.task.kind().to_owned(), request.occasion.clone());
-        world.pods[0].task_requested = Some(occasion.clone());
+        let (kind, request_id) = (request.task.kind().to_owned(), request.request_id.clone());
+        world.pods[0].task_requested = Some(request_id.clone());
         assert_eq!(world.settle(), []);
 
         report_mut(&mut world.pods[0]).tasks = vec![TaskResult {
             kind,
-            occasion,
+            request_id,
             message: "ended".to_owned(),
             failed,
             last_entry: None,
@@ -403,7 +403,7 @@ fn leadership_is_requested_once_before_a_source_member_stops() {
 }
 
 #[test]
-fn moved_etcd_without_data_and_record_is_to_be_created_again() {
+fn migrated_etcd_without_data_and_record_is_to_be_recreated() {
     let mut world = after_migration();
     world.set_members(&["main-0", "main-1", "main-2"]);
     world.settle();

@@ -148,7 +148,7 @@ fn smaller_size_replaces_bound_pvcs_that_never_had_data() {
 
 #[test]
 fn bound_pvc_stays_without_the_proof_that_it_is_empty() {
-    let doubts: [Change; 7] = [
+    let changes: [Change; 7] = [
         |world| second_claim(world).began_empty = false,
         |world| second_claim(world).is_unlabelled = true,
         |world| second_claim(world).created = EARLIER.parse().ok(),
@@ -157,9 +157,9 @@ fn bound_pvc_stays_without_the_proof_that_it_is_empty() {
         |world| report_mut(&mut world.pods[1]).volume = Volume::Unreadable("EIO".to_owned()),
         |world| report_mut(&mut world.pods[1]).waiting = None,
     ];
-    for (number, doubt) in doubts.into_iter().enumerate() {
+    for (number, change) in changes.into_iter().enumerate() {
         let mut world = over_quota();
-        doubt(&mut world);
+        change(&mut world);
         assert_eq!(deleted(&world), ["claim-0"], "{number}");
     }
 }

@@ -21,7 +21,7 @@ fn nothing_restarts_while_a_member_defragments() {
     world.request("defragment", &json!({"defragment": {}}));
     let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
 
-    world.pods[1].task_requested = Some(request.occasion.clone());
+    world.pods[1].task_requested = Some(request.request_id.clone());
     world.request("restart", &json!({"restart": {}}));
     world.pods[2].revision = "main-old".to_owned();
     assert_eq!(world.settle(), []);
@@ -143,7 +143,8 @@ fn restart_waits_only_for_a_rejected_write_that_it_needs() {
         let mut world = restart_is_requested();
         let service = world.objects.iter_mut().find(|object| object.name == "main-client").unwrap();
         service.json_mut().pointer_mut(field).unwrap().take();
-        world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
+        world.write_errors =
+            vec![SyncError::new(SyncErrorCode::Sync(Kind::Service), "denied by a policy")];
 
         let Reconciled { status, writes: mut steps, .. } = world.decide();
         assert!(

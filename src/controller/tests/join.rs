@@ -34,7 +34,7 @@ enum Told {
 }
 
 fn told(world: &World) -> Told {
-    let rendered = shape(Derived::new(world.clone())).rendered.unwrap();
+    let rendered = shape(Observed::new(world.clone())).rendered.unwrap();
     let object = |kind| &rendered.iter().find(|object| object.kind == kind).unwrap().object;
     let set = object(Kind::StatefulSet).to_string();
     assert!(set.contains(",http://10.0.0.1:2379"), "the pods restart for their endpoints");
@@ -158,7 +158,7 @@ fn source_that_a_hibernated_etcd_drops_is_a_stall() {
 }
 
 #[test]
-fn compaction_that_is_off_is_recalled_after_the_move() {
+fn compaction_that_is_off_is_recalled_after_the_migration() {
     let mut spec = joining();
     spec["sharedConfig"] = json!({"autoCompactionRetention": "0"});
     let mut world = World::settled(&spec);
@@ -230,7 +230,7 @@ fn source_is_ignored_for_good_once_only_other_etcds_remain() {
 
     world.settle();
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.clear());
-    assert!(shape(Derived::new(world.clone())).target.has_source_left);
+    assert!(shape(Observed::new(world.clone())).target.has_source_left);
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn source_counts_while_no_member_list_shows_that_it_has_left() {
     world.etcd.status.other_voters.clear();
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.clear());
 
-    assert_eq!(shape(Derived::new(world.clone())).target.others.all, 1);
+    assert_eq!(shape(Observed::new(world.clone())).target.others.all, 1);
 }
 
 #[test]
@@ -263,7 +263,7 @@ fn source_member_at_another_url_is_a_stall() {
     world.find_members_equal();
     let pod = &mut world.pods[0];
     pod.eviction_requested = Some(MemberId(3));
-    findings_mut(pod).rejects_eviction = true;
+    observations_mut(pod).rejects_eviction = true;
     let waiting = Some("etcdctl member remove 3".to_owned());
     report_mut(pod).eviction = Some(Eviction { member: MemberId(3), waiting });
     world.settle();
@@ -277,7 +277,7 @@ fn alarm_of_a_source_member_names_its_quota_and_is_cleared_when_it_leaves() {
     let mut world = joined();
     for pod in &mut world.pods {
         report_mut(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(3) }];
-        findings_mut(pod).quotas.insert(MemberId(3), 16 << 20);
+        observations_mut(pod).quotas.insert(MemberId(3), 16 << 20);
     }
     world.settle();
     world.assert_message_has("Writable", "src-0, whose own quota is 16");
@@ -296,10 +296,10 @@ fn alarm_of_a_source_member_names_its_quota_and_is_cleared_when_it_leaves() {
 
 #[test]
 fn withdrawn_learner_has_lost_no_disk() {
-    let reason = |shortage, why| {
+    let reason = |quota_blocker, why| {
         let mut world = World::running(&joining());
         world.pods[2].is_ready = false;
-        findings_mut(&mut world.pods[2]).shortage = shortage;
+        observations_mut(&mut world.pods[2]).quota_blocker = quota_blocker;
         let report = report_mut(&mut world.pods[2]);
         report.volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
         report.role = None;
@@ -308,9 +308,9 @@ fn withdrawn_learner_has_lost_no_disk() {
         world.condition("DataVolumesReady").reason.clone()
     };
 
-    let shortage = Some(crate::base::member::stamp::Shortage::default());
-    assert_ne!(reason(shortage, WaitReason::Unhealthy), "VolumeUnreadable");
-    assert_eq!(reason(shortage, WaitReason::DataLost), "VolumeUnreadable");
+    let quota_blocker = Some(crate::base::member::stamp::QuotaBlocker::default());
+    assert_ne!(reason(quota_blocker, WaitReason::Unhealthy), "VolumeUnreadable");
+    assert_eq!(reason(quota_blocker, WaitReason::DataLost), "VolumeUnreadable");
     assert_eq!(reason(None, WaitReason::Unhealthy), "VolumeUnreadable");
 }
 

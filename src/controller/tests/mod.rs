@@ -44,13 +44,13 @@ use super::diff::with_hash;
 use super::etcd::Etcd;
 use super::kind::Kind;
 use super::observe::{
-    Claim, Derived, HeldPermit, Inputs, LiveObject, Pod, RelatedEtcd, ReportState,
+    Claim, HeldPermit, Inputs, LiveObject, Observed, Pod, RelatedEtcd, ReportState,
 };
 use super::ops_task::OpsTask;
 use super::plan::Write;
-use super::problem::{Problem, ProblemCode};
 use super::render::{Hold, Installation, Target, config, render_for};
-use crate::base::member::stamp::ClusterFindings;
+use super::sync_error::{SyncError, SyncErrorCode};
+use crate::base::member::stamp::ClusterObservations;
 use crate::base::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts,
     Volume, WaitReason, Waiting,
@@ -178,7 +178,7 @@ fn report_mut(pod: &mut Pod) -> &mut Report {
     }
 }
 
-fn findings_mut(pod: &mut Pod) -> &mut ClusterFindings {
+fn observations_mut(pod: &mut Pod) -> &mut ClusterObservations {
     &mut report_mut(pod).stamp.cluster
 }
 
@@ -265,7 +265,7 @@ impl World {
     /// Replaces the objects with those that the controller renders now. Keeps the record of the
     /// cluster.
     fn make(&mut self) {
-        let observed = super::change::shape(Derived::new(self.clone()));
+        let observed = super::change::shape(Observed::new(self.clone()));
         let budget = self.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget);
         let budget = budget.map_or_else(|| json!({}), |budget| budget.json().clone());
         let record: Vec<LiveObject> =

@@ -14,13 +14,13 @@ fn carried_out(world: &mut World) -> (Vec<String>, Option<TaskRequest>) {
     let (mut asked, mut last) = (Vec::new(), None);
     while let [Write::RequestTask(pod, request)] = &world.settle()[..] {
         let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
-        world.pods[at].task_requested = Some(request.occasion.clone());
+        world.pods[at].task_requested = Some(request.request_id.clone());
         assert_eq!(world.settle(), [], "one at a time");
 
-        let (occasion, message) = (request.occasion.clone(), "done".to_owned());
+        let (request_id, message) = (request.request_id.clone(), "done".to_owned());
         let kind = request.task.kind().to_owned();
         report_mut(&mut world.pods[at]).tasks =
-            vec![TaskResult { kind, occasion, message, failed: false, last_entry: None }];
+            vec![TaskResult { kind, request_id, message, failed: false, last_entry: None }];
         assert_writes!(world.settle(), [Write::RevokeRequests(done)] if done.name == pod.name);
 
         world.pods[at].task_requested = None;
@@ -177,14 +177,15 @@ fn cancelled_operation_ends_after_the_member_at_work() {
     world.request("a", &json!({"defragment": {}}));
     let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
 
-    world.pods[1].task_requested = Some(request.occasion.clone());
+    world.pods[1].task_requested = Some(request.request_id.clone());
     world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert_eq!(world.operation("a").state, "InProgress");
 
-    let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
+    let (kind, request_id, message) =
+        (String::new(), request.request_id.clone(), "done".to_owned());
     report_mut(&mut world.pods[1]).tasks =
-        vec![TaskResult { kind, occasion, message, failed: false, last_entry: None }];
+        vec![TaskResult { kind, request_id, message, failed: false, last_entry: None }];
     assert_writes!(world.settle(), [Write::RevokeRequests(_)]);
     assert_eq!(world.operation("a").state, "Cancelled");
 }
@@ -220,7 +221,7 @@ fn request_of_a_silent_member_is_revoked_at_the_deadline() {
     world.request("a", &json!({"lead": {"member": "main-1"}}));
     let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
 
-    world.pods[1].task_requested = Some(request.occasion.clone());
+    world.pods[1].task_requested = Some(request.request_id.clone());
     world.pass(179);
     assert_eq!(world.settle(), []);
 
@@ -295,7 +296,7 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
     report_mut(&mut world.pods[0]).alarms =
         vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(0) }];
     for _ in 0..20 {
-        let Some(Write::RequestTask(seen, TaskRequest { occasion, task })) = world.settle().pop()
+        let Some(Write::RequestTask(seen, TaskRequest { request_id, task })) = world.settle().pop()
         else {
             continue;
         };
@@ -303,7 +304,7 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
         let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
         report_mut(pod).tasks = vec![TaskResult {
             kind: task.kind().to_owned(),
-            occasion,
+            request_id,
             message: "broken pipe".to_owned(),
             failed: true,
             last_entry: None,
@@ -332,7 +333,7 @@ fn leader_of_an_earlier_term_is_shown_as_a_voter() {
     let mut pods = [voter(0), voter(1)];
     for (pod, term) in pods.iter_mut().zip([7, 8]) {
         report_mut(pod).role = Some(Role::Leader);
-        findings_mut(pod).term = Some(term);
+        observations_mut(pod).term = Some(term);
     }
     assert_eq!(
         pods.each_ref().map(|pod| pod.role_among(&pods)),

@@ -24,14 +24,14 @@ fn ask(world: &mut World) -> Option<(String, SnapshotRequest)> {
         _ => None,
     })?;
     let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name)?;
-    pod.snapshot_requested = Some(asked.occasion.clone());
+    pod.snapshot_requested = Some(asked.request_id.clone());
     Some((seen.name, asked))
 }
 
-fn answer(world: &mut World, pod: usize, occasion: &str, failed: bool) {
-    let (kind, occasion, message) =
-        ("full".to_owned(), occasion.to_owned(), "so it was".to_owned());
-    let requested = Some(TaskResult { kind, occasion, message, failed, last_entry: None });
+fn answer(world: &mut World, pod: usize, request_id: &str, failed: bool) {
+    let (kind, request_id, message) =
+        ("full".to_owned(), request_id.to_owned(), "so it was".to_owned());
+    let requested = Some(TaskResult { kind, request_id, message, failed, last_entry: None });
     world.pods[pod].backup = Some(BackupReport { requested, ..BackupReport::default() });
     world.settle();
 }
@@ -109,7 +109,7 @@ fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
         );
         assert_eq!(task.update(&world, true), None);
 
-        answer(&mut world, 1, &request.occasion, failed);
+        answer(&mut world, 1, &request.request_id, failed);
         assert_writes!(world.reconcile().writes, [Write::RequestSnapshot(_, None)]);
         task.update(&world, true);
         let state = if failed { OpState::Failed } else { OpState::Succeeded };
@@ -138,14 +138,14 @@ fn snapshots_of_an_etcd_wait_for_each_other() {
         world.operation("later"),
         OperationState { state: "Pending", message: "a is carried out first" }
     );
-    answer(&mut world, 1, &request.occasion, false);
-    assert_eq!(ask(&mut world).unwrap().1.occasion, "EtcdOpsTask later (later)");
+    answer(&mut world, 1, &request.request_id, false);
+    assert_eq!(ask(&mut world).unwrap().1.request_id, "EtcdOpsTask later (later)");
 }
 
 #[test]
 fn another_member_is_asked_if_the_first_one_fails_or_goes() {
     let fail = |world: &mut World, pod: usize| {
-        world.pods[pod].backup.as_mut().unwrap().fault =
+        world.pods[pod].backup.as_mut().unwrap().error =
             Some("the store doesn't answer".to_owned());
     };
     let mut world = backed_up_world();
@@ -269,14 +269,14 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
     let changes: [(&str, Change); 5] = [
         ("there is no definition of tasks", |world| world.tasks = None),
         ("the task can't be created", |world| {
-            world.failures = vec![Problem::new(ProblemCode::CreateOpsTask, "forbidden")];
+            world.write_errors = vec![SyncError::new(SyncErrorCode::CreateOpsTask, "forbidden")];
         }),
         ("the cluster has no quorum", |world| {
             world.pods.iter_mut().for_each(|pod| pod.is_ready = false);
         }),
         ("the store doesn't answer", |world| {
-            let fault = Some("no answer".to_owned());
-            let backup = Some(BackupReport { fault, ..BackupReport::default() });
+            let error = Some("no answer".to_owned());
+            let backup = Some(BackupReport { error, ..BackupReport::default() });
             world.pods.iter_mut().for_each(|pod| pod.backup = backup.clone());
         }),
         ("there is no store", |world| world.etcd.spec.backup.store = None),
@@ -288,7 +288,7 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
 
         // The task is tried again, and nothing waits for it.
         let is_awaited =
-            |step: &Write| matches!(step, Write::CreateOpsTask(_)) && world.failures.is_empty();
+            |step: &Write| matches!(step, Write::CreateOpsTask(_)) && world.write_errors.is_empty();
         let steps = world.decide().writes;
         assert!(!steps.iter().any(is_awaited), "{why}");
 

@@ -6,7 +6,7 @@ use crate::controller::status::recommend;
 use crate::etcd::Recommendation;
 
 fn list_recommendations(world: &World) -> Vec<Recommendation> {
-    let observed = crate::controller::change::shape(Derived::new(world.clone()));
+    let observed = crate::controller::change::shape(Observed::new(world.clone()));
     recommend(&observed, &world.etcd.status)
 }
 

@@ -119,7 +119,7 @@ fn each_parameter_of_an_operation_is_read() {
     for operation in read_operations() {
         let is_readable = |parameters: Value| {
             let admitted = OpRequest::new(&operation.kind, parameters).admit(&Etcd::default());
-            !admitted.is_err_and(|fault| fault.code == "ERR_UNSUPPORTED_TASK")
+            !admitted.is_err_and(|error| error.code == "ERR_UNSUPPORTED_TASK")
         };
         let parameters = parse(&operation.parameters);
         assert!(is_readable(parameters.clone()), "{operation:?}");
@@ -203,10 +203,10 @@ fn recorded_status_is_recalled_whole() {
 }
 
 #[test]
-fn clearances_of_source_members_are_read_whole() {
+fn approvals_of_source_members_are_read_whole() {
     for stored in read_stored("source-clearances.jsonl") {
         let config_map = json!({"data": {"source-clearances": stored.to_string()}});
-        let read = crate::controller::render::Clearances::read(&typed(&config_map)).unwrap();
+        let read = crate::controller::render::Approvals::read(&typed(&config_map)).unwrap();
         assert_kept(&stored, &parse(&encode(&read)));
     }
 }

@@ -37,7 +37,9 @@ fn stop_etcd(world: &mut World, at: usize, why: WaitReason) {
 }
 
 fn break_link(world: &mut World, from: usize, to: u64) {
-    findings_mut(&mut world.pods[from]).unreached_since.insert(MemberId(to), EARLIER.to_owned());
+    observations_mut(&mut world.pods[from])
+        .unreached_since
+        .insert(MemberId(to), EARLIER.to_owned());
 }
 
 fn outdate(world: &mut World, at: usize) {
@@ -406,7 +408,7 @@ fn recovery_is_not_recommended_while_a_deleted_pvc_prevents_it() {
 }
 
 #[test]
-fn refusal_names_a_new_volume_before_the_kubelet_notices_the_failing_disk() {
+fn blocker_names_a_new_volume_before_the_kubelet_notices() {
     let mut world = among(3, &["main-0", "main-1", "main-2"]);
     world.request("same", &json!({"replaceMember": {"member": "main-2"}}));
     let writes = world.settle();

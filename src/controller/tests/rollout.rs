@@ -287,7 +287,7 @@ fn shared_cluster(release: &str, version: &str) -> World {
     let spec = json!({"replicas": 3, "etcd": {"image": format!("etcd:v{release}")}});
     let mut world = World::recorded(&spec);
     for pod in &mut world.pods {
-        findings_mut(pod).cluster_version = Some(version.to_owned());
+        observations_mut(pod).cluster_version = Some(version.to_owned());
         report_mut(pod).etcd_version = Some(release.to_owned());
         report_mut(pod).holds_v2 = Some(false);
     }

@@ -259,7 +259,7 @@ fn a_pod_that_starts_is_not_updated_yet() {
     assert_eq!(world.decide().status.ready, Some(true));
 
     world.etcd.generation += 1;
-    world.failures.push(Problem::new(ProblemCode::Render, "x"));
+    world.write_errors.push(SyncError::new(SyncErrorCode::Render, "x"));
     assert_eq!(world.decide().status.ready, Some(false));
 }
 
@@ -336,8 +336,8 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     world.etcd.spec.backup.store = store("aws");
     assert_eq!(world.condition("BackupReady").reason, "NotReported");
     let text = |text: &str| Some(text.to_owned());
-    let fault = text("the store doesn't answer");
-    world.pods[0].backup = Some(BackupReport { fault, ..BackupReport::default() });
+    let error = text("the store doesn't answer");
+    world.pods[0].backup = Some(BackupReport { error, ..BackupReport::default() });
 
     let ConditionState { status, message, .. } = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
@@ -350,12 +350,12 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     let span = "from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z";
     world.assert_condition("BackupReady", "True", span);
 
-    world.pods[1].backup.as_mut().unwrap().expiry_fault = text("403 AccessDenied");
+    world.pods[1].backup.as_mut().unwrap().expiry_error = text("403 AccessDenied");
     world.assert_condition("BackupReady", "True", "can't expire: 403 AccessDenied");
     assert_eq!(world.condition("BackupReady").reason, "ExpiryFailed");
 
     // It fails, too, right after an upload.
-    world.pods[1].backup.as_mut().unwrap().fault = text("the store's endpoint is invalid");
+    world.pods[1].backup.as_mut().unwrap().error = text("the store's endpoint is invalid");
     let ConditionState { status, message, .. } = world.condition("BackupReady");
     assert_eq!(status, "False", "{message}");
     assert!(message.starts_with("no member is backed up"), "{message}");
@@ -405,9 +405,9 @@ fn last_operation_shows_what_the_controller_does() {
         ("Reconcile", "Succeeded", "generation-2")
     );
 
-    world.failures.push(Problem::new(ProblemCode::Render, "x"));
+    world.write_errors.push(SyncError::new(SyncErrorCode::Render, "x"));
     assert_eq!(state(&world).state, "Error");
-    world.failures.clear();
+    world.write_errors.clear();
     world.etcd.is_terminating = true;
     let deleting = state(&world);
     assert_eq!((&*deleting.kind, &*deleting.state), ("Delete", "Processing"));

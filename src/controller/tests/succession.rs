@@ -20,11 +20,11 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
         }
 
         for write in decided.writes {
-            let Write::RequestTask(seen, TaskRequest { occasion, task }) = write else {
+            let Write::RequestTask(seen, TaskRequest { request_id, task }) = write else {
                 continue;
             };
             let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
-            pod.task_requested = Some(occasion.clone());
+            pod.task_requested = Some(request_id.clone());
             if matches!(task, Task::Prepare(_)) {
                 return Some(pod.name.clone());
             }
@@ -33,7 +33,7 @@ fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
             let message = String::new();
             let (kind, failed) = (task.kind().to_owned(), last.is_none());
             report_mut(pod).tasks =
-                vec![TaskResult { kind, occasion, message, failed, last_entry: last }];
+                vec![TaskResult { kind, request_id, message, failed, last_entry: last }];
         }
     }
     None
@@ -62,10 +62,10 @@ fn recovery_ends_if_the_quorum_or_more_data_returns() {
             Some("main-0")
         );
         world.pods[1].is_ready = has_quorum;
-        let occasion = world.pods[0].task_requested.clone().unwrap();
+        let request_id = world.pods[0].task_requested.clone().unwrap();
         report_mut(&mut world.pods[0]).tasks = vec![TaskResult {
             kind: "prepare".to_owned(),
-            occasion,
+            request_id,
             message: String::new(),
             failed: false,
             last_entry: None,
@@ -100,7 +100,8 @@ fn way_back_needs_the_copies_of_a_quorum() {
 fn rejected_update_of_a_service_blocks_no_recovery() {
     let mut world = without_quorum();
     world.etcd.spec.etcd.client_service.traffic_distribution = Some("PreferClose".to_owned());
-    world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
+    world.write_errors =
+        vec![SyncError::new(SyncErrorCode::Sync(Kind::Service), "denied by a policy")];
     assert_eq!(inspect(&mut world, [Some((2, 90)), None, None]).as_deref(), Some("main-0"));
 }
 
@@ -127,7 +128,7 @@ fn set_probe(world: &mut World, ordinal: usize, answering: &[&str]) {
         answering: answering.iter().map(|name| (*name).to_owned()).collect(),
         silent: vec!["src-0".to_owned()],
     };
-    findings_mut(&mut world.pods[ordinal]).probe = Some(probe);
+    observations_mut(&mut world.pods[ordinal]).probe = Some(probe);
 }
 
 #[test]
@@ -184,10 +185,10 @@ fn members_stop_only_after_a_fresh_probe() {
         assert_eq!(inspect(&mut world, logs).as_deref(), Some("main-0"));
 
         world.pass(61);
-        let occasion = world.pods[0].task_requested.clone().unwrap();
+        let request_id = world.pods[0].task_requested.clone().unwrap();
         let (kind, message) = ("prepare".to_owned(), String::new());
         report_mut(&mut world.pods[0]).tasks =
-            vec![TaskResult { kind, occasion, message, failed: false, last_entry: None }];
+            vec![TaskResult { kind, request_id, message, failed: false, last_entry: None }];
         world.settle();
         assert!(world.operation("it").message.contains("main-0 checks that nothing answers"));
 
@@ -220,7 +221,7 @@ fn with_one_earlier_volume(others: &[&str]) -> World {
 
     let silent = others.iter().map(|name| (*name).to_owned()).collect();
     let probe = VoterProbe { at: world.now.to_string(), is_voter: true, answering: vec![], silent };
-    findings_mut(&mut world.pods[0]).probe = Some(probe);
+    observations_mut(&mut world.pods[0]).probe = Some(probe);
     world.settle();
     world.make();
     world
@@ -294,7 +295,7 @@ fn on_volumes_of_a_shared_cluster(answering: &[&str]) -> World {
 
         let others = ["src-0", "src-1", "src-2"].map(str::to_owned).into_iter();
         let (answering, silent) = others.partition(|name| answering.contains(&name.as_str()));
-        findings_mut(pod).probe =
+        observations_mut(pod).probe =
             Some(VoterProbe { at: at.clone(), is_voter: true, answering, silent });
     }
 

@@ -72,7 +72,7 @@ fn volume_on_a_lost_node_holds_the_others_up_for_a_while_only() {
 fn rejected_growth_is_told_and_hinders_nothing_else() {
     let mut world = wanting("32Gi");
     let why = "only dynamically provisioned pvc can be resized";
-    world.failures = vec![Problem::new(ProblemCode::GrowVolume(1), why)];
+    world.write_errors = vec![SyncError::new(SyncErrorCode::GrowVolume(1), why)];
     let ordinals = |steps: &[Write]| -> Vec<u32> {
         let ordinal = |step: &Write| match step {
             Write::GrowVolume { ordinal, .. } => Some(*ordinal),
@@ -82,8 +82,8 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
     };
 
     assert_eq!(ordinals(&world.decide().writes), [2, 1], "the next, and the rejected one again");
-    world.failures =
-        (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
+    world.write_errors =
+        (0..3).map(|ordinal| SyncError::new(SyncErrorCode::GrowVolume(ordinal), why)).collect();
     world.assert_condition("Supported", "False", "main-1 stays 16Gi: only dynamically");
     assert_eq!(world.condition("AllMembersUpdated").status, "True");
     assert_eq!(world.decide().status.last_errors, []);
@@ -101,7 +101,7 @@ fn driver_that_fails_harms_one_member() {
     let failing = claim_of(&mut world, 1);
     failing.requested = "32Gi".to_owned();
     failing.awaits_node = Some("2026-11-29T19:30:00Z".parse().unwrap());
-    failing.fault = Some("resize2fs has failed".to_owned());
+    failing.error = Some("resize2fs has failed".to_owned());
 
     assert_eq!(world.decide().writes, [], "neither another volume nor another pod");
     assert!(
@@ -267,12 +267,13 @@ fn pod_that_can_not_be_resized_is_replaced() {
 fn pod_is_replaced_only_if_the_api_server_never_resizes_it() {
     let mut world = resized(&json!({"requests": {"cpu": "2", "memory": "1Gi"}}), |_| {});
     world.pods.iter_mut().for_each(|pod| pod.revision = "resizing".to_owned());
-    world.failures = vec![Problem::new(ProblemCode::ResizePod, "exceeded quota")];
+    world.write_errors = vec![SyncError::new(SyncErrorCode::ResizePod, "exceeded quota")];
     let decision = world.decide();
     assert_writes!(decision.writes, [Write::ResizePod { .. }]);
     assert_eq!(decision.status.last_errors[0].description, "exceeded quota");
 
-    world.failures = vec![Problem::new(ProblemCode::ResizeUnsupported, "pods/resize isn't found")];
+    world.write_errors =
+        vec![SyncError::new(SyncErrorCode::ResizeUnsupported, "pods/resize isn't found")];
     let decision = world.decide();
     assert_writes!(decision.writes, [Write::ReplacePod { .. }]);
     assert_eq!(decision.status.last_errors, []);

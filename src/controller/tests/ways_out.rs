@@ -44,8 +44,8 @@ fn stall_that_pauses_without_progress_keeps_its_time() {
 
     for round in 0..=12 {
         let is_rejected = round % 2 == 0;
-        let failure = Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy");
-        world.failures = Vec::from_iter(is_rejected.then_some(failure));
+        let write_error = SyncError::new(SyncErrorCode::Sync(Kind::Service), "denied by a policy");
+        world.write_errors = Vec::from_iter(is_rejected.then_some(write_error));
         step(&mut world, 10);
         assert_eq!(stalled(&world).reason == "NoProgress", round == 12, "{round}");
     }
@@ -54,7 +54,8 @@ fn stall_that_pauses_without_progress_keeps_its_time() {
 #[test]
 fn real_progress_gives_a_stall_its_patience_again() {
     let mut world = at_rest(&three());
-    world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
+    world.write_errors =
+        vec![SyncError::new(SyncErrorCode::Sync(Kind::Service), "denied by a policy")];
     world.pods[1].is_ready = false;
     step(&mut world, 0);
     step(&mut world, 100);
@@ -403,8 +404,8 @@ fn advice_to_recover_names_the_volumes_without_room_for_it() {
     world.settle();
     world.make();
     let advice = |world: &World| {
-        let derived = Derived::new(world.clone());
-        crate::controller::way_out::WayOut::recover_alone(&derived).unwrap().to_string()
+        let observed = Observed::new(world.clone());
+        crate::controller::way_out::WayOut::recover_alone(&observed).unwrap().to_string()
     };
     assert!(advice(&world).starts_with("If you can't ever start src-0"), "{}", advice(&world));
 
@@ -419,8 +420,8 @@ fn voter_that_serves_in_another_etcd_is_not_to_be_removed() {
     let mut world = joined();
     set_unhealthy(&mut world, 3, true);
     let advice = |world: &World| {
-        let derived = Derived::new(world.clone());
-        crate::controller::way_out::Stall::find_down_voters(&derived, "it waits")
+        let observed = Observed::new(world.clone());
+        crate::controller::way_out::Stall::find_down_voters(&observed, "it waits")
             .unwrap()
             .to_string()
     };

@@ -195,7 +195,7 @@ impl KeptVolumes {
     }
 
     /// Stands for a PVC that the controller hasn't seen.
-    pub(super) fn from_unseen_claim(name: String) -> Self {
+    pub(super) fn from_claim_name(name: String) -> Self {
         Self { claims: vec![name], volumes: vec![UNKNOWN_VOLUME.to_owned()] }
     }
 }

@@ -4,14 +4,14 @@ use super::action::{Cause, Command, Edit, ObjectChange};
 use super::other_copy::OtherCopy;
 use super::stall::{Stall, WayOut};
 use crate::controller::kind::Kind;
+use crate::controller::observe::Observed;
 use crate::controller::observe::copies::DataRisk;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::node::LostNodes;
 use crate::controller::observe::quota::TrialError;
 use crate::controller::observe::security::Hazard;
-use crate::controller::observe::trial::{NoSuccessor, PodRefusal};
-use crate::controller::observe::{Derived, Observed};
-use crate::controller::problem::{Problem, ProblemCode};
+use crate::controller::observe::trial::{NoSuccessor, PodBlocker};
+use crate::controller::sync_error::{SyncError, SyncErrorCode};
 
 /// The policies in `data-deletion.yaml` look for the words `rename it`.
 const RENAME: &str = "Delete this Etcd, and rename it";
@@ -32,28 +32,28 @@ impl Stall {
         self.ways_out().eq([&WayOut::repair(Cause::Secret)])
     }
 
-    pub(crate) fn from_problem(observed: &Derived, problem: &Problem) -> Self {
-        let way_out = match problem.code {
-            ProblemCode::Unreadable | ProblemCode::Render => {
-                WayOut::edit(&observed.etcd, Edit::Correct("the spec"))
+    pub(crate) fn from_sync_error(observed: &Observed, error: &SyncError) -> Self {
+        let way_out = match error.code {
+            SyncErrorCode::Unreadable | SyncErrorCode::Render => {
+                WayOut::edit(&observed.inputs.etcd, Edit::Correct("the spec"))
             }
-            ProblemCode::ConfigMap | ProblemCode::Record => WayOut::repair(Cause::Release),
-            ProblemCode::ForeignObject | ProblemCode::ForeignOptionalObject => {
-                WayOut::edit(&observed.etcd, Edit::Rename)
+            SyncErrorCode::ConfigMap | SyncErrorCode::Record => WayOut::repair(Cause::Release),
+            SyncErrorCode::ForeignObject | SyncErrorCode::ForeignOptionalObject => {
+                WayOut::edit(&observed.inputs.etcd, Edit::Rename)
             }
-            ProblemCode::GrowVolume(_) => WayOut::repair(Cause::Storage),
-            ProblemCode::Sync(_)
-            | ProblemCode::Delete(_)
-            | ProblemCode::Finalizer
-            | ProblemCode::PatchEtcd
-            | ProblemCode::ReplacePod
-            | ProblemCode::ResizePod
-            | ProblemCode::ResizeUnsupported
-            | ProblemCode::PatchPod
-            | ProblemCode::RecordCluster
-            | ProblemCode::CreateOpsTask => WayOut::repair(Cause::RejectedRequest),
+            SyncErrorCode::GrowVolume(_) => WayOut::repair(Cause::Storage),
+            SyncErrorCode::Sync(_)
+            | SyncErrorCode::Delete(_)
+            | SyncErrorCode::Finalizer
+            | SyncErrorCode::PatchEtcd
+            | SyncErrorCode::ReplacePod
+            | SyncErrorCode::ResizePod
+            | SyncErrorCode::ResizeUnsupported
+            | SyncErrorCode::PatchPod
+            | SyncErrorCode::RecordCluster
+            | SyncErrorCode::CreateOpsTask => WayOut::repair(Cause::RejectedRequest),
         };
-        Self::new(&problem.message, way_out)
+        Self::new(&error.message, way_out)
     }
 
     /// Gives the message about members with different keys its way out.
@@ -61,37 +61,38 @@ impl Stall {
         Self::new(difference, WayOut::repair(Cause::DifferentKeys))
     }
 
-    pub(crate) fn from_lost_nodes(observed: &Derived, lost: &LostNodes) -> Self {
+    pub(crate) fn from_lost_nodes(observed: &Observed, lost: &LostNodes) -> Self {
         let fence = ObjectChange::FenceNodes(lost.nodes.iter().cloned().collect());
-        Self::new(lost.to_string(), WayOut::change(&observed.etcd, fence))
+        Self::new(lost.to_string(), WayOut::change(&observed.inputs.etcd, fence))
     }
 
-    pub(crate) fn from_refusal(observed: &Derived, refusal: &PodRefusal) -> Self {
-        let way_out = match refusal {
-            PodRefusal::TerminatingSet { finalizers, .. } => {
-                WayOut::change(&observed.etcd, ObjectChange::RemoveFinalizers(finalizers.clone()))
-            }
-            PodRefusal::OverQuota { quota, .. } => WayOut::repair(Cause::Quota(quota.clone())),
-            PodRefusal::FailedTrial(
+    pub(crate) fn from_pod_blocker(observed: &Observed, blocker: &PodBlocker) -> Self {
+        let way_out = match blocker {
+            PodBlocker::TerminatingSet { finalizers, .. } => WayOut::change(
+                &observed.inputs.etcd,
+                ObjectChange::RemoveFinalizers(finalizers.clone()),
+            ),
+            PodBlocker::OverQuota { quota, .. } => WayOut::repair(Cause::Quota(quota.clone())),
+            PodBlocker::FailedTrial(
                 TrialError::MissingObject { .. } | TrialError::MissingKey { .. },
             ) => WayOut::repair(Cause::Secret).saying("Create it, or correct the spec"),
-            PodRefusal::FailedTrial(TrialError::Rejected(_) | TrialError::RequestFailed(_)) => {
+            PodBlocker::FailedTrial(TrialError::Rejected(_) | TrialError::RequestFailed(_)) => {
                 WayOut::repair(Cause::RejectedRequest)
             }
         };
-        Self::new(refusal.to_string(), way_out)
+        Self::new(blocker.to_string(), way_out)
     }
 
-    pub(crate) fn from_no_successor(observed: &Derived, error: &NoSuccessor) -> Self {
+    pub(crate) fn from_no_successor(observed: &Observed, error: &NoSuccessor) -> Self {
         let preface = format!("{} isn't deleted, since it wouldn't return: ", error.pod);
-        Self::from_refusal(observed, &error.refusal).after(&preface)
+        Self::from_pod_blocker(observed, &error.blocker).after(&preface)
     }
 
-    pub(crate) fn from_risk(observed: &Derived, risk: &DataRisk) -> Self {
+    pub(crate) fn from_risk(observed: &Observed, risk: &DataRisk) -> Self {
         let way_out = match risk {
             DataRisk::RetentionPolicy { .. } => WayOut::repair(Cause::RetentionPolicy),
             DataRisk::OwnedClaim { claim } => {
-                WayOut::change(&observed.etcd, ObjectChange::DisownClaim(claim.clone()))
+                WayOut::change(&observed.inputs.etcd, ObjectChange::DisownClaim(claim.clone()))
             }
             DataRisk::DeletedClaims(_) => return for_deleted_claims(observed, risk.to_string()),
             DataRisk::DeletedClaimsOfOthers { etcd, .. } => {
@@ -123,7 +124,7 @@ impl Stall {
         }
 
         Self::new(cause, restore.saying(instruction))
-            .or(WayOut::change(&observed.etcd, ObjectChange::DeleteAllPods))
+            .or(WayOut::change(&observed.inputs.etcd, ObjectChange::DeleteAllPods))
     }
 }
 
@@ -131,16 +132,16 @@ impl WayOut {
     /// Returns the way out if another owner's object has a name that this Etcd needs. Nothing
     /// proves that an object isn't the source's, so none is to be touched before the source has
     /// left.
-    pub(crate) fn for_foreign_object(observed: &Derived, kind: &'static str, name: &str) -> Self {
-        let etcd = &observed.etcd;
+    pub(crate) fn for_foreign_object(observed: &Observed, kind: &'static str, name: &str) -> Self {
+        let etcd = &observed.inputs.etcd;
         if observed.has_source() {
             return Self::spare_source(observed);
         }
 
         // A StatefulSet may take the only copy of its data with it, and its pods may need the
         // objects of its name. Any pod may use the ServiceAccount `default`.
-        let set = observed.object(Kind::StatefulSet, &etcd.name);
-        let may_be_needed = set.is_some_and(|set| !observed.owns(set))
+        let set = observed.inputs.object(Kind::StatefulSet, &etcd.name);
+        let may_be_needed = set.is_some_and(|set| !observed.inputs.owns(set))
             || (kind == Kind::ServiceAccount.name() && name == "default");
         if !may_be_needed {
             Self::change(etcd, ObjectChange::DeleteForeign { kind, name: name.to_owned() })
@@ -152,22 +153,22 @@ impl WayOut {
     }
 
     /// Returns the way out that leaves all objects of the source as they are.
-    pub(crate) fn spare_source(observed: &Derived) -> Self {
+    pub(crate) fn spare_source(observed: &Observed) -> Self {
         if observed.has_members {
             return Self::repair(Cause::Manual("migrate.md#cancel-a-migration")).saying(
                 "It may be the source's, so keep it until the source has left. If the migration \
                  waits for it, cancel the migration, and create the Etcd under another name",
             );
         }
-        Self::edit(&observed.etcd, Edit::Rename)
+        Self::edit(&observed.inputs.etcd, Edit::Rename)
             .saying(format!("It may be the source's, so keep it. {RENAME}"))
     }
 }
 
-impl Derived {
+impl Observed {
     /// Whether the members are to join a source, or still share their cluster with it.
     pub(crate) fn has_source(&self) -> bool {
-        (self.is_joining() || self.is_joined()) && !self.has_source_left()
+        (self.inputs.is_joining() || self.inputs.is_joined()) && !self.has_source_left()
     }
 
     /// Names the deleted PVCs, and the step that saves their data. Returns `None` if no PVC is
@@ -178,7 +179,7 @@ impl Derived {
 
     /// Names the links that have stayed broken, and their consequence.
     pub(crate) fn explain_partition(&self) -> Option<Stall> {
-        let confirmed = self.broken_links().into_iter().filter(|link| link.is_confirmed);
+        let confirmed = self.inputs.broken_links().into_iter().filter(|link| link.is_confirmed);
         let confirmed: Vec<String> = confirmed.map(|link| link.describe()).collect();
         if confirmed.is_empty() {
             return None;
@@ -193,23 +194,24 @@ impl Derived {
 }
 
 /// Returns the way out for a PVC that has lost its finalizer, so that its volume may be gone.
-fn fall_back_on_backup(observed: &Derived) -> Option<WayOut> {
-    if !observed.etcd.status.other_voters.is_empty() || has_quorum(observed) {
+fn fall_back_on_backup(observed: &Observed) -> Option<WayOut> {
+    if !observed.inputs.etcd.status.other_voters.is_empty() || has_quorum(observed) {
         return None;
     }
     let pod = observed.on_deleted_claims().find(|pod| pod.claim.is_none())?;
     let (proof, until) = OtherCopy::find_in_backup(observed)?;
 
-    let release = WayOut::change(&observed.etcd, ObjectChange::ReleaseVolume(pod.ordinal, proof));
+    let release =
+        WayOut::change(&observed.inputs.etcd, ObjectChange::ReleaseVolume(pod.ordinal, proof));
     Some(release.saying(format!(
         "If nothing can be saved, give the volume up, and then restore the backup, which may lack \
          the writes after {until}"
     )))
 }
 
-fn for_deleted_claims(observed: &Derived, cause: String) -> Stall {
-    let etcd = &observed.etcd;
-    if observed.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
+fn for_deleted_claims(observed: &Observed, cause: String) -> Stall {
+    let etcd = &observed.inputs.etcd;
+    if observed.inputs.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
         let retain = WayOut::repair(Cause::Manual("deleted-pvc.md#no-member-can-start"))
             .saying("If no member can start in its present pod, retain the volume");
         return Stall::new(cause, retain).or(fall_back_on_backup(observed));

@@ -6,7 +6,7 @@ use super::stall::{Stall, WayOut};
 use crate::base::member::{Listed, Report, Volume, WaitReason, quorum};
 use crate::controller::observe::membership::{has_quorum, is_own, new_members, unhealthy_others};
 use crate::controller::observe::node::{Blame, Placement};
-use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Pod, ReportState};
+use crate::controller::observe::{CORRUPT, Inputs, NOSPACE, Observed, Pod, ReportState};
 use crate::controller::render::{backup_store, claim_name};
 use crate::etcd::annotations::ALLOW_SOURCE_REMOVAL;
 
@@ -17,31 +17,35 @@ const DIFFERENT_DATA: Cause = Cause::Manual("member-down.md#members-have-differe
 
 impl Stall {
     /// Quotes what a pod waits for, with the ways out.
-    pub(crate) fn from_member(observed: &Derived, pod: &Pod) -> Self {
+    pub(crate) fn from_member(observed: &Observed, pod: &Pod) -> Self {
         let cause = pod.explain_unready();
-        let stall = find_own_fault(observed, pod, &cause).unwrap_or_else(|| {
+        let stall = find_own_blocker(observed, pod, &cause).unwrap_or_else(|| {
             Self::from_cluster(observed, &cause).or(for_ended_migration(observed, pod))
         });
         stall.quoting(&pod.name)
     }
 
     /// Gives a wait for the members the ways out of whatever is wrong with the cluster.
-    pub(crate) fn from_cluster(observed: &Derived, cause: &str) -> Self {
-        Self::find_fault(observed, cause)
+    pub(crate) fn from_cluster(observed: &Observed, cause: &str) -> Self {
+        Self::from_cluster_state(observed, cause)
             .unwrap_or_else(|| Self::new(cause, WayOut::repair(Cause::Member)))
     }
 
-    /// The same, but returns `None` if no fault of the cluster is known.
-    pub(crate) fn find_fault(observed: &Derived, cause: &str) -> Option<Self> {
-        let mut pods = observed.pods.iter().filter(|pod| !observed.membership(pod).is_departed());
-        pods.find_map(|pod| find_own_fault(observed, pod, cause))
+    /// The same, but returns `None` if nothing is known to be wrong with the cluster.
+    pub(crate) fn from_cluster_state(observed: &Observed, cause: &str) -> Option<Self> {
+        let mut pods = observed
+            .inputs
+            .pods
+            .iter()
+            .filter(|pod| !observed.inputs.membership(pod).is_departed());
+        pods.find_map(|pod| find_own_blocker(observed, pod, cause))
             .or_else(|| Self::find_alarm(observed, cause))
             .or_else(|| Self::find_outvoted(observed, cause))
             .or_else(|| Self::find_down_voters(observed, cause))
             .or_else(|| Self::find_absent_part(observed, cause))
     }
 
-    fn find_absent_part(observed: &Derived, cause: &str) -> Option<Self> {
+    fn find_absent_part(observed: &Observed, cause: &str) -> Option<Self> {
         let part = find_missing_part(observed)?;
         let recover = match part {
             Cause::Voters(_) => WayOut::recover_alone(observed),
@@ -51,7 +55,7 @@ impl Stall {
     }
 
     /// Returns the ways out for the voters of other owners that are down.
-    pub(crate) fn find_down_voters(observed: &Derived, cause: &str) -> Option<Self> {
+    pub(crate) fn find_down_voters(observed: &Observed, cause: &str) -> Option<Self> {
         let down = unhealthy_others(observed);
         if down.is_empty() {
             return None;
@@ -61,25 +65,26 @@ impl Stall {
         // If members differ, the right copy may be on that voter.
         let can_remove = has_quorum(observed) && observed.difference().is_none();
         // On an overloaded node, a member can miss a check and still answer its own agent.
-        let serves =
-            |name| observed.related_etcds.iter().any(|related| related.serving.contains(name));
+        let serves = |name| {
+            observed.inputs.related_etcds.iter().any(|related| related.serving.contains(name))
+        };
         let remove =
             down.iter().find(|(_, name)| can_remove && !serves(*name)).map(|(id, name)| {
-                WayOut::run(&observed.etcd, Command::RemoveMember(*id))
+                WayOut::run(&observed.inputs.etcd, Command::RemoveMember(*id))
                     .saying(format!("If {name} is gone for good, remove it"))
             });
         Some(Self::new(cause, start).or(remove).or(WayOut::recover_alone(observed)))
     }
 
     /// Returns the way out for members with wrong data, which may outlast the alarm.
-    fn find_outvoted(observed: &Derived, cause: &str) -> Option<Self> {
+    fn find_outvoted(observed: &Observed, cause: &str) -> Option<Self> {
         // A member that is being scaled in can't be replaced.
         if let Some((pod, proof)) = OtherCopy::find_outvoted(observed)
             && pod.ordinal < observed.target.members
         {
-            let member = observed.etcd.member(pod.ordinal);
+            let member = observed.inputs.etcd.member(pod.ordinal);
             let cause = format!("{cause}. {member} has other data than most voters");
-            let replace = WayOut::run(&observed.etcd, Command::ReplaceMember(member, proof));
+            let replace = WayOut::run(&observed.inputs.etcd, Command::ReplaceMember(member, proof));
             return Some(Self::new(cause, replace.saying("Replace it")));
         }
 
@@ -88,13 +93,13 @@ impl Stall {
     }
 
     /// Returns the way out for an alarm of etcd.
-    pub(crate) fn find_alarm(observed: &Derived, cause: &str) -> Option<Self> {
-        let way_out = if observed.has_alarm(CORRUPT) {
+    pub(crate) fn find_alarm(observed: &Observed, cause: &str) -> Option<Self> {
+        let way_out = if observed.inputs.has_alarm(CORRUPT) {
             if let Some(stall) = Self::find_outvoted(observed, cause) {
                 return Some(stall);
             }
             WayOut::repair(DIFFERENT_DATA)
-        } else if !observed.has_alarm(NOSPACE) {
+        } else if !observed.inputs.has_alarm(NOSPACE) {
             return None;
         } else if observed.target.others.all > 0 {
             WayOut::repair(Cause::Manual("database-full.md"))
@@ -108,7 +113,7 @@ impl Stall {
 impl WayOut {
     /// Gives a member a new volume. The present volume is only deleted if its data exists
     /// elsewhere.
-    pub(crate) fn new_volume(observed: &Derived, pod: &Pod) -> Self {
+    pub(crate) fn new_volume(observed: &Observed, pod: &Pod) -> Self {
         let ordinal = pod.ordinal;
         let by_force = pod.placement == Placement::Lost;
         let change = match (OtherCopy::find(observed, pod), &pod.claim) {
@@ -118,24 +123,25 @@ impl WayOut {
                 ObjectChange::SetVolumeAside { ordinal, by_force, kept }
             }
             (None, None) => {
-                let kept = KeptVolumes::from_unseen_claim(claim_name(&observed.etcd, &pod.name));
+                let kept =
+                    KeptVolumes::from_claim_name(claim_name(&observed.inputs.etcd, &pod.name));
                 ObjectChange::SetVolumeAside { ordinal, by_force, kept }
             }
         };
-        Self::change(&observed.etcd, change)
+        Self::change(&observed.inputs.etcd, change)
     }
 
     /// The same by `replace-member`, which first removes the member from the cluster.
-    pub(crate) fn replace(observed: &Derived, pod: &Pod) -> Self {
+    pub(crate) fn replace(observed: &Observed, pod: &Pod) -> Self {
         let Some(proof) = OtherCopy::find(observed, pod) else {
             return Self::new_volume(observed, pod);
         };
-        let member = observed.etcd.member(pod.ordinal);
-        Self::run(&observed.etcd, Command::ReplaceMember(member, proof))
+        let member = observed.inputs.etcd.member(pod.ordinal);
+        Self::run(&observed.inputs.etcd, Command::ReplaceMember(member, proof))
     }
 
     /// Gives up an unusable volume while only the voters of other owners have a quorum.
-    pub(crate) fn rejoin_quorum_elsewhere(observed: &Derived, pod: &Pod) -> Self {
+    pub(crate) fn rejoin_quorum_elsewhere(observed: &Observed, pod: &Pod) -> Self {
         Self::new_volume(observed, pod)
             .saying("If its volume stays unusable, give the member a new one")
     }
@@ -147,7 +153,7 @@ impl WayOut {
     }
 
     /// Recovers without the voters of other owners, if the own members are too few for a quorum.
-    pub(crate) fn recover_alone(observed: &Derived) -> Option<Self> {
+    pub(crate) fn recover_alone(observed: &Observed) -> Option<Self> {
         if observed.is_being_replaced {
             return None;
         }
@@ -159,9 +165,9 @@ impl WayOut {
     /// Runs a command that writes a new cluster's data next to the present data, and names the
     /// volumes that are too full for that. An etcd without a quorum writes nothing, so it may not
     /// have noticed.
-    pub(crate) fn replace_cluster(observed: &Derived, command: Command) -> Self {
-        let way_out = Self::run(&observed.etcd, command);
-        let full = observed.pods.iter().filter(|pod| pod.usage().lacks_room);
+    pub(crate) fn replace_cluster(observed: &Observed, command: Command) -> Self {
+        let way_out = Self::run(&observed.inputs.etcd, command);
+        let full = observed.inputs.pods.iter().filter(|pod| pod.usage().lacks_room);
         let full: Vec<&str> = full.map(|pod| pod.name.as_str()).collect();
         if full.is_empty() {
             return way_out;
@@ -175,10 +181,10 @@ impl WayOut {
     }
 
     /// Lets these source members leave without a comparison, with those that are named already.
-    pub(crate) fn allow_source_removal(observed: &Derived, members: &[&str]) -> Self {
+    pub(crate) fn allow_source_removal(observed: &Observed, members: &[&str]) -> Self {
         let all = observed.named_sources().into_iter().chain(members.iter().copied());
         let edit = Edit::AllowSourceRemoval(all.map(str::to_owned).collect());
-        let way_out = Self::edit(&observed.etcd, edit);
+        let way_out = Self::edit(&observed.inputs.etcd, edit);
 
         let dropped = observed.formerly_named_sources();
         if dropped.is_empty() {
@@ -192,29 +198,30 @@ impl WayOut {
     }
 
     /// Returns the way out for a pod that may be unschedulable only because of its spec.
-    pub(crate) fn check_requests(observed: &Derived) -> Self {
+    pub(crate) fn check_requests(observed: &Observed) -> Self {
         correct(observed, "spec.etcd.resources").saying(CHECK_REQUESTS)
     }
 }
 
-fn correct(observed: &Derived, field: &'static str) -> WayOut {
-    WayOut::edit(&observed.etcd, Edit::Correct(field))
+fn correct(observed: &Observed, field: &'static str) -> WayOut {
+    WayOut::edit(&observed.inputs.etcd, Edit::Correct(field))
 }
 
-/// Finds what keeps members from a quorum, if no member has a fault of its own.
-fn find_missing_part(observed: &Derived) -> Option<Cause> {
+/// Finds what keeps members from a quorum, if no member has a blocker of its own.
+fn find_missing_part(observed: &Observed) -> Option<Cause> {
+    let inputs = &observed.inputs;
     if let Some(ordinal) = observed.missing_pod() {
-        return Some(Cause::Pod(observed.etcd.pod_name(ordinal)));
+        return Some(Cause::Pod(inputs.etcd.pod_name(ordinal)));
     }
-    if let Some(related) = observed.related_etcds.iter().find(|other| !other.absences.is_empty()) {
+    if let Some(related) = inputs.related_etcds.iter().find(|other| !other.absences.is_empty()) {
         return Some(Cause::OtherEtcd(related.etcd.clone()));
     }
 
     let is_cut_off = |pod: &Pod| pod.wait_reason().is_some_and(WaitReason::is_about_the_cluster);
-    if !observed.pods.iter().any(is_cut_off) && observed.broken_links().is_empty() {
+    if !inputs.pods.iter().any(is_cut_off) && inputs.broken_links().is_empty() {
         return None;
     }
-    let others = &observed.etcd.status.other_voters;
+    let others = &inputs.etcd.status.other_voters;
     Some(if others.is_empty() || has_quorum(observed) {
         Cause::Network
     } else {
@@ -224,10 +231,10 @@ fn find_missing_part(observed: &Derived) -> Option<Cause> {
 
 /// Returns the way out if a new Etcd with a store can't reach its source. After a disaster, the
 /// manifest may still name the source of a migration that has ended.
-fn for_ended_migration(observed: &Derived, pod: &Pod) -> Option<WayOut> {
-    let etcd = &observed.etcd;
+fn for_ended_migration(observed: &Observed, pod: &Pod) -> Option<WayOut> {
+    let etcd = &observed.inputs.etcd;
     let has_never_joined =
-        observed.is_joining() && observed.record.is_none() && etcd.status.members.is_empty();
+        observed.inputs.is_joining() && observed.record.is_none() && etcd.status.members.is_empty();
     let is_cut_off = pod.wait_reason() == Some(WaitReason::Unreachable);
     if !has_never_joined || !is_cut_off || backup_store(etcd).is_err() {
         return None;
@@ -246,26 +253,27 @@ fn for_ended_migration(observed: &Derived, pod: &Pod) -> Option<WayOut> {
 }
 
 /// Returns `None` if the member serves, or only waits for other members.
-fn find_own_fault(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
+fn find_own_blocker(observed: &Observed, pod: &Pod, cause: &str) -> Option<Stall> {
     Some(find_repair(observed, pod, cause)?.or(for_volume_lost_in_join(observed, pod)))
 }
 
 /// Returns the way out if a joining member's node or disk stays lost. Once the cluster is recorded,
 /// `change::returning` advises on the volume.
-fn for_volume_lost_in_join(observed: &Derived, pod: &Pod) -> Option<WayOut> {
-    let is_joining = observed.is_joining() && observed.record.is_none();
-    if !is_joining || !observed.has_lost_volume(pod) || observed.may_only_lack_room(pod) {
+fn for_volume_lost_in_join(observed: &Observed, pod: &Pod) -> Option<WayOut> {
+    let inputs = &observed.inputs;
+    let is_joining = inputs.is_joining() && observed.record.is_none();
+    if !is_joining || !inputs.has_lost_volume(pod) || inputs.may_only_lack_room(pod) {
         return None;
     }
 
     let without_vote: Vec<String> = new_members(observed).collect();
     let may_vote = |pod: &&Pod| {
-        !without_vote.contains(&observed.etcd.member(pod.ordinal))
+        !without_vote.contains(&inputs.etcd.member(pod.ordinal))
             && pod.probe().is_none_or(|probe| probe.is_voter)
     };
-    let own = observed.pods.iter().filter(may_vote);
+    let own = inputs.pods.iter().filter(may_vote);
     let voters = observed.target.others.all + own.clone().count();
-    let lost = own.filter(|pod| observed.has_lost_volume(pod)).count();
+    let lost = own.filter(|pod| inputs.has_lost_volume(pod)).count();
 
     // An empty member can't join without a quorum, which the present volume may still restore.
     Some(if voters - lost >= quorum(voters) {
@@ -275,12 +283,14 @@ fn for_volume_lost_in_join(observed: &Derived, pod: &Pod) -> Option<WayOut> {
     })
 }
 
-fn find_repair(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
+fn find_repair(observed: &Observed, pod: &Pod, cause: &str) -> Option<Stall> {
     let way_out = match &pod.report_state {
-        _ if observed.lost_node(pod).is_some() => WayOut::repair(Cause::Node(pod.name.clone())),
+        _ if observed.inputs.lost_node(pod).is_some() => {
+            WayOut::repair(Cause::Node(pod.name.clone()))
+        }
         _ if pod.is_terminating => WayOut::repair(Cause::Pod(pod.name.clone())),
-        _ if observed.has_revoked_token(pod) && can_be_restarted(observed, pod) => {
-            WayOut::change(&observed.etcd, ObjectChange::RenewToken(pod.ordinal))
+        _ if observed.inputs.has_revoked_token(pod) && can_be_restarted(observed, pod) => {
+            WayOut::change(&observed.inputs.etcd, ObjectChange::RenewToken(pod.ordinal))
         }
         ReportState::Missing | ReportState::Stale => for_pod_without_agent(observed, pod),
         ReportState::Invalid(_) => WayOut::repair(Cause::Release),
@@ -291,17 +301,17 @@ fn find_repair(observed: &Derived, pod: &Pod, cause: &str) -> Option<Stall> {
 }
 
 /// Whether a pod's volume outlasts it, and it is absent already, or would be the only absent pod.
-fn can_be_restarted(observed: &Derived, pod: &Pod) -> bool {
+fn can_be_restarted(observed: &Observed, pod: &Pod) -> bool {
     let are_all_ready = observed.missing_pod().is_none()
-        && observed.pods.iter().all(|pod| pod.is_ready && !pod.is_terminating)
-        && observed.related_etcds.iter().all(|related| related.absences.is_empty());
+        && observed.inputs.pods.iter().all(|pod| pod.is_ready && !pod.is_terminating)
+        && observed.inputs.related_etcds.iter().all(|related| related.absences.is_empty());
     !pod.has_deleted_claim() && (are_all_ready || !pod.is_ready)
 }
 
-fn for_pod_without_agent(observed: &Derived, pod: &Pod) -> WayOut {
+fn for_pod_without_agent(observed: &Observed, pod: &Pod) -> WayOut {
     let Some(trouble) = &pod.trouble else { return WayOut::repair(Cause::Pod(pod.name.clone())) };
     if let Some(claim) = pod.claim.as_ref().filter(|claim| claim.capacity.is_none()) {
-        let hint = claim.hint(&observed.etcd.namespace);
+        let hint = claim.hint(&observed.inputs.etcd.namespace);
         let request = claim.describe_request();
         let or_correct = if observed.record.is_none() && !claim.has_origin {
             ". Or correct spec.storageCapacity, or spec.storageClass with spec.replaceVolumes: true"
@@ -326,13 +336,14 @@ fn for_pod_without_agent(observed: &Derived, pod: &Pod) -> WayOut {
 
 /// Has the ways out for each reason why an agent waits. `change::returning` adds the operations,
 /// which the controller must be known to accept.
-fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) -> Option<Stall> {
+fn for_wait_reason(observed: &Observed, pod: &Pod, report: &Report, cause: &str) -> Option<Stall> {
+    let etcd = &observed.inputs.etcd;
     // An earlier Etcd has left this data, and no member of this Etcd is in the source.
     let is_instead_of_join = report.stamp.volume.is_foreign
         && !report.stamp.volume.has_left_elsewhere
-        && observed.is_joining()
-        && observed.etcd.status.members.is_empty();
-    let without_source = || WayOut::edit(&observed.etcd, Edit::RecreateWithoutSource);
+        && observed.inputs.is_joining()
+        && etcd.status.members.is_empty();
+    let without_source = || WayOut::edit(etcd, Edit::RecreateWithoutSource);
 
     let waiting = report.waiting.as_ref()?;
     let way_out = match waiting.why {
@@ -355,7 +366,7 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::Certificate => WayOut::repair(Cause::Secret),
         WaitReason::Authentication => correct(observed, "spec.etcd.authSecretRef"),
         WaitReason::SourceMismatch if report.stamp.cluster.misnames_source => {
-            WayOut::edit(&observed.etcd, Edit::ImportAgain)
+            WayOut::edit(etcd, Edit::ImportAgain)
         }
         WaitReason::SourceMismatch => {
             WayOut::repair(Cause::Manual("migrate.md#if-the-migration-waits"))
@@ -368,9 +379,7 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         WaitReason::Space => correct(observed, "spec.storageCapacity")
             .saying("Raise the volume's size, or the quota"),
         WaitReason::ForeignData => match find_owner_of_volume(observed, pod, report) {
-            Some(owner) => {
-                WayOut::change(&observed.etcd, ObjectChange::SwapVolumes(pod.ordinal, owner))
-            }
+            Some(owner) => WayOut::change(etcd, ObjectChange::SwapVolumes(pod.ordinal, owner)),
             None => WayOut::new_volume(observed, pod),
         },
         // A member with an empty volume joins again once the others have a quorum.
@@ -381,7 +390,7 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
         }
         WaitReason::Collision => return Some(for_collision(observed, report, cause)),
         WaitReason::Removed if observed.is_to_leave(pod) => return None,
-        WaitReason::Removed if are_all_removed(observed) => {
+        WaitReason::Removed if are_all_removed(&observed.inputs) => {
             return Some(for_removed_members(observed, pod, cause));
         }
         WaitReason::Removed => WayOut::new_volume(observed, pod),
@@ -404,13 +413,13 @@ fn for_wait_reason(observed: &Derived, pod: &Pod, report: &Report, cause: &str) 
     Some(Stall::new(cause, way_out))
 }
 
-fn are_all_removed(observed: &Derived) -> bool {
-    observed.pods.iter().all(|pod| pod.wait_reason() == Some(WaitReason::Removed))
+fn are_all_removed(inputs: &Inputs) -> bool {
+    inputs.pods.iter().all(|pod| pod.wait_reason() == Some(WaitReason::Removed))
 }
 
-/// An Etcd without a source loses all its members only if its cluster has moved.
-fn for_removed_members(observed: &Derived, pod: &Pod, cause: &str) -> Stall {
-    let delete = WayOut::edit(&observed.etcd, Edit::Delete);
+/// An Etcd without a source loses all its members only after a migration to another Etcd.
+fn for_removed_members(observed: &Observed, pod: &Pod, cause: &str) -> Stall {
+    let delete = WayOut::edit(&observed.inputs.etcd, Edit::Delete);
     let join_again = WayOut::new_volume(observed, pod);
     if observed.has_source() {
         Stall::new(cause, join_again).or(delete)
@@ -419,13 +428,13 @@ fn for_removed_members(observed: &Derived, pod: &Pod, cause: &str) -> Stall {
     }
 }
 
-fn remove(observed: &Derived, member: &Listed) -> WayOut {
-    WayOut::run(&observed.etcd, Command::RemoveMember(member.id))
+fn remove(observed: &Observed, member: &Listed) -> WayOut {
+    WayOut::run(&observed.inputs.etcd, Command::RemoveMember(member.id))
 }
 
 /// Returns the ordinal of the other member whose data a pod's volume has, while the cluster may
 /// still count on that data.
-fn find_owner_of_volume(observed: &Derived, pod: &Pod, report: &Report) -> Option<u32> {
+fn find_owner_of_volume(observed: &Observed, pod: &Pod, report: &Report) -> Option<u32> {
     let held = report.held_id()?;
     let is_removed =
         !report.members.is_empty() && report.members.iter().all(|member| member.id != held);
@@ -435,15 +444,15 @@ fn find_owner_of_volume(observed: &Derived, pod: &Pod, report: &Report) -> Optio
 
     let mut others = (0..observed.target.pods).filter(|ordinal| *ordinal != pod.ordinal);
     others.find(|ordinal| {
-        let name = observed.etcd.member(*ordinal);
-        let last = observed.target.starts.of(&observed.etcd.pod_name(*ordinal));
+        let name = observed.inputs.etcd.member(*ordinal);
+        let last = observed.target.starts.of(&observed.inputs.etcd.pod_name(*ordinal));
         last.is_some_and(|last| last.member == held)
             || report.members.iter().any(|member| member.id == held && member.name == name)
     })
 }
 
 /// The name and the URLs of an Etcd's members can't be changed.
-fn for_collision(observed: &Derived, report: &Report, cause: &str) -> Stall {
+fn for_collision(observed: &Observed, report: &Report, cause: &str) -> Stall {
     // An entry that was never started has no name.
     let has_name = |member: &&Listed| member.name == report.name;
     let named = report.members.iter().find(has_name);
@@ -453,6 +462,6 @@ fn for_collision(observed: &Derived, report: &Report, cause: &str) -> Stall {
     }
 
     let dead = named.filter(|member| member.unhealthy);
-    Stall::new(cause, WayOut::edit(&observed.etcd, Edit::Rename))
+    Stall::new(cause, WayOut::edit(&observed.inputs.etcd, Edit::Rename))
         .or(dead.map(|member| remove(observed, member)))
 }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::base::member::{ClusterId, MemberId, StoreListing, Volume, quorum};
 use crate::controller::observe::membership::has_quorum;
-use crate::controller::observe::{CORRUPT, Derived, Pod, RelatedEtcd};
+use crate::controller::observe::{CORRUPT, Observed, Pod, RelatedEtcd};
 
 /// Proves that a quorum serves a volume's data from other volumes, or that a backup has it. Only
 /// this file creates the proof, and every way out that deletes data needs it.
@@ -15,10 +15,10 @@ pub(crate) struct OtherCopy(());
 
 impl OtherCopy {
     /// Returns the proof for a pod's volume.
-    pub(crate) fn find(observed: &Derived, pod: &Pod) -> Option<Self> {
+    pub(crate) fn find(observed: &Observed, pod: &Pod) -> Option<Self> {
         // If members differ, this volume may have the right copy.
         let is_disputed = observed.difference().is_some()
-            || observed.has_alarm(CORRUPT)
+            || observed.inputs.has_alarm(CORRUPT)
             || etcds_in_cluster(observed).any(|related| related.knows_difference);
         if is_disputed {
             return None;
@@ -31,34 +31,35 @@ impl OtherCopy {
             Some(Volume::Empty) => true,
             Some(Volume::Unreadable(_)) if pod.stamp().volume.is_foreign => false,
             // Only its member's past shows whose data such a volume has.
-            Some(Volume::Unreadable(_)) | None => observed.lists(pod),
+            Some(Volume::Unreadable(_)) | None => observed.inputs.lists(pod),
         };
         is_served.then_some(Self(()))
     }
 
     /// Returns the one member whose keys differ from those of a majority, with the proof that this
     /// majority serves. etcd's alarm counts only until the agents have found such a member.
-    pub(crate) fn find_outvoted(observed: &Derived) -> Option<(&Pod, Self)> {
+    pub(crate) fn find_outvoted(observed: &Observed) -> Option<(&Pod, Self)> {
+        let inputs = &observed.inputs;
         let mut blamed: Vec<MemberId> = observed.outvoted().iter().map(|it| it.id).collect();
         if blamed.is_empty() {
-            let alarms = observed.reports().flat_map(|report| &report.alarms);
+            let alarms = inputs.reports().flat_map(|report| &report.alarms);
             blamed.extend(alarms.filter(|alarm| alarm.kind == CORRUPT).map(|alarm| alarm.member));
         }
 
         let mut blamed = blamed.into_iter();
         let id = blamed.next()?;
-        let voters = observed.pods.iter().filter(|pod| pod.is_voter()).count();
+        let voters = inputs.pods.iter().filter(|pod| pod.is_voter()).count();
         if blamed.any(|other| other != id) || voters < 3 || observed.target.others.all > 0 {
             return None;
         }
 
-        let pod = observed.pods.iter().find(|pod| observed.member_id(pod.ordinal) == Some(id))?;
+        let pod = inputs.pods.iter().find(|pod| inputs.member_id(pod.ordinal) == Some(id))?;
         find_served_cluster(observed, pod).map(|_| (pod, Self(())))
     }
 
     /// Returns the proof that a backup has the data, and until when.
-    pub(crate) fn find_in_backup(observed: &Derived) -> Option<(Self, Timestamp)> {
-        let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    pub(crate) fn find_in_backup(observed: &Observed) -> Option<(Self, Timestamp)> {
+        let reports = observed.inputs.pods.iter().filter_map(|pod| pod.backup.as_ref());
         // A backup container that has started without its etcd has only listed the store.
         let until = reports.filter_map(|report| match &report.listing {
             Some(StoreListing::Backups(found)) => Some(found.until),
@@ -70,14 +71,14 @@ impl OtherCopy {
 
     /// Whether the members of other Etcds that serve from lasting volumes are a quorum of all
     /// voters.
-    pub(crate) fn have_others_a_lasting_quorum(observed: &Derived) -> bool {
+    pub(crate) fn have_others_a_lasting_quorum(observed: &Observed) -> bool {
         let count_lasting = |related: &RelatedEtcd| {
             related.serving.iter().filter(|member| !related.endangered.contains(member)).count()
         };
         let lasting: usize = etcds_in_cluster(observed).map(count_lasting).sum();
 
         // While no own member has a list, the status misses every change of the membership.
-        let status = &observed.etcd.status;
+        let status = &observed.inputs.etcd.status;
         let voters = match listed_elsewhere(observed).len() {
             0 => status.members.len() + status.other_voters.len().max(lasting),
             listed => listed,
@@ -86,29 +87,30 @@ impl OtherCopy {
     }
 }
 
-fn etcds_in_cluster(observed: &Derived) -> impl Iterator<Item = &RelatedEtcd> {
-    observed.related_etcds.iter().filter(|related| !observed.serves_another_cluster(related))
+fn etcds_in_cluster(observed: &Observed) -> impl Iterator<Item = &RelatedEtcd> {
+    observed.inputs.related_etcds.iter().filter(|related| !observed.serves_another_cluster(related))
 }
 
 /// Returns the voters that the serving members of other Etcds list.
-fn listed_elsewhere(observed: &Derived) -> BTreeSet<MemberId> {
+fn listed_elsewhere(observed: &Observed) -> BTreeSet<MemberId> {
     etcds_in_cluster(observed).flat_map(|related| related.voters.iter().copied()).collect()
 }
 
 /// Whether other Etcds list a member of this one. A source that was restored to a time before the
 /// join has the cluster's id, but none of the later writes.
-fn is_listed_elsewhere(observed: &Derived) -> bool {
+fn is_listed_elsewhere(observed: &Observed) -> bool {
     let listed = listed_elsewhere(observed);
-    let mut own = observed.pods.iter().filter_map(|pod| observed.member_id(pod.ordinal));
+    let mut own =
+        observed.inputs.pods.iter().filter_map(|pod| observed.inputs.member_id(pod.ordinal));
     own.any(|id| listed.contains(&id))
 }
 
 /// Returns the cluster that another member serves with a quorum, from a lasting volume.
-fn find_served_cluster(observed: &Derived, pod: &Pod) -> Option<ClusterId> {
-    let mut others = observed.pods.iter().filter(|other| other.name != pod.name);
-    let witness = others.find(|other| other.proves_quorum() && !other.has_deleted_claim());
-    match witness {
-        Some(witness) if has_quorum(observed) => witness.report()?.cluster,
+fn find_served_cluster(observed: &Observed, pod: &Pod) -> Option<ClusterId> {
+    let mut others = observed.inputs.pods.iter().filter(|other| other.name != pod.name);
+    let voter = others.find(|other| other.proves_quorum() && !other.has_deleted_claim());
+    match voter {
+        Some(voter) if has_quorum(observed) => voter.report()?.cluster,
         _ if OtherCopy::have_others_a_lasting_quorum(observed) && is_listed_elsewhere(observed) => {
             observed.cluster()
         }

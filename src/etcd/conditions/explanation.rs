@@ -31,10 +31,10 @@ pub(crate) struct Explanation {
 }
 
 impl Explanation {
-    pub(crate) fn new(reason: impl std::fmt::Debug, summary: &'static str, page: &str) -> Self {
+    pub(crate) fn new(reason: impl std::fmt::Display, summary: &'static str, page: &str) -> Self {
         let steps = (!page.is_empty()).then(|| format!("docs/{page}"));
         Self {
-            id: format!("{reason:?}"),
+            id: reason.to_string(),
             conditions: Vec::new(),
             status: None,
             summary,

@@ -226,18 +226,18 @@ impl Operation {
         self.stage().is_some_and(|stage| stages.contains(&stage))
     }
 
-    /// Names the operation in requests to members, which do nothing twice for one occasion.
-    pub(crate) fn occasion(&self) -> String {
+    /// Names the operation in requests to members, which do nothing twice for one id.
+    pub(crate) fn request_id(&self) -> String {
         self.task
             .as_ref()
             .map_or_else(|| self.id.clone(), |task| format!("EtcdOpsTask {task} ({})", self.id))
     }
 
-    /// Whether a request with this occasion belongs to the operation. If an operation makes several
-    /// requests, each request appends a comma and a word to the operation's occasion.
-    pub(crate) fn has_requested(&self, occasion: &str) -> bool {
-        occasion
-            .strip_prefix(&self.occasion())
+    /// Whether a request with this id belongs to the operation. If an operation makes several
+    /// requests, each request appends a comma and a word to the operation's request id.
+    pub(crate) fn has_requested(&self, request_id: &str) -> bool {
+        request_id
+            .strip_prefix(&self.request_id())
             .is_some_and(|rest| rest.is_empty() || rest.starts_with(", "))
     }
 

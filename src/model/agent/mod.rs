@@ -7,15 +7,17 @@ mod vote;
 use std::time::{Duration, Instant};
 
 use crate::agent::TaskSuccess;
-use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Sibling, Unseen};
-use crate::agent::decide::findings::add_findings;
+use crate::agent::decide::facts::{
+    ControllerView, Data, EtcdProcess, Facts, Live, MemberListError, Sibling,
+};
+use crate::agent::decide::observations::add_observations;
 use crate::agent::decide::origin::{CheckedLists, OwnCluster};
 use crate::agent::decide::restored::{Restored, StoredVoters, shows_vote};
 use crate::agent::decide::running::Withdrawal;
-use crate::agent::decide::source::mistake_in_source;
+use crate::agent::decide::source::blocker_in_source;
 use crate::agent::decide::vote::Vote;
 use crate::agent::decide::{
-    Blocked, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
+    Blocker, ROWS, Step, decide_by, note_of_removal, note_of_rollback, was_rolled_back,
 };
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{awaits_list, blocker_of_leave, id_to_remove};
@@ -30,7 +32,7 @@ use crate::base::member::{
 };
 
 use super::endpoints::{Endpoints, Reply};
-use super::etcd::{Answer, Log, StartMode};
+use super::etcd::{Answer, Consent, Log, StartMode};
 use super::namespace::memory;
 use super::obstacles::Obstacle;
 use super::run::pause;
@@ -69,8 +71,8 @@ struct OwnPod {
     report: Option<Report>,
 }
 
-fn unanswered() -> Blocked {
-    Blocked::new(WaitReason::ApiServer, "the API server doesn't answer")
+fn unanswered() -> Blocker {
+    Blocker::new(WaitReason::ApiServer, "the API server doesn't answer")
 }
 
 /// Runs until its task is dropped.
@@ -104,41 +106,41 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
     };
 
     loop {
-        let blocked = agent.reconcile().await;
-        if blocked.is_some() {
+        let blocker = agent.reconcile().await;
+        if blocker.is_some() {
             agent.set_withdrawal(None);
-            agent.report_wait(blocked.as_ref()).await;
+            agent.report_wait(blocker.as_ref()).await;
         }
         pause().await;
     }
 }
 
 impl Agent {
-    async fn reconcile(&mut self) -> Option<Blocked> {
+    async fn reconcile(&mut self) -> Option<Blocker> {
         let facts = match self.observe().await {
             Ok(facts) => facts,
-            Err(blocked) => return Some(blocked),
+            Err(blocker) => return Some(blocker),
         };
         self.prepare_report(&facts);
 
         if self.world.borrow().sites[self.site].read_only.as_ref() == Some(&self.volume) {
-            return Some(Blocked::new(WaitReason::Configuration, "the volume is read-only"));
+            return Some(Blocker::new(WaitReason::Configuration, "the volume is read-only"));
         }
         if self.world.borrow_mut().follow_succession(self.site, &self.volume, &facts) {
             self.report = None;
             return None;
         }
-        if self.work_on_volume(&facts, false) {
-            return Some(Blocked::new(WaitReason::Restoring, "etcd is stopped"));
+        if self.work_on_volume(&facts, EtcdProcess::Stopped) {
+            return Some(Blocker::new(WaitReason::Restoring, "etcd is stopped"));
         }
 
         if let Some(first) = self.first_start.take() {
             match first.is_repeated(&facts) {
                 Ok(true) => return self.start_joiner(&facts, first).await,
                 Ok(false) => {}
-                Err(blocked) => {
+                Err(blocker) => {
                     self.first_start = Some(first);
-                    return Some(blocked);
+                    return Some(blocker);
                 }
             }
         }
@@ -162,8 +164,8 @@ impl Agent {
         }
 
         match step {
-            Step::Wait(blocked) => return Some(blocked),
-            Step::SetAside if let Some(blocked) = self.check_room(&facts) => return Some(blocked),
+            Step::Wait(blocker) => return Some(blocker),
+            Step::SetAside if let Some(blocker) = self.check_room(&facts) => return Some(blocker),
             Step::SetAside => self.set_aside(),
             Step::Forget => {
                 self.set_aside();
@@ -183,20 +185,21 @@ impl Agent {
                 pause().await;
                 if !self.has_changed(&facts, id) {
                     self.check_removal(cluster, id);
-                    let _ = self.world.borrow_mut().remove(cluster, id, true);
+                    let _ = self.world.borrow_mut().remove(cluster, id, Consent::Given);
                 }
             }
             Step::RemoveStray(id) => {
                 if !self.has_changed(&facts, id) {
-                    let _ = self.world.borrow_mut().remove(facts.live()?.cluster, id, false);
+                    let _ =
+                        self.world.borrow_mut().remove(facts.live()?.cluster, id, Consent::Missing);
                 }
             }
             Step::Leave(own) => {
                 let Ok(live) = &facts.cluster else { return Some(unanswered()) };
-                if let Some(blocked) =
+                if let Some(blocker) =
                     id_to_remove(live, own).map_or_else(Some, |id| self.leave(live, id))
                 {
-                    return Some(blocked);
+                    return Some(blocker);
                 }
                 self.write(&facts.record_of_departure(own)?);
             }
@@ -212,7 +215,7 @@ impl Agent {
         !world.lacks("note_of_removal") && world.clusters[&log.cluster].has_removed(id, log.length)
     }
 
-    fn check_room(&self, facts: &Facts) -> Option<Blocked> {
+    fn check_room(&self, facts: &Facts) -> Option<Blocker> {
         let free =
             if self.world.borrow().has(Obstacle::NewClaimWithoutRoom) { 0 } else { u64::MAX };
         blocker_of_rejoin(facts, "3.6.16".parse().unwrap(), Room { database: 0, free })
@@ -283,7 +286,7 @@ impl Agent {
     }
 
     /// Carries out a task that only needs the volume. Returns whether etcd must not run.
-    fn work_on_volume(&mut self, facts: &Facts, etcd_runs: bool) -> bool {
+    fn work_on_volume(&mut self, facts: &Facts, etcd: EtcdProcess) -> bool {
         let world = &mut *self.world.borrow_mut();
         world.probe_other_voters(self.site, self.ordinal, self.report.as_ref(), &facts.config);
         let Some(pod) = world.sites[self.site].pods.get(&self.ordinal) else { return false };
@@ -294,17 +297,18 @@ impl Agent {
             world.abandon_preparation(&self.volume);
         }
 
-        let Some(TaskRequest { occasion, task }) = request else { return false };
+        let Some(TaskRequest { request_id, task }) = request else { return false };
         let own = world.volumes[&self.volume].log.map(|log| log.cluster);
         let stops_etcd =
             matches!(&task, Task::Prepare(new) if new.from.is_some() && new.from == own);
         let report = self.report.as_mut().unwrap();
-        if report.result_of(&occasion).is_none() && !(stops_etcd && etcd_runs) {
+        if report.result_of(&request_id).is_none() && !(stops_etcd && etcd == EtcdProcess::Running)
+        {
             let done = world.work_on_volume(&self.volume, facts, &task);
-            world.event(format!("{}: {} for {occasion}: {done:?}", self.volume, task.kind()));
+            world.event(format!("{}: {} for {request_id}: {done:?}", self.volume, task.kind()));
             let (kind, failed) = (task.kind().to_owned(), done.is_none());
             let TaskSuccess { message, last_entry } = done.unwrap_or_default();
-            report.tasks = vec![TaskResult { kind, occasion, message, failed, last_entry }];
+            report.tasks = vec![TaskResult { kind, request_id, message, failed, last_entry }];
         }
 
         stops_etcd
@@ -361,7 +365,7 @@ impl Agent {
     }
 
     /// Sends a read to the API server, which may fail.
-    async fn call_api_server(&self) -> Result<(), Blocked> {
+    async fn call_api_server(&self) -> Result<(), Blocker> {
         pause().await;
         let answers = self.world.borrow_mut().choices.choose(2) == 0 && !self.is_mute();
         if answers { Ok(()) } else { Err(unanswered()) }
@@ -371,7 +375,7 @@ impl Agent {
         self.world.borrow().sites[self.site].mute_since.is_some()
     }
 
-    async fn own_pod(&self) -> Result<OwnPod, Blocked> {
+    async fn own_pod(&self) -> Result<OwnPod, Blocker> {
         self.call_api_server().await?;
         let world = self.world.borrow();
         let pod = world.sites[self.site].pods.get(&self.ordinal).filter(|pod| pod.uid == self.pod);
@@ -388,7 +392,7 @@ impl Agent {
         })
     }
 
-    async fn observe(&mut self) -> Result<Facts, Blocked> {
+    async fn observe(&mut self) -> Result<Facts, Blocker> {
         let record = self.volume(|volume| volume.record.clone());
         let (read, replies) = self.read_config_and_lists().await;
         let last_config = match &record {
@@ -397,19 +401,19 @@ impl Agent {
         };
         let (config, starts) = match (read, last_config) {
             (Ok((config, starts)), _) => (config, Ok(starts)),
-            (Err(blocked), Some(config)) => (config, Err(blocked)),
-            (Err(blocked), None) => return Err(blocked),
+            (Err(blocker), Some(config)) => (config, Err(blocker)),
+            (Err(blocker), None) => return Err(blocker),
         };
 
         if config.owner.namespace != self.world.borrow().sites[self.site].etcd.namespace {
-            return Err(Blocked::new(WaitReason::Configuration, "its configuration is a copy"));
+            return Err(Blocker::new(WaitReason::Configuration, "its configuration is a copy"));
         }
 
         let view = match &starts {
             Ok(starts) => {
-                self.controller_view(&config, starts).await.map_err(|blocked| blocked.message)
+                self.controller_view(&config, starts).await.map_err(|blocker| blocker.message)
             }
-            Err(blocked) => Err(blocked.message.clone()),
+            Err(blocker) => Err(blocker.message.clone()),
         };
 
         let data = self.volume(|volume| match volume.log {
@@ -427,7 +431,7 @@ impl Agent {
             record: record.without_false_departure(data.identity()),
             data,
             last_entry,
-            cluster: Err(Unseen { why: WaitReason::Unreachable, message: String::new() }),
+            cluster: Err(MemberListError { why: WaitReason::Unreachable, message: String::new() }),
             peers: Vec::new(),
             controller_view: view,
             unanswered_for,
@@ -454,7 +458,7 @@ impl Agent {
     }
 
     /// A pod with a source reads first whether the source has left.
-    async fn read_config_and_lists(&mut self) -> (Result<(Config, Starts), Blocked>, Vec<Reply>) {
+    async fn read_config_and_lists(&mut self) -> (Result<(Config, Starts), Blocker>, Vec<Reply>) {
         if !self.world.borrow().sites[self.site].has_source() {
             let replies = self.endpoints.ask(&mut self.world.borrow_mut(), self.site);
             return (self.config().await, replies);
@@ -474,7 +478,10 @@ impl Agent {
             && site.text(&Config::name(&site.etcd.name), SOURCES_LEFT_KEY).is_none();
     }
 
-    fn peers(&self, cluster: &Result<Live, Unseen>) -> Vec<crate::agent::etcd::peer::Peer> {
+    fn peers(
+        &self,
+        cluster: &Result<Live, MemberListError>,
+    ) -> Vec<crate::agent::etcd::peer::Peer> {
         let world = self.world.borrow();
         let (Some(log), Err(_), false) =
             (world.volumes[&self.volume].log, cluster, world.source.is_empty())
@@ -500,7 +507,7 @@ impl Agent {
         world.running_in(log.cluster).into_iter().map(peer).collect()
     }
 
-    async fn config(&self) -> Result<(Config, Starts), Blocked> {
+    async fn config(&self) -> Result<(Config, Starts), Blocker> {
         self.call_api_server().await?;
         let world = self.world.borrow();
         let site = &world.sites[self.site];
@@ -515,7 +522,7 @@ impl Agent {
         &self,
         config: &Config,
         starts: &Starts,
-    ) -> Result<ControllerView, Blocked> {
+    ) -> Result<ControllerView, Blocker> {
         self.call_api_server().await?;
         let formed = self.world.borrow().sites[self.site].formed();
         let formed = formed.filter(|_| !self.world.borrow().lacks("cluster_record"));
@@ -542,7 +549,7 @@ impl Agent {
     }
 
     /// Returns the member list that the endpoints give a running member.
-    fn observe_cluster(&mut self) -> Result<CheckedLists<Live>, Unseen> {
+    fn observe_cluster(&mut self) -> Result<CheckedLists<Live>, MemberListError> {
         let log = self.log().unwrap();
         let world = &mut *self.world.borrow_mut();
         let replies = self.endpoints.ask(world, self.site);
@@ -554,7 +561,7 @@ impl Agent {
     }
 
     /// Returns the member list of a running voter. Unlike here, the product always asks its own etcd.
-    fn list_members(&mut self, log: Log) -> Result<CheckedLists<Live>, Unseen> {
+    fn list_members(&mut self, log: Log) -> Result<CheckedLists<Live>, MemberListError> {
         if !self.world.borrow().has_broken_service {
             return self.observe_cluster();
         }
@@ -584,7 +591,7 @@ impl Agent {
 
         let log = self.log();
         let stored = self.world.borrow().stored_cluster(log);
-        add_findings(&mut report, facts, &stored);
+        add_observations(&mut report, facts, &stored);
         if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
             pod.stamp.volume.copied_from.clone_from(&report.stamp.volume.copied_from);
         }
@@ -632,12 +639,12 @@ impl Agent {
         choice == 0
     }
 
-    async fn report_wait(&mut self, blocked: Option<&Blocked>) {
+    async fn report_wait(&mut self, blocker: Option<&Blocker>) {
         let Some(mut report) = self.report.clone() else { return };
         let before = report.waiting.clone();
-        report.waiting = blocked.map(|blocked| Waiting {
-            why: blocked.why,
-            message: blocked.message.clone(),
+        report.waiting = blocker.map(|blocker| Waiting {
+            why: blocker.why,
+            message: blocker.message.clone(),
             since: String::new(),
         });
 
@@ -647,25 +654,25 @@ impl Agent {
             .and_then(|pod| pod.report.clone());
         if last != Some((self.container, report.clone())) && self.send(&report, None).await {
             if before != report.waiting
-                && let Some(blocked) = blocked
+                && let Some(blocker) = blocker
             {
-                self.event(&format!("waits: {:?}", blocked.why));
+                self.event(&format!("waits: {:?}", blocker.why));
             }
             self.report = Some(report);
         }
     }
 
-    async fn form(&mut self, facts: &Facts, permit: BootstrapPermit) -> Option<Blocked> {
+    async fn form(&mut self, facts: &Facts, permit: BootstrapPermit) -> Option<Blocker> {
         let record =
             facts.next_record(MembershipState::Bootstrapping { token: permit.token.clone() });
         self.write(&record);
         let pod = match self.own_pod().await {
             Ok(pod) => pod,
-            Err(blocked) => return Some(blocked),
+            Err(blocker) => return Some(blocker),
         };
 
         if pod.permit.as_ref() != Some(&permit) {
-            return Some(Blocked::new(WaitReason::AwaitingBootstrap, "the permit was revoked"));
+            return Some(Blocker::new(WaitReason::AwaitingBootstrap, "the permit was revoked"));
         }
 
         if pod.report.and_then(|report| report.used_permit).as_ref() != Some(&permit.token) {
@@ -681,7 +688,7 @@ impl Agent {
         self.etcd(facts, record, StartMode::New(permit)).await
     }
 
-    async fn start_joiner(&mut self, facts: &Facts, first: FirstStart) -> Option<Blocked> {
+    async fn start_joiner(&mut self, facts: &Facts, first: FirstStart) -> Option<Blocker> {
         let FirstStart { id, tries } = first;
         let live = facts.live()?;
         let lags = {
@@ -692,7 +699,7 @@ impl Agent {
         };
 
         if lags && !self.world.borrow().lacks("lags_behind_add") {
-            return Some(Blocked::new(
+            return Some(Blocker::new(
                 WaitReason::CatchingUp,
                 "a member has not applied the add yet",
             ));
@@ -713,14 +720,14 @@ impl Agent {
         self.etcd(facts, record, begin).await
     }
 
-    async fn add(&mut self, facts: &Facts) -> Option<Blocked> {
+    async fn add(&mut self, facts: &Facts) -> Option<Blocker> {
         let live = facts.live()?;
         if self.endpoints.sees_foreign {
             self.world.borrow_mut().violation("a member joins a foreign cluster".to_owned());
             return None;
         }
-        if let Some(blocked) = mistake_in_source(&facts.config, live) {
-            return Some(blocked);
+        if let Some(blocker) = blocker_in_source(&facts.config, live) {
+            return Some(blocker);
         }
 
         pause().await;
@@ -739,9 +746,9 @@ impl Agent {
             }
             Answer::Rejected(why) => {
                 self.volume(|volume| volume.record = facts.record.clone());
-                Some(Blocked::new(WaitReason::Unhealthy, why))
+                Some(Blocker::new(WaitReason::Unhealthy, why))
             }
-            Answer::None => Some(Blocked::new(WaitReason::Unreachable, "no answer")),
+            Answer::None => Some(Blocker::new(WaitReason::Unreachable, "no answer")),
         }
     }
 
@@ -753,12 +760,12 @@ impl Agent {
             return false;
         }
         world.note_removal(cluster, id);
-        matches!(world.remove(cluster, id, true), Answer::Done(()))
+        matches!(world.remove(cluster, id, Consent::Given), Answer::Done(()))
     }
 
-    fn leave(&self, live: &Live, id: MemberId) -> Option<Blocked> {
-        if let Some(blocked) = blocker_of_leave(live, id) {
-            return Some(blocked);
+    fn leave(&self, live: &Live, id: MemberId) -> Option<Blocker> {
+        if let Some(blocker) = blocker_of_leave(live, id) {
+            return Some(blocker);
         }
         if live.members.iter().all(|member| member.id != id) {
             self.check_has_left(id);
@@ -781,9 +788,9 @@ impl Agent {
         facts: &Facts,
         mut record: Record,
         begin: StartMode,
-    ) -> Option<Blocked> {
+    ) -> Option<Blocker> {
         if self.lacks_memory() {
-            return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd lacks memory"));
+            return Some(Blocker::new(WaitReason::EtcdCrashLooping, "etcd lacks memory"));
         }
 
         self.recall_vote(&record);
@@ -795,9 +802,9 @@ impl Agent {
 
         let urls = facts.config.peer_urls(self.ordinal);
         let started = self.world.borrow_mut().start(&self.volume, &facts.name(), &urls, &begin);
-        if let Err(fault) = started {
-            self.event(&format!("etcd ends at once: {fault}"));
-            return Some(Blocked::new(WaitReason::EtcdCrashLooping, fault));
+        if let Err(error) = started {
+            self.event(&format!("etcd ends at once: {error}"));
+            return Some(Blocker::new(WaitReason::EtcdCrashLooping, error));
         }
 
         if let Some(log) = self.log() {

@@ -4,11 +4,11 @@
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use super::super::etcd::{Answer, Log};
+use super::super::etcd::{Answer, Consent, Log};
 use super::{Agent, OwnPod};
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 use crate::agent::decide::entry::has_other_members;
-use crate::agent::decide::facts::{Data, Facts, Live, Unseen};
+use crate::agent::decide::facts::{Data, EtcdProcess, Facts, Live, MemberListError};
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::removal::EvictionStep;
 use crate::agent::decide::running::{
@@ -41,7 +41,7 @@ struct Learner {
 
 impl Agent {
     /// Watches etcd until it ends.
-    pub(super) async fn supervise(&mut self, facts: &Facts, mut record: Record) -> Option<Blocked> {
+    pub(super) async fn supervise(&mut self, facts: &Facts, mut record: Record) -> Option<Blocker> {
         let mut learner = Learner::default();
         let mut is_unconfirmed = facts.controller_view.is_err();
         loop {
@@ -51,9 +51,9 @@ impl Agent {
                 self.learn_of_source();
             }
             if !self.world.borrow().running.contains_key(&self.volume) {
-                return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd has ended"));
+                return Some(Blocker::new(WaitReason::EtcdCrashLooping, "etcd has ended"));
             }
-            if self.work_on_volume(facts, true) {
+            if self.work_on_volume(facts, EtcdProcess::Running) {
                 self.world.borrow_mut().stop(&self.volume);
                 return None;
             }
@@ -84,7 +84,7 @@ impl Agent {
 
             self.report = Some(report);
             if log.length == 0 {
-                self.report_wait(Some(&Blocked::new(
+                self.report_wait(Some(&Blocker::new(
                     WaitReason::CatchingUp,
                     "etcd does not answer yet",
                 )))
@@ -108,13 +108,13 @@ impl Agent {
         log: Log,
         learner: &mut Learner,
         record: &mut Record,
-    ) -> ControlFlow<Option<Blocked>> {
+    ) -> ControlFlow<Option<Blocker>> {
         let pod = self.own_pod().await.ok();
         let requests = pod.as_ref().map(|pod| self.read_requests(pod));
         let own = self.world.borrow().clusters[&log.cluster].members(log.length);
         let is_learner = own.iter().any(|member| member.id == log.member && member.learner);
         let has_leader = self.world.borrow_mut().leader(log.cluster).is_some();
-        let mut observed: Option<Result<CheckedLists<Live>, Unseen>> = None;
+        let mut observed: Option<Result<CheckedLists<Live>, MemberListError>> = None;
         let mut join = None;
 
         let departure = loop {
@@ -163,18 +163,18 @@ impl Agent {
                     self.evict(request.member, step, cluster);
                     break None;
                 }
-                RunningStep::GiveUp(cluster, blocked) => {
-                    return self.give_up(log.member, cluster, blocked, record).await;
+                RunningStep::GiveUp(cluster, blocker) => {
+                    return self.give_up(log.member, cluster, blocker, record).await;
                 }
                 RunningStep::Promote => {
                     self.promote(log, learner).await;
                     return ControlFlow::Continue(());
                 }
-                RunningStep::AwaitPromotion(blocked) => {
-                    self.report_wait(Some(&blocked)).await;
+                RunningStep::AwaitPromotion(blocker) => {
+                    self.report_wait(Some(&blocker)).await;
                     return ControlFlow::Continue(());
                 }
-                RunningStep::AwaitDeparture(blocked) => break Some(blocked),
+                RunningStep::AwaitDeparture(blocker) => break Some(blocker),
                 RunningStep::Serve => break None,
             }
         };
@@ -190,7 +190,7 @@ impl Agent {
     fn read_requests(&self, pod: &OwnPod) -> PodRequests {
         let defragments = pod.task_request.as_ref().is_some_and(|request| {
             matches!(request.task, Task::Defragment { .. })
-                && self.report.as_ref().unwrap().result_of(&request.occasion).is_none()
+                && self.report.as_ref().unwrap().result_of(&request.request_id).is_none()
         });
         let world = self.world.borrow();
         PodRequests {
@@ -213,7 +213,7 @@ impl Agent {
         &mut self,
         log: Log,
         record: &mut Record,
-    ) -> ControlFlow<Option<Blocked>> {
+    ) -> ControlFlow<Option<Blocker>> {
         pause().await;
         record.membership = MembershipState::Left { id: log.member, cluster: log.cluster };
         self.write(record);
@@ -254,13 +254,13 @@ impl Agent {
         &mut self,
         log: Log,
         learner: &mut Learner,
-        observed: &Result<CheckedLists<Live>, Unseen>,
+        observed: &Result<CheckedLists<Live>, MemberListError>,
     ) -> JoinFacts {
         self.report.as_mut().unwrap().role = Some(Role::Learner);
         let is_stalled = observed.is_ok() && self.world.borrow_mut().choices.choose(2) == 1;
         let blocker = match observed {
-            Err(unseen) => Some(Blocked::new(unseen.why, unseen.message.clone())),
-            Ok(_) if is_stalled => Some(Blocked::new(WaitReason::CatchingUp, "nothing moves")),
+            Err(error) => Some(Blocker::new(error.why, error.message.clone())),
+            Ok(_) if is_stalled => Some(Blocker::new(WaitReason::CatchingUp, "nothing moves")),
             Ok(live) => {
                 let committed = self.world.borrow().clusters[&log.cluster].length;
                 let view = View {
@@ -290,17 +290,17 @@ impl Agent {
         &self,
         id: MemberId,
         cluster: ClusterId,
-        blocked: Blocked,
+        blocker: Blocker,
         record: &mut Record,
-    ) -> ControlFlow<Option<Blocked>> {
+    ) -> ControlFlow<Option<Blocker>> {
         self.event("gives its join up");
         record.membership = MembershipState::Rejoining { id, cluster };
         self.write(record);
         pause().await;
 
-        let answer = self.world.borrow_mut().remove(cluster, id, true);
+        let answer = self.world.borrow_mut().remove(cluster, id, Consent::Given);
         if !matches!(answer, Answer::Rejected("unhealthy cluster")) {
-            return ControlFlow::Break(Some(blocked));
+            return ControlFlow::Break(Some(blocker));
         }
 
         record.membership = MembershipState::Running { id, cluster };
@@ -310,12 +310,12 @@ impl Agent {
 
     /// Carries out a task. The probes don't notice that a member defragments, since that is often
     /// over too soon.
-    async fn carry_out(&mut self, log: Log, TaskRequest { occasion, task }: TaskRequest) {
-        if task.is_comparison() || self.report.as_ref().unwrap().result_of(&occasion).is_some() {
+    async fn carry_out(&mut self, log: Log, TaskRequest { request_id, task }: TaskRequest) {
+        if task.is_comparison() || self.report.as_ref().unwrap().result_of(&request_id).is_some() {
             return;
         }
 
-        self.event(&format!("{task:?} for {occasion}"));
+        self.event(&format!("{task:?} for {request_id}"));
         let is_done = match task {
             Task::Defragment { .. } => {
                 self.world.borrow_mut().begin_defragmentation(self.site, self.ordinal);
@@ -365,7 +365,7 @@ impl Agent {
         };
         let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
         self.report.as_mut().unwrap().tasks =
-            vec![TaskResult { kind, occasion, message, failed: !is_done, last_entry: None }];
+            vec![TaskResult { kind, request_id, message, failed: !is_done, last_entry: None }];
     }
 
     fn report_security(&self, cluster: ClusterId) {
@@ -386,7 +386,7 @@ impl Agent {
         config: &Config,
         log: Log,
         pod: Option<OwnPod>,
-        departure: Option<Blocked>,
+        departure: Option<Blocker>,
     ) {
         let version = self.world.borrow().cluster_version(log.cluster);
         self.report.as_mut().unwrap().stamp.cluster.cluster_version =
@@ -414,7 +414,7 @@ impl Agent {
             self.world.borrow().upkeep.alarms.iter().cloned().collect();
         let leader = self.world.borrow_mut().leader(log.cluster);
         let role = if leader.as_ref() == Some(&self.volume) { Role::Leader } else { Role::Voter };
-        let blocked = match self.list_members(log) {
+        let blocker = match self.list_members(log) {
             Ok(live) if live.cluster == log.cluster => {
                 self.endpoints.asks_source &= has_other_members(config, &live);
                 self.hold_vote(log, &live);
@@ -428,13 +428,13 @@ impl Agent {
                 );
                 departure
             }
-            _ => Some(Blocked::new(WaitReason::Unhealthy, "there is no quorum")),
+            _ => Some(Blocker::new(WaitReason::Unhealthy, "there is no quorum")),
         };
 
         self.report.as_mut().unwrap().role = Some(role);
         self.report.as_mut().unwrap().holds_v2 = Some(self.world.borrow().holds_v2());
         self.report_security(log.cluster);
-        self.report_wait(blocked.as_ref()).await;
+        self.report_wait(blocker.as_ref()).await;
     }
 }
 

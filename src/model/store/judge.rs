@@ -142,13 +142,13 @@ impl Judge {
         Ok(())
     }
 
-    /// Judges the refusal of a default restore.
-    pub(super) fn check_refusal(&self, refusal: &str) -> Result<(), String> {
+    /// Checks why a default restore is refused.
+    pub(super) fn check_blocker(&self, blocker: &str) -> Result<(), String> {
         let wanted = self.backups.iter().filter(|it| it.standing != Standing::GivenUp);
         let may_ask = self.is_damaged || (self.has_lone_snapshots && self.has_seen_wrong_clock);
         match wanted.collect::<Vec<_>>()[..] {
             [only] if only.standing == Standing::Owed && !may_ask => {
-                Err(format!("needless refusal: only {}'s data is wanted, but {refusal}", only.who))
+                Err(format!("needless refusal: only {}'s data is wanted, but {blocker}", only.who))
             }
             _ => Ok(()),
         }

@@ -102,7 +102,7 @@ impl Listing {
         let moment = Moment { target, cluster: wanted.timeline.map(TimelineId::selector) };
         let planned = plan(&self.0, moment);
 
-        Ok(match planned.map_err(|refusal| refusal.to_string())? {
+        Ok(match planned.map_err(|blocker| blocker.to_string())? {
             RecoveryPlan::Wal { timeline, fulls } => {
                 let directory = timeline.directory();
                 let snapshot = fulls[0].snapshot_name();

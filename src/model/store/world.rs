@@ -386,7 +386,7 @@ impl World {
 
         self.reached.insert("green");
         let plan = self.bucket.list().plan(Wanted::default());
-        let plan = plan.map_err(|refusal| format!("false green: {who} is green, but {refusal}"))?;
+        let plan = plan.map_err(|blocker| format!("false green: {who} is green, but {blocker}"))?;
         let replayed = self.bucket.replay(&plan, None);
         if replayed.data != cluster.data {
             return Err(format!("false green: {who} is green, but a restore returns other data"));
@@ -411,8 +411,8 @@ impl World {
                 self.judge.check_data(&data, plan.directory.is_some())?;
                 self.reached.insert("restored");
             }
-            Err(refusal) => {
-                self.judge.check_refusal(&refusal)?;
+            Err(blocker) => {
+                self.judge.check_blocker(&blocker)?;
                 self.reached.extend(self.judge.owed().next().map(|_| "refused"));
             }
         }
@@ -422,7 +422,7 @@ impl World {
             let wanted =
                 Wanted { timeline: TimelineId::for_directory(id, directory), before: None };
             let plan = listing.plan(wanted);
-            let plan = plan.map_err(|refusal| format!("lost backup: of {who}, since {refusal}"))?;
+            let plan = plan.map_err(|blocker| format!("lost backup: of {who}, since {blocker}"))?;
             if self.bucket.replay(&plan, None).data != *data {
                 return Err(format!("lost backup: {who}'s directory has other data"));
             }

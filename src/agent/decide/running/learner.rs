@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{RunningFacts, RunningStep};
-use crate::agent::decide::Blocked;
+use crate::agent::decide::Blocker;
 
 /// How long a requested promotion may still take effect, whatever etcd answered. This is longer
 /// than etcd itself waits for a decision.
@@ -13,7 +13,7 @@ pub(crate) const PROMOTION: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub(crate) struct JoinFacts {
     /// Why the learner must not vote yet.
-    pub(crate) blocker: Option<Blocked>,
+    pub(crate) blocker: Option<Blocker>,
     /// Whether the join has made no progress for too long.
     pub(crate) is_stalled: bool,
     /// When the agent last requested the promotion.
@@ -23,7 +23,7 @@ pub(crate) struct JoinFacts {
 /// While a promotion may still take effect, the member may be a voter already.
 pub(super) fn give_up(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     let join = facts.join?;
-    let blocked = join.blocker.as_ref()?;
+    let blocker = join.blocker.as_ref()?;
     let may_vote = join.promoted.is_some_and(|asked| facts.now < asked + PROMOTION);
     if !join.is_stalled || may_vote {
         return None;
@@ -31,7 +31,7 @@ pub(super) fn give_up(facts: &RunningFacts<'_>) -> Option<RunningStep> {
 
     facts.with_members(|members| {
         let live = members.ok()?;
-        live.is_learner(facts.own).then(|| RunningStep::GiveUp(live.cluster, blocked.clone()))
+        live.is_learner(facts.own).then(|| RunningStep::GiveUp(live.cluster, blocker.clone()))
     })
 }
 
@@ -41,8 +41,8 @@ pub(super) fn promote(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     }
 
     match facts.join {
-        Some(JoinFacts { blocker: Some(blocked), .. }) => {
-            Some(RunningStep::AwaitPromotion(blocked.clone()))
+        Some(JoinFacts { blocker: Some(blocker), .. }) => {
+            Some(RunningStep::AwaitPromotion(blocker.clone()))
         }
         Some(_) => Some(RunningStep::Promote),
         None => facts.with_members(|_| Some(RunningStep::CheckJoin)),

@@ -13,13 +13,13 @@ use std::time::{Duration, Instant};
 pub(crate) use self::learner::JoinFacts;
 use self::removal::EvictionStep;
 pub(crate) use self::withdrawal::Withdrawal;
-use super::Blocked;
-use super::facts::{Live, Unseen};
+use super::Blocker;
+use super::facts::{Live, MemberListError};
 use super::origin::CheckedLists;
 use crate::base::member::{ClusterId, Config, EvictionRequest, MemberId};
 
 /// The member list of the agent's own cluster, or why there is none.
-pub(crate) type MemberList<'a> = Result<CheckedLists<&'a Live>, &'a Unseen>;
+pub(crate) type MemberList<'a> = Result<CheckedLists<&'a Live>, &'a MemberListError>;
 
 /// What an agent knows while its etcd runs.
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -82,13 +82,13 @@ pub(crate) enum RunningStep {
     /// Take this step, report it, and continue as for `Serve`.
     Evict(EvictionStep),
     /// Remove this learner, to join again.
-    GiveUp(ClusterId, Blocked),
+    GiveUp(ClusterId, Blocker),
     /// Request this learner's promotion.
     Promote,
     /// Report what this learner waits for.
-    AwaitPromotion(Blocked),
+    AwaitPromotion(Blocker),
     /// Report why this voter can't leave yet, and continue as for `Serve`.
-    AwaitDeparture(Blocked),
+    AwaitDeparture(Blocker),
     /// Carry out tasks and comparisons, and report the voter.
     Serve,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{MemberList, RunningFacts, RunningStep};
 use crate::agent::decide::facts::{Live, Member, describe_awaited};
-use crate::agent::decide::{Blocked, entry};
+use crate::agent::decide::{Blocker, entry};
 use crate::base::member::{EvictionRequest, MemberId, WaitReason, quorum};
 use crate::etcd::source_names::needs_alias;
 
@@ -38,11 +38,11 @@ pub(super) fn await_departure(facts: &RunningFacts<'_>) -> Option<RunningStep> {
         return None;
     }
 
-    let blocked = match facts.members? {
+    let blocker = match facts.members? {
         Ok(live) => blocker_of_leave(&live, facts.own)?,
-        Err(unseen) => Blocked::new(unseen.why, format!("is to leave; {}", unseen.message)),
+        Err(error) => Blocker::new(error.why, format!("is to leave; {}", error.message)),
     };
-    Some(RunningStep::AwaitDeparture(blocked))
+    Some(RunningStep::AwaitDeparture(blocker))
 }
 
 pub(super) fn evict(facts: &RunningFacts<'_>) -> Option<RunningStep> {
@@ -54,7 +54,7 @@ pub(super) fn evict(facts: &RunningFacts<'_>) -> Option<RunningStep> {
 pub(crate) fn decide_eviction(request: &EvictionRequest, members: MemberList<'_>) -> EvictionStep {
     let live = match members {
         Ok(live) => live,
-        Err(unseen) => return EvictionStep::Wait(unseen.message.clone()),
+        Err(error) => return EvictionStep::Wait(error.message.clone()),
     };
     let member = match evicted(&live, request) {
         Ok(Some(member)) => member,
@@ -63,7 +63,7 @@ pub(crate) fn decide_eviction(request: &EvictionRequest, members: MemberList<'_>
     };
 
     match blocker_of_leave(&live, member.id) {
-        Some(blocked) => EvictionStep::Wait(format!("{} {}", member.name, blocked.message)),
+        Some(blocker) => EvictionStep::Wait(format!("{} {}", member.name, blocker.message)),
         None => EvictionStep::Remove { name: member.name.clone() },
     }
 }
@@ -97,13 +97,13 @@ pub(crate) fn evicted<'a>(
 
 /// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while
 /// the others keep quorum.
-pub(crate) fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
+pub(crate) fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocker> {
     let own = live.member(id).filter(|own| !own.learner)?;
     let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
     let healthy = rest.iter().filter(|voter| voter.healthy_for.is_some()).count();
     if rest.is_empty() {
         let message = "is to leave, and is the only voter: the cluster would end with it";
-        return Some(Blocked::new(WaitReason::Unhealthy, message));
+        return Some(Blocker::new(WaitReason::Unhealthy, message));
     }
 
     let needed = quorum(rest.len());
@@ -117,5 +117,5 @@ pub(crate) fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
         rest.len(),
         describe_awaited(&rest, Duration::ZERO)
     );
-    Some(Blocked::new(WaitReason::Unhealthy, message))
+    Some(Blocker::new(WaitReason::Unhealthy, message))
 }

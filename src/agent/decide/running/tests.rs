@@ -46,7 +46,7 @@ fn leaving(down: usize) -> Case {
     case
 }
 
-fn learner(blocker: Option<Blocked>, is_stalled: bool) -> Case {
+fn learner(blocker: Option<Blocker>, is_stalled: bool) -> Case {
     let mut case = cluster(3, 3, 0);
     case.members[0].learner = true;
     case.join = Some(JoinFacts { blocker, is_stalled, promoted: None });
@@ -171,14 +171,14 @@ fn member_stays_closed_while_its_vote_is_needed() {
 
 #[test]
 fn learner_is_promoted_only_without_a_blocker() {
-    let behind = Blocked::new(WaitReason::CatchingUp, "is behind");
+    let behind = Blocker::new(WaitReason::CatchingUp, "is behind");
     assert_eq!(learner(None, false).step(), RunningStep::Promote);
     assert_eq!(learner(Some(behind.clone()), false).step(), RunningStep::AwaitPromotion(behind));
 }
 
 #[test]
 fn stalled_learner_gives_up_unless_it_may_be_a_voter() {
-    let behind = Blocked::new(WaitReason::CatchingUp, "is behind");
+    let behind = Blocker::new(WaitReason::CatchingUp, "is behind");
     let stalled = || learner(Some(behind.clone()), true);
     assert_eq!(stalled().step(), RunningStep::GiveUp(CLUSTER, behind.clone()));
 

@@ -89,7 +89,7 @@ impl Comparer {
             last.comparison.verdict == Verdict::Equal && last.repeat_at <= Instant::now()
         });
         let last = self.last.as_ref()?;
-        Some(Comparison { occasion: self.request_id.clone(), ..last.comparison.clone() })
+        Some(Comparison { request_id: self.request_id.clone(), ..last.comparison.clone() })
     }
 
     /// Aborts a running comparison, and drops the last result: a person who asks again wants a new
@@ -185,7 +185,7 @@ impl ComparedMembers {
         let began = Instant::now();
         let mut comparison = match self.find_contacts().await {
             Ok(contacts) => compare(&contacts, options).await,
-            Err(fault) => Comparison::undecided(fault.to_string()),
+            Err(error) => Comparison::undecided(error.to_string()),
         };
 
         let took = began.elapsed();

@@ -128,7 +128,7 @@ impl<'a> Round<'a> {
     fn decide(&self, samples: Result<Vec<MemberSample>, EtcdError>) -> Comparison {
         let mut samples = match samples {
             Ok(samples) => samples,
-            Err(fault) => return Comparison::undecided(fault.to_string()),
+            Err(error) => return Comparison::undecided(error.to_string()),
         };
 
         let proved = samples.iter().find(|sample| self.options.proved.first() == Some(&sample.id));
@@ -141,7 +141,7 @@ impl<'a> Round<'a> {
         let unread =
             self.read.iter().filter(|contact| comparison.group_of(&[contact.id()]).is_none());
         let names: Vec<&str> = unread.clone().map(|contact| contact.member.name.as_str()).collect();
-        let fault = unread
+        let error = unread
             .filter_map(|contact| contact.client.as_ref().err())
             .map(EtcdError::without_advice)
             .next();
@@ -151,7 +151,7 @@ impl<'a> Round<'a> {
              can't be read ({})",
             bytes.div_ceil(COLD_BYTES_PER_SECOND),
             names.join(", "),
-            fault.as_deref().unwrap_or("permission denied"),
+            error.as_deref().unwrap_or("permission denied"),
         )
     }
 }

@@ -124,8 +124,8 @@ async fn find_readers(members: &[Contact]) -> Result<(Vec<MemberReader<'_>>, u64
         match client.endpoint.summarize(contact.id(), PageRange::first_key(), Hashed::LATEST).await
         {
             Ok(page) => all = page.in_range.unsigned_abs(),
-            Err(fault) if matches!(fault.class(), Kind::Authentication | Kind::Learner) => continue,
-            Err(fault) => return Err(fault),
+            Err(error) if matches!(error.class(), Kind::Authentication | Kind::Learner) => continue,
+            Err(error) => return Err(error),
         }
         readers.push(MemberReader {
             contact,
@@ -145,7 +145,7 @@ async fn read_with_retries(
 ) -> Result<(Vec<PageSummary>, Duration), EtcdError> {
     for attempt in 0..PAGE_ATTEMPTS_MAX {
         match read_from_each(readers, &cursor.span()).await {
-            Err(fault) if fault.is(Kind::Compacted) || fault.is(Kind::ResponseTooLarge) => {}
+            Err(error) if error.is(Kind::Compacted) || error.is(Kind::ResponseTooLarge) => {}
             Err(_) if on_error == OnError::Retry => sleep(FIRST_PAUSE * (1 << attempt)).await,
             answer => return answer,
         }
@@ -171,7 +171,7 @@ async fn read_from_each(
         loop {
             let began = Instant::now();
             match reader.endpoint.summarize(reader.contact.id(), span.clone(), revision).await {
-                Err(fault) if fault.is(Kind::FutureRevision) && began < deadline => {
+                Err(error) if error.is(Kind::FutureRevision) && began < deadline => {
                     sleep(POLL_INTERVAL).await;
                 }
                 answer => {

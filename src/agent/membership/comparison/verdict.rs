@@ -81,8 +81,8 @@ pub(super) fn decide(samples: &[MemberSample]) -> Comparison {
         return result(Verdict::Different, format!("the members have different data: {answers}"));
     }
 
-    if let Some(fault) = samples.iter().find_map(|sample| sample.hash.as_ref().err()) {
-        return Comparison::undecided(fault.to_string());
+    if let Some(error) = samples.iter().find_map(|sample| sample.hash.as_ref().err()) {
+        return Comparison::undecided(error.to_string());
     }
     if !are_comparable(samples) {
         return Comparison::undecided(format!(

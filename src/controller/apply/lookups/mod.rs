@@ -94,7 +94,7 @@ impl Lookups {
     }
 
     /// Looks up all objects in an Etcd's namespace. Changes of these objects come from other
-    /// workloads, and don't wake the Etcd.
+    /// workloads, and trigger no reconciliation.
     pub(super) async fn list(
         &self,
         etcd: &Name,
@@ -242,7 +242,7 @@ impl Lookups {
         }
     }
 
-    /// Wakes the Etcds that have relied on a watch, so that they begin to poll.
+    /// Requeues the Etcds that have relied on a watch, so that they begin to poll.
     fn interrupt(&self, resource: Resource, extent: &WatchScope, grace: Duration) {
         let mut state = self.state();
         if let Some(trust @ LookupTrust::Watched) =

@@ -22,10 +22,10 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::Inputs;
 use crate::controller::observe::quota::Trial;
 use crate::controller::plan::Write;
-use crate::controller::problem::Problem;
-use crate::controller::reconcile::{Environment, Memory, WriteError, reconcile};
+use crate::controller::reconcile::{Environment, Memory, ReadFrom, WriteError, reconcile};
 use crate::controller::render::{Installation, MANAGER};
 use crate::controller::status::EtcdEvent;
+use crate::controller::sync_error::SyncError;
 use crate::etcd::OwnedStatus;
 use pods::{IgnoredReport, complete_pod, explain_ignored_report, list_reporting_pods};
 use store::{MemoryApiServer, SentWrite};
@@ -41,7 +41,7 @@ pub(crate) struct Preview {
     /// The objects that are created or applied.
     objects: Vec<Value>,
     writes: Vec<SentWrite>,
-    /// The Secrets that the controller has looked for in vain.
+    /// The Secrets that the controller has looked up, and that don't exist.
     #[serde(skip)]
     pub(crate) missing_secrets: Vec<String>,
     #[serde(skip)]
@@ -50,10 +50,10 @@ pub(crate) struct Preview {
 
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-pub(crate) struct PreviewError(PreviewFailure);
+pub(crate) struct PreviewError(PreviewErrorKind);
 
 #[derive(Debug, thiserror::Error)]
-enum PreviewFailure {
+enum PreviewErrorKind {
     #[error(transparent)]
     Reconcile(ReconcileError),
     #[error(
@@ -144,7 +144,7 @@ async fn reconcile_until_rest(
             ignored_reports: &mut ignored_reports,
         };
         let done = Box::pin(reconcile(&mut session, &mut memory)).await;
-        done.map_err(|error| PreviewError(PreviewFailure::Reconcile(error)))?;
+        done.map_err(|error| PreviewError(PreviewErrorKind::Reconcile(error)))?;
 
         let state = store.lock();
         if state.awaits_kubernetes
@@ -159,7 +159,7 @@ async fn reconcile_until_rest(
             });
         }
     }
-    Err(PreviewError(PreviewFailure::Restless))
+    Err(PreviewError(PreviewErrorKind::Restless))
 }
 
 /// Returns a reconciler whose watches have listed the store once.
@@ -190,10 +190,9 @@ impl Environment for OfflineSession<'_> {
     type Error = ReconcileError;
     type Lock = ();
 
-    async fn read(&mut self, _: bool) -> Result<Option<Inputs>, ReconcileError> {
+    async fn read(&mut self, _: ReadFrom) -> Result<Option<Inputs>, ReconcileError> {
         // No watch brings the writes.
-        let is_fresh = true;
-        let Some(inputs) = self.session.read(is_fresh).await? else { return Ok(None) };
+        let Some(inputs) = self.session.read(ReadFrom::ApiServer).await? else { return Ok(None) };
 
         let pods = self.unread_pods.drain(..);
         self.ignored_reports.extend(pods.filter_map(|pod| explain_ignored_report(pod, &inputs)));
@@ -214,7 +213,7 @@ impl Environment for OfflineSession<'_> {
         &mut self,
         etcd: &Etcd,
         status: &OwnedStatus,
-    ) -> Result<Option<Problem>, ReconcileError> {
+    ) -> Result<Option<SyncError>, ReconcileError> {
         self.session.write_status(etcd, status).await
     }
 

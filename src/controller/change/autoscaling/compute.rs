@@ -85,9 +85,10 @@ impl ScaledResource {
 
     /// Returns `None` if the spec doesn't scale this resource.
     fn bounds(&self, observed: &Observed) -> Option<RequestBounds> {
-        let bounds = observed.etcd.spec.autoscaling.compute.as_ref()?;
+        let bounds = observed.inputs.etcd.spec.autoscaling.compute.as_ref()?;
         let bound = |bounds| self.amount(&(self.bound)(bounds)?.as_text());
-        let resources = observed.etcd.spec.etcd.resources.clone().unwrap_or_else(default_resources);
+        let resources =
+            observed.inputs.etcd.spec.etcd.resources.clone().unwrap_or_else(default_resources);
         let [request, limit] =
             [resources.requests, resources.limits].map(|all| self.amount(&all?.get(self.name)?.0));
         let most = bound(&bounds.max_allowed)?.min(limit.unwrap_or(u64::MAX));
@@ -101,7 +102,7 @@ impl ScaledResource {
         observed: &Observed,
         select: fn(&ResourceRequirements) -> Option<&BTreeMap<String, KubernetesQuantity>>,
     ) -> Option<u64> {
-        let containers = observed.pod_specs().into_iter().filter_map(etcd_container);
+        let containers = observed.inputs.pod_specs().into_iter().filter_map(etcd_container);
         let amounts =
             containers.filter_map(|etcd| select(etcd.resources.as_ref()?)?.get(self.name));
         amounts.filter_map(|amount| self.amount(&amount.0)).min()
@@ -110,11 +111,11 @@ impl ScaledResource {
     /// Returns the highest request that the namespace allows for all members, and what sets that
     /// bound.
     fn ceiling(&self, observed: &Observed) -> Option<(u64, String)> {
-        let pods = observed.pod_specs();
+        let pods = observed.inputs.pod_specs();
         let name = format!("requests.{}", self.name);
         let present = self.in_pods(observed, |resources| resources.requests.as_ref())?;
         let of_pod = pods.iter().map(|pod| QuotaDemand::from_pod(pod).get(&name)).min()?;
-        let rooms = observed.expected_rooms(observed.template_spec()?, &pods);
+        let rooms = observed.inputs.expected_rooms(observed.inputs.template_spec()?, &pods);
         let quotas = rooms.into_iter().filter(|room| room.resource == name).map(|room| {
             let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);
             let most = present + self.amount(&format!("{spare}m")).unwrap_or_default();
@@ -129,18 +130,18 @@ impl ScaledResource {
 
 /// Says why no pod can be created with the scaled requests. The requests then go back to the values
 /// of the running pods.
-fn refusal(observed: &Observed) -> Option<String> {
-    if let Some(why) = &observed.refusal {
+fn blocker(observed: &Observed) -> Option<String> {
+    if let Some(why) = &observed.template_blocker {
         return Some(why.to_string());
     }
 
     // A ResourceQuota still counts a deleted pod for a moment.
-    if !observed.etcd.status.holds(ConditionType::Stalled) {
+    if !observed.inputs.etcd.status.holds(ConditionType::Stalled) {
         return None;
     }
 
-    let missing = observed.etcd.pod_name(observed.missing_pod()?);
-    observed.check_successor(&missing).err().map(|refusal| refusal.to_string())
+    let missing = observed.inputs.etcd.pod_name(observed.missing_pod()?);
+    observed.inputs.check_successor(&missing).err().map(|blocker| blocker.to_string())
 }
 
 /// Whether a time in the status lies at most `span` before `now`.
@@ -150,16 +151,17 @@ fn is_within(time: Option<&String>, span: SignedDuration, now: Timestamp) -> boo
 }
 
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> {
-    let now = observed.now;
-    let time = format!("{:.0}", observed.now);
+    let inputs = &observed.inputs;
+    let now = inputs.now;
+    let time = format!("{:.0}", inputs.now);
 
-    let has_rival = observed.pods.iter().any(|pod| pod.has_vertical_autoscaler);
+    let has_rival = inputs.pods.iter().any(|pod| pod.has_vertical_autoscaler);
     let recent =
         status.compute_changes.iter().filter(|time| is_within(Some(time), DAY, now)).count();
-    let refusal = refusal(observed);
+    let blocker = blocker(observed);
     let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR, now);
     let may_fall =
-        recent == 0 && observed.is_maintenance_time() && observed.etcd.status.ready == Some(true);
+        recent == 0 && inputs.is_maintenance_time() && inputs.etcd.status.ready == Some(true);
     let mut limits = Vec::new();
     let mut reasons = Vec::new();
     let mut has_fallen = false;
@@ -195,7 +197,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
             amount.div_ceil(resource.step).saturating_mul(resource.step).clamp(least, most)
         };
         let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
-        let next = if refusal.is_some() {
+        let next = if blocker.is_some() {
             resource
                 .in_pods(observed, |resources| resources.requests.as_ref())
                 .unwrap_or(written)
@@ -213,7 +215,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
             let used = (resource.write)(used.div_ceil(resource.step) * resource.step);
             let request = (resource.write)(request);
             let next = (resource.write)(next);
-            let cause = refusal.clone().unwrap_or_else(|| format!("a member used {used}"));
+            let cause = blocker.clone().unwrap_or_else(|| format!("a member used {used}"));
             reasons.push(format!("{name} {request} became {next}, since {cause}"));
         } else if exceeds(HIGH_PERCENT) && request == most {
             limits.push(Limit::UpperBound(format!(
@@ -248,7 +250,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         status.compute_changes.clear();
     }
 
-    if has_rival && observed.etcd.spec.autoscaling.compute.is_some() {
+    if has_rival && inputs.etcd.spec.autoscaling.compute.is_some() {
         let message =
             "a VerticalPodAutoscaler decides the requests: remove it, or spec.autoscaling.compute";
         limits.push(Limit::OtherAutoscaler(message.to_owned()));

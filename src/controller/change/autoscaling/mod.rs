@@ -8,7 +8,7 @@ mod storage;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Amount;
 
 use crate::base::member::Usage;
-use crate::controller::observe::{Derived, Observed};
+use crate::controller::observe::Observed;
 use crate::controller::plan::{Plan, Progress};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
@@ -16,16 +16,16 @@ use crate::etcd::{Autoscaled, IntOrText, Text};
 
 pub(super) use storage::wants_defragmentation;
 
-pub(super) fn shape(observed: &mut Derived) {
+pub(super) fn shape(observed: &mut Observed) {
     apply_result(observed);
     quota_floor::shape(observed);
 }
 
 /// Lays the stored result over the spec. Nothing is written back, so the spec never differs from a
 /// manifest in Git.
-fn apply_result(observed: &mut Derived) {
-    let scales_compute = observed.etcd.spec.autoscaling.compute.is_some();
-    let Some(scaled) = observed.etcd.status.autoscaling.clone() else { return };
+fn apply_result(observed: &mut Observed) {
+    let scales_compute = observed.inputs.etcd.spec.autoscaling.compute.is_some();
+    let Some(scaled) = observed.inputs.etcd.status.autoscaling.clone() else { return };
     let target = &mut observed.target;
     raise(&mut target.quota, scaled.quota.as_deref());
     raise(&mut target.storage_capacity, scaled.storage_capacity.as_deref());
@@ -78,14 +78,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 /// Returns the highest value that a member reports.
-fn highest(observed: &Derived, value: fn(&Usage) -> u64) -> u64 {
-    let pods = (0..observed.target.members).filter_map(|ordinal| observed.pod(ordinal));
+fn highest(observed: &Observed, value: fn(&Usage) -> u64) -> u64 {
+    let pods = (0..observed.target.members).filter_map(|ordinal| observed.inputs.pod(ordinal));
     pods.map(|pod| value(&pod.usage())).max().unwrap_or_default()
 }
 
 /// Whether there are members, and every member reports a value.
-fn all_report(observed: &Derived, value: fn(&Usage) -> u64) -> bool {
-    let reports = |ordinal| observed.pod(ordinal).is_some_and(|pod| value(&pod.usage()) > 0);
+fn all_report(observed: &Observed, value: fn(&Usage) -> u64) -> bool {
+    let reports = |ordinal| observed.inputs.pod(ordinal).is_some_and(|pod| value(&pod.usage()) > 0);
     observed.target.members > 0 && (0..observed.target.members).all(reports)
 }
 

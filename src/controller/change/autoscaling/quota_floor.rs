@@ -3,7 +3,7 @@
 
 use super::{all_report, bytes, highest};
 use crate::base::member::Usage;
-use crate::controller::observe::Derived;
+use crate::controller::observe::Observed;
 use crate::controller::way_out::{Edit, Stall, WayOut};
 use crate::etcd::{IntOrText, Text};
 
@@ -12,13 +12,13 @@ const fn database(usage: &Usage) -> u64 {
 }
 
 /// Whether the largest database leaves a tenth of a quota free. A reported size is a little old.
-fn fits(observed: &Derived, quota: u64) -> bool {
+fn fits(observed: &Observed, quota: u64) -> bool {
     highest(observed, database) <= quota - quota / 10
 }
 
-pub(super) fn shape(observed: &mut Derived) {
+pub(super) fn shape(observed: &mut Observed) {
     let Some(wanted) = bytes(&observed.target.quota) else { return };
-    let Some(config) = observed.config() else { return };
+    let Some(config) = observed.inputs.config() else { return };
 
     let present = config.etcd.quota_bytes;
     let is_proved = all_report(observed, database) && fits(observed, wanted);
@@ -28,7 +28,7 @@ pub(super) fn shape(observed: &mut Derived) {
     }
 }
 
-pub(super) fn find_stall(observed: &Derived) -> Option<Stall> {
+pub(super) fn find_stall(observed: &Observed) -> Option<Stall> {
     let wanted = observed.target.postponed_quota?;
     if fits(observed, wanted) {
         return None;
@@ -39,7 +39,7 @@ pub(super) fn find_stall(observed: &Derived) -> Option<Stall> {
         "the database has {size} bytes, and leaves no room in a quota of {wanted}; until then the \
          present quota stays"
     );
-    let raise = WayOut::edit(&observed.etcd, Edit::Correct("spec.etcd.quota"))
+    let raise = WayOut::edit(&observed.inputs.etcd, Edit::Correct("spec.etcd.quota"))
         .saying("Raise spec.etcd.quota, or delete keys and defragment");
     Some(Stall::new(cause, raise))
 }

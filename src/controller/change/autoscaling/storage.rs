@@ -5,7 +5,7 @@ use super::{all_report, bytes, highest};
 use crate::base::text::size;
 use crate::controller::observe::Observed;
 use crate::controller::plan::Limit;
-use crate::controller::problem::ProblemCode;
+use crate::controller::sync_error::SyncErrorCode;
 use crate::etcd::Autoscaled;
 use crate::etcd::checks::Quantity;
 use crate::etcd::space::{capacity_for, quantity};
@@ -27,15 +27,16 @@ pub(crate) fn wants_defragmentation(observed: &Observed) -> bool {
     let in_use = highest(observed, |usage| usage.in_use_bytes);
     let needs_room = bytes(&observed.target.quota)
         .is_some_and(|quota| reaches(database, MAKE_ROOM_PERCENT, quota));
-    observed.etcd.spec.autoscaling.storage.is_some() && needs_room && in_use < database / 2
+    observed.inputs.etcd.spec.autoscaling.storage.is_some() && needs_room && in_use < database / 2
 }
 
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limit> {
-    let written = &observed.etcd.spec;
+    let inputs = &observed.inputs;
+    let written = &inputs.etcd.spec;
     let in_force = &observed.target;
     let least = bytes(&written.etcd.quota)?;
     let quota = bytes(&in_force.quota)?;
-    let smallest = bytes(&observed.written_capacity())?;
+    let smallest = bytes(&inputs.written_capacity())?;
     let capacity = bytes(&in_force.storage_capacity)?;
     let database = highest(observed, |usage| usage.database_bytes);
     let is_known = all_report(observed, |usage| usage.database_bytes);
@@ -68,7 +69,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
     }
 
     let next = quota.saturating_mul(2).min(most).max(quota);
-    let wal = observed.etcd.desired().wal_bytes();
+    let wal = inputs.etcd.desired().wal_bytes();
     let needed = capacity_for(next, wal);
     let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
     // The volumes for the spec's own quota are the person's choice.
@@ -90,15 +91,17 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limi
         )));
     }
 
-    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let staying = inputs.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let claims: Vec<_> = staying.filter_map(|pod| Some((pod, pod.claim.as_ref()?))).collect();
     let small = || claims.iter().filter(|(_, claim)| is_below(claim.capacity(), needed));
-    let rejected =
-        observed.failures.iter().find(|failure| matches!(failure.code, ProblemCode::GrowVolume(_)));
-    let fault = small().find_map(|(pod, claim)| {
-        Some((pod, rejected.map(|failure| &failure.message).or(claim.fault.as_ref())?))
+    let rejected = inputs
+        .write_errors
+        .iter()
+        .find(|write_error| matches!(write_error.code, SyncErrorCode::GrowVolume(_)));
+    let error = small().find_map(|(pod, claim)| {
+        Some((pod, rejected.map(|write_error| &write_error.message).or(claim.error.as_ref())?))
     });
-    if let Some((pod, why)) = fault {
+    if let Some((pod, why)) = error {
         return Some(Limit::Volume(format!(
             "the quota stays {} until the volume of {} has {}: {why}",
             quantity(quota),

@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 
 use super::{DeletionPlan, delete_objects, staying_members};
 use crate::base::member::WaitReason;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::Write;
 use crate::controller::way_out::{Edit, WayOut};
 use crate::etcd::{ConditionType, MemberUrl, Reason};
@@ -16,20 +16,20 @@ const GIVE_UP_SECONDS: i64 = 60;
 /// Whether members that can't leave may stay in the cluster's member list. Either the administrator
 /// allows that, or the namespace is being deleted: with the whole cluster, or so that no pod can be
 /// created or scheduled to remove the members.
-pub(super) fn may_be_given_up(observed: &Observed) -> bool {
+pub(super) fn may_be_given_up(inputs: &Inputs) -> bool {
     let never_runs = |member: &str| {
-        observed.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none())
+        inputs.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none())
     };
-    let mut members = observed.etcd.status.members.iter();
-    let is_stuck = observed.namespace_ends && members.any(|member| never_runs(&member.name));
-    observed.etcd.allows_quorum_loss() || is_stuck || is_source_deleted_too(observed)
+    let mut members = inputs.etcd.status.members.iter();
+    let is_stuck = inputs.namespace_ends && members.any(|member| never_runs(&member.name));
+    inputs.etcd.allows_quorum_loss() || is_stuck || is_source_deleted_too(inputs)
 }
 
 /// Whether all other voters are pods that go with the namespace. Another Etcd may be protected, and
 /// waits for its joiners instead.
-fn is_source_deleted_too(observed: &Observed) -> bool {
-    let etcd = &observed.etcd;
-    if !observed.namespace_ends || observed.sharing_etcd().is_some() {
+fn is_source_deleted_too(inputs: &Inputs) -> bool {
+    let etcd = &inputs.etcd;
+    if !inputs.namespace_ends || inputs.sharing_etcd().is_some() {
         return false;
     }
 
@@ -53,7 +53,8 @@ fn is_in_namespace(url: &str, namespace: &str) -> bool {
 }
 
 pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPlan {
-    let who: Vec<String> = staying_members(observed).collect();
+    let inputs = &observed.inputs;
+    let who: Vec<String> = staying_members(&observed.inputs).collect();
     let message = format!(
         "{} can't leave the cluster now, and stay in its list as dead members if that lasts for \
          {GIVE_UP_SECONDS} s: see the condition AllMembersReady, and status.lastErrors",
@@ -62,19 +63,15 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
 
     // The wait begins again with each member that leaves, since the condition's time changes with
     // the condition's message.
-    let since = observed
-        .etcd
-        .status
-        .find(ConditionType::Left)
-        .filter(|left| left.reason == Reason::GivingUp);
+    let since =
+        inputs.etcd.status.find(ConditionType::Left).filter(|left| left.reason == Reason::GivingUp);
     let timeout = SignedDuration::from_secs(GIVE_UP_SECONDS);
-    let all_stay = who.len() == observed.etcd.status.members.len();
+    let all_stay = who.len() == inputs.etcd.status.members.len();
     let is_over =
-        all_stay && since.is_some_and(|left| observed.is_older(&left.last_update_time, timeout));
+        all_stay && since.is_some_and(|left| inputs.is_older(&left.last_update_time, timeout));
 
     // Nothing will create these pods again.
-    let is_futile =
-        observed.pods.is_empty() && (observed.target.pods == 0 || observed.namespace_ends);
+    let is_futile = inputs.pods.is_empty() && (observed.target.pods == 0 || inputs.namespace_ends);
     if is_over || is_futile {
         delete_objects(observed)
     } else {
@@ -85,11 +82,11 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
 /// Returns the way out for a member that can't leave because it is broken, or because the joined
 /// cluster may be gone for good. Returns `None` for any other wait, where that would be wrong.
 pub(super) fn find_reason_to_give_up(observed: &Observed, leaving: &Pod) -> Option<WayOut> {
-    if observed.namespace_ends {
+    if observed.inputs.namespace_ends {
         return None;
     }
-    if observed.is_broken(leaving)
-        && let Some(id) = observed.member_id(leaving.ordinal)
+    if observed.inputs.is_broken(leaving)
+        && let Some(id) = observed.inputs.member_id(leaving.ordinal)
     {
         let condition = format!("it won't return, and you have run etcdctl member remove {id}");
         return Some(give_up_if(observed, &condition));
@@ -100,6 +97,6 @@ pub(super) fn find_reason_to_give_up(observed: &Observed, leaving: &Pod) -> Opti
 }
 
 pub(super) fn give_up_if(observed: &Observed, condition: &str) -> WayOut {
-    WayOut::edit(&observed.etcd, Edit::AllowQuorumLoss)
+    WayOut::edit(&observed.inputs.etcd, Edit::AllowQuorumLoss)
         .saying(format!("If {condition}, delete the members as they are"))
 }

@@ -9,8 +9,8 @@ use crate::controller::render::Rendered;
 /// again before adding its member, and reports that it has seen the deletion.
 pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     let running: Vec<&Pod> =
-        observed.pods.iter().filter(|pod| pod.is_running && !pod.is_terminating).collect();
-    if observed.etcd.sources() == 0 || running.is_empty() {
+        observed.inputs.pods.iter().filter(|pod| pod.is_running && !pod.is_terminating).collect();
+    if observed.inputs.etcd.sources() == 0 || running.is_empty() {
         return None;
     }
 
@@ -51,8 +51,8 @@ fn may_add_itself(pod: &Pod) -> bool {
 fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPlan> {
     let listed = running.iter().filter_map(|pod| pod.report()).flat_map(|report| &report.members);
     let entry = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
-    let is_created =
-        observed.stateful_set().is_some_and(|set| !set.is_terminating) && !observed.namespace_ends;
+    let is_created = observed.inputs.stateful_set().is_some_and(|set| !set.is_terminating)
+        && !observed.inputs.namespace_ends;
     if !is_created {
         return None;
     }
@@ -60,7 +60,7 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
     let without_pod = observed.missing_pod()?;
     let cause = format!(
         "{} has no pod, and may have added the member {}, which never started",
-        observed.etcd.member(without_pod),
+        observed.inputs.etcd.member(without_pod),
         entry.id
     );
     Some(DeletionPlan::Waits(wait_for_members(observed, &cause)))
@@ -69,14 +69,15 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
 /// Waits for the status to show every member that the cluster still lists: only members in the
 /// status are asked to leave.
 pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
-    if observed.etcd.sources() == 0 {
+    let etcd = &observed.inputs.etcd;
+    if etcd.sources() == 0 {
         return None;
     }
 
-    let recorded = &observed.etcd.status.members;
+    let recorded = &etcd.status.members;
     for ordinal in 0..observed.target.pods {
         let Some(id) = observed.listed_id(ordinal).map(|id| id.to_string()) else { continue };
-        let name = observed.etcd.member(ordinal);
+        let name = etcd.member(ordinal);
         if !recorded.iter().any(|member| member.name == name && member.id.as_ref() == Some(&id)) {
             let cause = format!("{name} is still in the cluster, by the id {id}");
             return Some(DeletionPlan::Waits(wait_for_members(observed, &cause)));

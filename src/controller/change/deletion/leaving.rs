@@ -7,29 +7,30 @@ use super::{
 };
 use crate::base::member::EvictionRequest;
 use crate::controller::change::departure::{
-    BlockedDeparture, evict_if_unready, next_to_leave, propose_removal,
+    DepartureBlocker, OtherVoters, evict_if_unready, next_to_leave, propose_removal,
 };
 use crate::controller::change::restart::{
     NEW_TEMPLATE, can_restart_at_no_cost, needs_repair, propose,
 };
 use crate::controller::kind::Kind;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Cost, Plan, Priority, Progress, Proposal, Write};
 use crate::controller::way_out::{Cause, Edit, Stall, WayOut};
 
 /// Plans the next step while members have to leave. Returns `None` once no member has to leave.
 pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPlan> {
+    let inputs = &observed.inputs;
     if let Some(first) = stop_joins(observed).or_else(|| unrecorded_member(observed)) {
         return Some(first);
     }
-    if !is_combined(observed) {
+    if !is_combined(&observed.inputs) {
         return None;
     }
 
     let staying: Vec<&Pod> =
-        observed.pods.iter().filter(|pod| !observed.membership(pod).is_departed()).collect();
-    let without_pod = members_without_pod(observed);
-    let waits_for_pod = !observed.namespace_ends || staying.is_empty();
+        inputs.pods.iter().filter(|pod| !inputs.membership(pod).is_departed()).collect();
+    let without_pod = members_without_pod(inputs);
+    let waits_for_pod = !inputs.namespace_ends || staying.is_empty();
     if waits_for_pod && let Some(member) = without_pod.first() {
         return Some(
             create_pods(observed)
@@ -38,7 +39,7 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     }
 
     let has_to_leave = !staying.is_empty()
-        && observed.etcd.status.members.iter().any(|member| stays(observed, &member.name));
+        && inputs.etcd.status.members.iter().any(|member| stays(&observed.inputs, &member.name));
     if !has_to_leave {
         return None;
     }
@@ -55,10 +56,11 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
 /// Asks a serving member to remove a member that has lost its node or its disk, and so can't remove
 /// itself.
 fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
-    let broken = staying.iter().filter(|pod| observed.has_lost_volume(pod));
-    let config = observed.config()?;
+    let inputs = &observed.inputs;
+    let broken = staying.iter().filter(|pod| inputs.has_lost_volume(pod));
+    let config = inputs.config()?;
     let request =
-        broken.clone().find_map(|pod| evict_if_unready(observed, &config, pod.ordinal))?.request;
+        broken.clone().find_map(|pod| evict_if_unready(inputs, &config, pod.ordinal))?.request;
     let EvictionRequest { name, member, .. } = request.clone();
 
     let mut serving = staying.iter().filter(|pod| pod.proves_quorum() && !pod.is_leaving());
@@ -71,7 +73,7 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
     if let Some(remover) = serving.find(|pod| pod.eviction_requested.is_none()) {
         let write = Write::RequestEviction((*remover).into(), request);
         let mut proposal = Proposal::new(write, Cost::Voter, Priority::Departure);
-        proposal.excused = broken.map(|pod| observed.etcd.member(pod.ordinal)).collect();
+        proposal.excused = broken.map(|pod| inputs.etcd.member(pod.ordinal)).collect();
         let message = format!("{} is being asked to remove {name}", remover.name);
         return send_request(observed, plan, proposal, message).ok();
     }
@@ -80,15 +82,15 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
 }
 
 /// Lists the members that are in the cluster, and have no pod that could remove them.
-fn members_without_pod(observed: &Observed) -> Vec<String> {
-    let names = observed.etcd.status.members.iter().map(|member| &member.name);
-    names.filter(|name| observed.pod_of(name).is_none()).cloned().collect()
+fn members_without_pod(inputs: &Inputs) -> Vec<String> {
+    let names = inputs.etcd.status.members.iter().map(|member| &member.name);
+    names.filter(|name| inputs.pod_of(name).is_none()).cloned().collect()
 }
 
 fn why_no_pod(observed: &Observed, member: &str) -> Progress {
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let cause = format!("{member} has no pod that could take it out of the cluster");
-    if observed.namespace_ends {
+    if observed.inputs.namespace_ends {
         let cause =
             format!("{cause}, and none can be created in a namespace that is being deleted");
         let steps = WayOut::repair(Cause::Manual("delete.md#delete-the-namespace"));
@@ -109,13 +111,14 @@ fn why_no_pod(observed: &Observed, member: &str) -> Progress {
 /// cause may be an image that can't be pulled, or a node that is too small.
 fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
     // A terminating namespace doesn't let a deleted pod be created again.
-    if observed.namespace_ends {
+    if observed.inputs.namespace_ends {
         return None;
     }
 
     let is_stuck =
         |pod: &&Pod| can_restart_at_no_cost(observed, pod) || needs_repair(observed, pod);
-    let listed = staying.iter().copied().filter(|pod| !pod.is_terminating && observed.lists(pod));
+    let listed =
+        staying.iter().copied().filter(|pod| !pod.is_terminating && observed.inputs.lists(pod));
     let mut stuck = listed.filter(is_stuck).peekable();
     stuck.peek()?;
 
@@ -124,7 +127,7 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
         return Some(DeletionPlan::RepairPods(writes));
     }
 
-    let revision = observed.revision()?;
+    let revision = observed.inputs.revision()?;
     for pod in stuck.filter(|pod| pod.revision != revision) {
         let restart = propose(observed, pod, Write::restart(pod, NEW_TEMPLATE), Priority::Repair);
         if plan.pass(observed, restart).is_ok() {
@@ -138,14 +141,19 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
 fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> DeletionPlan {
     let (pod, request) = match next_to_leave(staying) {
         Ok(next) => next,
-        Err(BlockedDeparture { why, pod }) => {
+        Err(DepartureBlocker { why, pod }) => {
             return wait_with_advice(observed, Progress::Waits(why), pod);
         }
     };
 
     // If the other members may be given up, a member leaves as soon as its agent finds that the
     // remaining voters keep the quorum.
-    let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
+    let others = if may_be_given_up(&observed.inputs) {
+        OtherVoters::MayBeDown
+    } else {
+        OtherVoters::MustBeHealthy
+    };
+    let (proposal, message) = propose_removal(pod, request, others);
     send_request(observed, plan, proposal, message).unwrap_or_else(|wait| {
         let unready = staying.iter().copied().find(|pod| !pod.is_ready);
         wait_with_advice(observed, wait, unready)
@@ -161,7 +169,7 @@ fn send_request(
     mut proposal: Proposal,
     message: String,
 ) -> Result<DeletionPlan, Progress> {
-    let Some(failure) = proposal.write.explain_failure(observed) else {
+    let Some(write_error) = proposal.write.explain_failure(&observed.inputs) else {
         return plan.pass(observed, proposal).map(|()| DeletionPlan::RequestRemoval(message));
     };
 
@@ -169,7 +177,7 @@ fn send_request(
         pod.resource_version.clear();
     }
     plan.pass(observed, proposal)?;
-    Ok(DeletionPlan::Waits(Stall::from_rejection(failure).into()))
+    Ok(DeletionPlan::Waits(Stall::from_rejection(write_error).into()))
 }
 
 fn wait_with_advice(observed: &Observed, wait: Progress, pod: Option<&Pod>) -> DeletionPlan {

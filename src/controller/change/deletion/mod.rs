@@ -10,7 +10,7 @@ use super::objects;
 use super::revocation::revoke_member_requests;
 use super::template::explain_kept_template;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{LiveObject, Observed, RelatedEtcd, replacement};
+use crate::controller::observe::{Inputs, LiveObject, Observed, RelatedEtcd, replacement};
 use crate::controller::plan::{DeletionStage, Plan, Progress, Write};
 
 use crate::controller::render::Rendered;
@@ -46,16 +46,16 @@ enum DeletionPlan {
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    if !observed.etcd.is_terminating {
+    if !observed.inputs.etcd.is_terminating {
         return Progress::Done;
     }
 
     let before = plan.writes().len();
     let working = |message: &str| Progress::Working(message.to_owned());
-    let writing = |message: &str| match observed.failures.first() {
-        Some(failure) => {
+    let writing = |message: &str| match observed.inputs.write_errors.first() {
+        Some(write_error) => {
             let preface = format!("{message}, which fails: ");
-            Stall::from_problem(observed, failure).after(&preface).into()
+            Stall::from_sync_error(observed, write_error).after(&preface).into()
         }
         None => working(message),
     };
@@ -105,7 +105,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 
     if stage == DeletionStage::ObjectsGo
-        && let Err(lost) = observed.check_nodes()
+        && let Err(lost) = observed.inputs.check_nodes()
     {
         return Stall::from_lost_nodes(observed, &lost).into();
     }
@@ -114,7 +114,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 
 /// Returns a stall if the last attempt of one of these writes has failed.
 fn explain_failure(observed: &Observed, preface: &str, writes: &[Write]) -> Option<Progress> {
-    let error = writes.iter().find_map(|write| observed.failure(write.code()?))?;
+    let error = writes.iter().find_map(|write| observed.inputs.write_error(write.code()?))?;
     Some(Stall::from_rejection(error).after(preface).into())
 }
 
@@ -128,7 +128,8 @@ fn add_kept_template(observed: &Observed, wait: Progress) -> Progress {
 
 /// Waits for the members. That ends by itself, unless something is wrong with the cluster.
 fn wait_for_members(observed: &Observed, why: &str) -> Progress {
-    Stall::find_fault(observed, why).map_or_else(|| Progress::Waits(why.to_owned()), Progress::from)
+    Stall::from_cluster_state(observed, why)
+        .map_or_else(|| Progress::Waits(why.to_owned()), Progress::from)
 }
 
 /// Gives a wait that may need a person its ways out.
@@ -141,7 +142,8 @@ fn into_stall(observed: &Observed, wait: Progress) -> Stall {
 
 /// Whether the members' configuration says that the Etcd is being deleted.
 fn is_announced(observed: &Observed) -> bool {
-    observed.config_map().is_some() && observed.config().is_some_and(|config| config.ending)
+    observed.inputs.config_map().is_some()
+        && observed.inputs.config().is_some_and(|config| config.ending)
 }
 
 /// Keeps the members' progress in their ConfigMap. It changes all the time while a voter is down,
@@ -156,14 +158,16 @@ fn record_progress(observed: &Observed) -> Vec<Write> {
 /// Plans the next step. Members that can leave do so in order, even if a loss of quorum is allowed.
 /// That permission only decides what becomes of the members that can't leave.
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
-    let have_left = observed.etcd.status.holds(ConditionType::Left);
-    let is_ending = have_left && replacement::find_replacement(&observed.etcd).is_none();
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
+    let have_left = etcd.status.holds(ConditionType::Left);
+    let is_ending = have_left && replacement::find_replacement(etcd).is_none();
 
     // Pods without a StatefulSet would outlive the Etcd.
     let has_orphaned_pods =
-        observed.stateful_set().is_none() && observed.pods.iter().any(|pod| !pod.is_terminating);
+        inputs.stateful_set().is_none() && inputs.pods.iter().any(|pod| !pod.is_terminating);
     if has_orphaned_pods
-        && !observed.namespace_ends
+        && !inputs.namespace_ends
         && !is_ending
         && let Some(repair) = create_pods(observed)
     {
@@ -175,12 +179,12 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     if have_left {
         return delete_objects(observed);
     }
-    if observed.definition_ends {
+    if inputs.definition_ends {
         let cause = format!(
             "the CRD {DEFINITION} is being deleted, and every Etcd with it; their clusters keep \
              running"
         );
-        let delete = WayOut::change(&observed.etcd, ObjectChange::AllowCrdDeletion);
+        let delete = WayOut::change(etcd, ObjectChange::AllowCrdDeletion);
         let keep = WayOut::repair(Cause::Manual("uninstall.md")).saying(
             "To keep them, save the manifests first, and apply definition and manifests again \
              afterwards: the volumes stay, and the clusters go on with their data. All steps",
@@ -190,16 +194,16 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
 
     match let_members_leave(observed, plan) {
         None => await_joiners(observed, plan).unwrap_or_else(|| delete_objects(observed)),
-        Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
+        Some(DeletionPlan::Waits(_)) if may_be_given_up(inputs) => {
             give_up_after_a_while(observed, Vec::new())
         }
         // No pod can be repaired in a terminating namespace, so any wait may be endless.
-        Some(DeletionPlan::Waits(wait)) if observed.namespace_ends => {
+        Some(DeletionPlan::Waits(wait)) if inputs.namespace_ends => {
             let give_up = give_up_if(observed, "this lasts, and the cluster is no longer needed");
             DeletionPlan::Waits(into_stall(observed, wait).or(give_up).into())
         }
         Some(DeletionPlan::StopJoins(writes) | DeletionPlan::RepairPods(writes))
-            if may_be_given_up(observed) && !observed.failures.is_empty() =>
+            if may_be_given_up(inputs) && !inputs.write_errors.is_empty() =>
         {
             give_up_after_a_while(observed, writes)
         }
@@ -209,15 +213,16 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
 
 /// Keeps the members of a cluster that other Etcds have joined, while the joiners need their votes.
 fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
-    let set = observed.stateful_set()?;
-    if observed.etcd.sources() > 0 || set.kept_pods() == 0 {
+    let inputs = &observed.inputs;
+    let set = inputs.stateful_set()?;
+    if inputs.etcd.sources() > 0 || set.kept_pods() == 0 {
         return None;
     }
 
     // A joiner leaves only while all voters are healthy.
-    if !observed.etcd.allows_quorum_loss()
+    if !inputs.etcd.allows_quorum_loss()
         && let Some(joiner) =
-            observed.related_etcds.iter().find(|related| is_leaving_joiner(observed, related))
+            inputs.related_etcds.iter().find(|related| is_leaving_joiner(inputs, related))
     {
         let why = format!("the members of the Etcd {} leave the cluster first", joiner.etcd);
         return Some(DeletionPlan::RequestRemoval(why));
@@ -227,8 +232,8 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     Some(DeletionPlan::VotesNeeded(into_stall(observed, wait)))
 }
 
-fn is_leaving_joiner(observed: &Observed, related: &RelatedEtcd) -> bool {
-    let is_deleted_next = observed.namespace_ends && related.namespace == observed.etcd.namespace;
+fn is_leaving_joiner(inputs: &Inputs, related: &RelatedEtcd) -> bool {
+    let is_deleted_next = inputs.namespace_ends && related.namespace == inputs.etcd.namespace;
     related.is_joiner && (related.is_terminating || is_deleted_next)
 }
 
@@ -247,7 +252,7 @@ fn create_pods(observed: &Observed) -> Option<DeletionPlan> {
     Some(DeletionPlan::RepairPods(writes))
 }
 
-/// Returns the writes that apply the selected objects, or the first problem with these objects.
+/// Returns the writes that apply the selected objects, or the first error with these objects.
 /// Leaves out what [`record_progress`] writes.
 fn writes_for(
     observed: &Observed,
@@ -258,39 +263,38 @@ fn writes_for(
         is_selected(object) && !(is_announced && object.kind == Kind::ConfigMap)
     };
 
-    let mut problems = Vec::new();
-    let writes = objects::apply(observed, is_step, &mut problems);
-    match problems.first() {
-        Some(problem) => Err(objects::explain_problem(observed, problem)),
+    let mut errors = Vec::new();
+    let writes = objects::apply(observed, is_step, &mut errors);
+    match errors.first() {
+        Some(error) => Err(objects::explain_sync_error(observed, error)),
         None => Ok(writes),
     }
 }
 
 /// Names the members that stay in another owner's cluster when their pods go.
-pub(crate) fn orphaned_members(observed: &Observed) -> Option<String> {
-    let named = staying_members(observed).collect::<Vec<_>>().join(", ");
-    (is_combined(observed) && !named.is_empty()).then_some(named)
+pub(crate) fn orphaned_members(inputs: &Inputs) -> Option<String> {
+    let named = staying_members(inputs).collect::<Vec<_>>().join(", ");
+    (is_combined(inputs) && !named.is_empty()).then_some(named)
 }
 
 /// Names the members that haven't left, with their ids.
-fn staying_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
-    let staying =
-        observed.etcd.status.members.iter().filter(|member| stays(observed, &member.name));
+fn staying_members(inputs: &Inputs) -> impl Iterator<Item = String> + '_ {
+    let staying = inputs.etcd.status.members.iter().filter(|member| stays(inputs, &member.name));
     staying.map(|member| format!("{} ({})", member.name, member.id.as_deref().unwrap_or("no id")))
 }
 
 /// Whether the members are, or may be, in a cluster that outlives this Etcd.
-fn is_combined(observed: &Observed) -> bool {
-    observed.etcd.sources() > 0 && !observed.etcd.status.members.is_empty()
+fn is_combined(inputs: &Inputs) -> bool {
+    inputs.etcd.sources() > 0 && !inputs.etcd.status.members.is_empty()
 }
 
-fn stays(observed: &Observed, member: &str) -> bool {
-    observed.pod_of(member).is_none_or(|pod| !observed.membership(pod).is_departed())
+fn stays(inputs: &Inputs, member: &str) -> bool {
+    inputs.pod_of(member).is_none_or(|pod| !inputs.membership(pod).is_departed())
 }
 
 /// Deletes the StatefulSet with its pods, then all other objects.
 fn delete_objects(observed: &Observed) -> DeletionPlan {
-    let own = observed.objects.iter().filter(|object| observed.owns(object));
+    let own = observed.inputs.objects.iter().filter(|object| observed.inputs.owns(object));
     let (sets, others): (Vec<_>, Vec<_>) = own.partition(|object| object.kind == Kind::StatefulSet);
 
     if let Err(why) = observed.check_retention()
@@ -305,7 +309,7 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
     if !sets.is_empty() {
         return delete_all(sets, "its pods");
     }
-    if let Some(pod) = observed.pods.first() {
+    if let Some(pod) = observed.inputs.pods.first() {
         return DeletionPlan::Terminating(format!("{} is terminating", pod.name));
     }
 

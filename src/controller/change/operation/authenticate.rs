@@ -4,15 +4,15 @@
 use serde::Deserialize;
 
 use super::kind::{
-    NOT_READY, Next, OpFault, OperationKind, StageEntry, available_pods, check_alone, end_with,
-    follow_task,
+    NOT_READY, Next, OperationError, OperationKind, StageEntry, available_pods, check_alone,
+    end_with, follow_task,
 };
 use crate::base::member::security::{Logins, PASSWORD};
 use crate::base::member::users::Users;
 use crate::base::member::{Authentication, PasswordRef, Task};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
-use crate::controller::observe::{Derived, Observed, Pod};
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::users::wanted_users;
@@ -28,19 +28,19 @@ const DISABLED: &str = "disabled";
 pub(super) struct SyncAuthentication {}
 
 /// Lists the wanted users for the agents, and finds the latest result of their logins.
-pub(crate) fn shape_users(observed: &mut Derived, security: &mut Security) {
+pub(crate) fn shape_users(observed: &mut Observed, security: &mut Security) {
     let Some(wanted) = &security.wanted.authentication else { return };
     let Some(Ok(revision)) = &security.passwords else { return };
     // While the only member restarts, no pod reports, and its open task still needs the list.
-    let is_listed = observed.config_map().is_some_and(|map| map.entry(Users::KEY).is_some());
-    if !is_listed && observed.pods.iter().all(|pod| logins(pod).is_none()) {
+    let is_listed = observed.inputs.config_map().is_some_and(|map| map.entry(Users::KEY).is_some());
+    if !is_listed && observed.inputs.pods.iter().all(|pod| logins(pod).is_none()) {
         return;
     }
 
-    let users = wanted_users(&observed.etcd, &wanted.root)
+    let users = wanted_users(&observed.inputs.etcd, &wanted.root)
         .ok()
         .map(|users| Users { revision: revision.clone(), ..users });
-    let reported = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(logins);
+    let reported = observed.inputs.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(logins);
     let latest = reported
         .filter(|logins| logins.revision == *revision)
         .max_by_key(|logins| (logins.auth_revision, logins.rejected.is_some()))
@@ -58,7 +58,7 @@ fn logins(pod: &Pod) -> Option<&Logins> {
 /// cluster's owner changes users.
 pub(crate) fn pending_authentication(observed: &Observed) -> Option<&str> {
     let security = &observed.security;
-    let applied = observed.etcd.status.authentication_revision.as_ref();
+    let applied = observed.inputs.etcd.status.authentication_revision.as_ref();
     if security.shares_users || security.next.authentication.is_none() {
         return None;
     }
@@ -90,7 +90,7 @@ pub(crate) fn authentication_revision(
     observed: &Observed,
     records: &[Operation],
 ) -> Option<String> {
-    let before = &observed.etcd.status;
+    let before = &observed.inputs.etcd.status;
     let was_active = |id: &String| before.active_operations().any(|before| before.id == *id);
     let mut succeeded =
         records.iter().filter(|record| record.kind == NAME && record.is(OpState::Succeeded));
@@ -107,13 +107,14 @@ impl OperationKind for SyncAuthentication {
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         check_alone(etcd, "whose clients would be affected")
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let inputs = &observed.inputs;
         let security = &observed.security;
-        let failed = |why: &str| Next::Failed(OpFault::new(NOT_READY, why));
+        let failed = |why: &str| Next::Failed(OperationError::new(NOT_READY, why));
         let (revision, task) = match &security.wanted.authentication {
             None if security.next.authentication.is_none() => {
                 return failed("the spec doesn't ask for authentication");
@@ -129,8 +130,8 @@ impl OperationKind for SyncAuthentication {
         };
 
         // A result only counts for the passwords that were asked for.
-        let occasion = format!("{}, {revision}", operation.occasion());
-        if let Some(next) = follow_task(observed, operation, OpStage::Sync, &occasion) {
+        let request_id = format!("{}, {revision}", operation.request_id());
+        if let Some(next) = follow_task(observed, operation, OpStage::Sync, &request_id) {
             return next;
         }
         if let Some(result) = operation.results.first() {
@@ -139,15 +140,14 @@ impl OperationKind for SyncAuthentication {
 
         // An agent without the token key would be locked out. An agent whose etcd is starting
         // reports neither a role nor a key.
-        let lacks_key = |pod: &Pod| {
-            !has_key(pod) && (pod.is_voter() || observed.differs_in(pod, SECURITY_HASH))
-        };
+        let lacks_key =
+            |pod: &Pod| !has_key(pod) && (pod.is_voter() || inputs.differs_in(pod, SECURITY_HASH));
         let has_all_pods = (0..observed.target.members)
-            .all(|ordinal| observed.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
+            .all(|ordinal| inputs.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
 
         let is_first =
             security.authentication != Some(Authentication::Enabled) && revision != DISABLED;
-        if is_first && (!has_all_pods || observed.pods.iter().any(lacks_key)) {
+        if is_first && (!has_all_pods || inputs.pods.iter().any(lacks_key)) {
             return Next::Waits(
                 "waits until all members have the key that signs tokens".to_owned(),
             );
@@ -167,20 +167,20 @@ impl OperationKind for SyncAuthentication {
         };
 
         let message = format!("{} is asked to change the users", pod.name);
-        let stage =
-            StageEntry::new(OpStage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
+        let stage = StageEntry::new(OpStage::Sync, Some(inputs.etcd.member(pod.ordinal)), message);
         Next::Propose(
             stage,
-            Proposal::new(Write::task(pod, occasion, task), Cost::Turn, Priority::Repair),
+            Proposal::new(Write::task(pod, request_id, task), Cost::Turn, Priority::Repair),
         )
     }
 }
 
 fn task_to_enable(observed: &Observed, root: &PasswordRef, revision: &str) -> Task {
-    if observed.target.users.is_some() || !observed.etcd.desired().users().is_empty() {
+    if observed.target.users.is_some() || !observed.inputs.etcd.desired().users().is_empty() {
         return Task::SyncUsers { revision: revision.to_owned() };
     }
-    let application = PasswordRef::new(OwnSecret::Binding.name(&observed.etcd.name), PASSWORD);
+    let application =
+        PasswordRef::new(OwnSecret::Binding.name(&observed.inputs.etcd.name), PASSWORD);
     Task::EnableAuthentication { root: root.clone(), application }
 }
 

@@ -34,11 +34,11 @@ impl OperationKind for Compact {
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
-        let occasion = operation.occasion();
+        let request_id = operation.request_id();
         if let Some(result) = operation.results.first() {
             return end_with(result);
         }
-        if let Some(next) = follow_task(observed, operation, OpStage::Compact, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Compact, &request_id) {
             return next;
         }
         let Some(pod) = available_pods(observed)
@@ -48,11 +48,14 @@ impl OperationKind for Compact {
         };
 
         let message = format!("{} is asked to compact the history", pod.name);
-        let stage =
-            StageEntry::new(OpStage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
-        let task = Write::task(pod, occasion, Task::Compact { revision: self.revision });
+        let stage = StageEntry::new(
+            OpStage::Compact,
+            Some(observed.inputs.etcd.member(pod.ordinal)),
+            message,
+        );
+        let task = Write::task(pod, request_id, Task::Compact { revision: self.revision });
         let priority =
-            if observed.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };
+            if observed.inputs.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };
         Next::Propose(stage.within(TIMEOUT_SECONDS), Proposal::new(task, Cost::Turn, priority))
     }
 }

@@ -32,36 +32,37 @@ impl OperationKind for Defragment {
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
-        let occasion = operation.occasion();
-        if let Some(next) = follow_task(observed, operation, OpStage::Defragment, &occasion) {
+        let etcd = &observed.inputs.etcd;
+        let request_id = operation.request_id();
+        if let Some(next) = follow_task(observed, operation, OpStage::Defragment, &request_id) {
             return next;
         }
 
-        let is_full = observed.has_alarm(NOSPACE);
+        let is_full = observed.inputs.has_alarm(NOSPACE);
         let is_done = |member: &str| {
             operation.results_of(OpStage::Defragment).any(|result| result.member == member)
         };
-        let members = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
+        let members = (0..observed.target.pods).map(|ordinal| etcd.member(ordinal));
         let left: Vec<String> = members
             .filter(|member| !is_done(member) && !has_no_database(observed, member))
             .collect();
         let Some(first) = left.first() else { return conclude(observed, operation) };
 
-        let voters =
-            left.iter().filter_map(|member| observed.pod_of(member)).filter(|pod| pod.is_voter());
+        let voters = left
+            .iter()
+            .filter_map(|member| observed.inputs.pod_of(member))
+            .filter(|pod| pod.is_voter());
         // The leader comes last: no lease is renewed while the leader defragments.
         let Some(pod) = voters.min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal))
         else {
             return Next::Waits(why_no_voter(observed, first));
         };
 
-        let seconds = Duration::limit(&observed.etcd.spec.etcd.etcd_defrag_timeout)
-            .unwrap_or(TIMEOUT_SECONDS)
-            .max(1);
+        let seconds =
+            Duration::limit(&etcd.spec.etcd.etcd_defrag_timeout).unwrap_or(TIMEOUT_SECONDS).max(1);
         let message = format!("{} is asked to defragment its database", pod.name);
-        let stage =
-            StageEntry::new(OpStage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
-        let task = Write::task(pod, occasion, Task::Defragment { seconds });
+        let stage = StageEntry::new(OpStage::Defragment, Some(etcd.member(pod.ordinal)), message);
+        let task = Write::task(pod, request_id, Task::Defragment { seconds });
         let priority = if is_full { Priority::Remedy } else { Priority::Operation };
         let proposal = Proposal::new(task, Cost::Voter, priority);
         Next::Propose(stage.within(seconds.saturating_add(MARGIN_SECONDS)), proposal)
@@ -69,8 +70,8 @@ impl OperationKind for Defragment {
 }
 
 fn has_no_database(observed: &Observed, member: &str) -> bool {
-    let Some(pod) = observed.pod_of(member) else { return false };
-    let cannot_join = observed.has_alarm(NOSPACE) && pod.awaits_alarm();
+    let Some(pod) = observed.inputs.pod_of(member) else { return false };
+    let cannot_join = observed.inputs.has_alarm(NOSPACE) && pod.awaits_alarm();
     let has_left = observed.is_to_leave(pod) && !pod.is_voter();
     cannot_join || has_left
 }
@@ -83,9 +84,12 @@ fn conclude(observed: &Observed, operation: &Operation) -> Next {
         return Next::Waits("no member runs".to_owned());
     }
 
-    let last = operation.results.last().and_then(|result| observed.pod_of(&result.member));
+    let last = operation.results.last().and_then(|result| observed.inputs.pod_of(&result.member));
     let returning = last.filter(|pod| {
-        pod.is_running && !pod.is_ready && !observed.is_stranded(pod) && !observed.is_to_leave(pod)
+        pod.is_running
+            && !pod.is_ready
+            && !observed.inputs.is_stranded(pod)
+            && !observed.is_to_leave(pod)
     });
     let Some(pod) = returning else {
         return Next::Succeeded("the defragmentation is complete".to_owned());

@@ -3,7 +3,9 @@
 
 use serde::Deserialize;
 
-use super::kind::{Next, OpFault, OperationKind, StageEntry, end_with, follow_task, why_no_voter};
+use super::kind::{
+    Next, OperationError, OperationKind, StageEntry, end_with, follow_task, why_no_voter,
+};
 use crate::base::member::{ClusterId, Task, WaitReason};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
@@ -23,7 +25,7 @@ pub(super) struct Discard {
 pub(super) fn find_former_cluster(
     etcd: &Etcd,
     cluster: ClusterId,
-) -> Result<&FormerCluster, OpFault> {
+) -> Result<&FormerCluster, OperationError> {
     let kept = || etcd.status.former_clusters.iter().filter(|former| !former.discarded);
     if let Some(former) = kept().find(|former| former.id == cluster.to_string()) {
         return Ok(former);
@@ -33,7 +35,7 @@ pub(super) fn find_former_cluster(
     let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
     let message =
         format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
-    Err(OpFault::new("ERR_NO_DATA", message))
+    Err(OperationError::new("ERR_NO_DATA", message))
 }
 
 impl Discard {
@@ -55,7 +57,7 @@ impl OperationKind for Discard {
         }
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         if let Some(cluster) = self.cluster {
             find_former_cluster(etcd, cluster)?;
         }
@@ -63,20 +65,21 @@ impl OperationKind for Discard {
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
-        let occasion = operation.occasion();
+        let request_id = operation.request_id();
         if let Some(failure) = operation.results.iter().find(|result| result.failed) {
             return end_with(failure);
         }
-        if let Some(next) = follow_task(observed, operation, OpStage::Discard, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Discard, &request_id) {
             return next;
         }
 
-        let members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
+        let members =
+            (0..observed.target.members).map(|ordinal| observed.inputs.etcd.member(ordinal));
         let left = members.filter(|member| {
             operation.results_of(OpStage::Discard).all(|result| result.member != *member)
         });
         let able_pod =
-            |member: &str| observed.pod_of(member).filter(|pod| can_discard(observed, pod));
+            |member: &str| observed.inputs.pod_of(member).filter(|pod| can_discard(observed, pod));
         let Some(member) = left.min_by_key(|member| able_pod(member).is_none()) else {
             return Next::Succeeded(format!("{} is deleted", self.data()));
         };
@@ -93,7 +96,7 @@ impl OperationKind for Discard {
         // No cluster has the id 0.
         let task = Write::task(
             pod,
-            occasion,
+            request_id,
             Task::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) },
         );
         Next::Propose(stage, Proposal::new(task, Cost::Turn, Priority::Operation))

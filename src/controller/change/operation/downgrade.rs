@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
 use super::kind::{
-    NOT_READY, Next, OpFault, OperationKind, SHARED, StageEntry, available_pods, end_with,
+    NOT_READY, Next, OperationError, OperationKind, SHARED, StageEntry, available_pods, end_with,
     follow_task,
 };
 use crate::base::member::Task;
@@ -44,16 +44,16 @@ impl OperationKind for Downgrade {
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         if !matches!(Destination::from_etcd(etcd), Destination::Store(..)) {
             let why = "a snapshot must come first: name a store in spec.backup.store";
-            return Err(OpFault::new("ERR_BACKUP_NOT_ENABLED", why));
+            return Err(OperationError::new("ERR_BACKUP_NOT_ENABLED", why));
         }
         if !etcd.status.other_voters.is_empty() {
             let others = etcd.status.other_voters.join(", ");
             let why =
                 format!("the cluster has members of others, which would stay behind: {others}");
-            return Err(OpFault::new(SHARED, why));
+            return Err(OperationError::new(SHARED, why));
         }
 
         Ok(())
@@ -75,7 +75,7 @@ impl OperationKind for Downgrade {
         let is_wanted = observed.wanted_image().and_then(Minor::of_image) == Some(minor);
         if operation.stage.is_none() && !is_wanted {
             let why = format!("the spec doesn't want etcd {minor} any more");
-            return Next::Failed(OpFault::new("ERR_CANCELLED", why));
+            return Next::Failed(OperationError::new("ERR_CANCELLED", why));
         }
         let Some(enabled) = operation.results_of(OpStage::Enable).next() else {
             let task = Task::EnableDowngrade { minor: minor.to_string() };
@@ -86,13 +86,14 @@ impl OperationKind for Downgrade {
                 None => request_task(observed, operation, OpStage::Cancel, Task::CancelDowngrade),
                 Some(_) if enabled.failed => end_with(enabled),
                 Some(cancelled) if cancelled.failed => end_with(cancelled),
-                Some(_) => {
-                    Next::Failed(OpFault::new("ERR_CANCELLED", "the downgrade was taken back"))
-                }
+                Some(_) => Next::Failed(OperationError::new(
+                    "ERR_CANCELLED",
+                    "the downgrade was taken back",
+                )),
             };
         }
 
-        let pods = (0..observed.target.members).filter_map(|ordinal| observed.pod(ordinal));
+        let pods = (0..observed.target.members).filter_map(|ordinal| observed.inputs.pod(ordinal));
         let done = pods.filter(|pod| pod.proves_quorum() && pod.minor() == Some(minor)).count();
 
         let all = observed.target.members;
@@ -116,14 +117,14 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     let Some(minor) = downgrade_target(observed) else {
         let message =
             "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
-        return Next::Failed(OpFault::new(NOT_READY, message));
+        return Next::Failed(OperationError::new(NOT_READY, message));
     };
     if let Some(why) = awaited_snapshot(observed) {
         return Next::Waits(why);
     }
 
-    let name = snapshot_task(&observed.etcd, &format!("before-etcd-{minor}"));
-    let task = observed.tasks.iter().flatten().find(|task| task.name == name);
+    let name = snapshot_task(&observed.inputs.etcd, &format!("before-etcd-{minor}"));
+    let task = observed.inputs.tasks.iter().flatten().find(|task| task.name == name);
     let is_made_up_for = earlier.iter().any(|other| {
         other.kind == super::snapshot::NAME
             && other.is(OpState::Succeeded)
@@ -134,7 +135,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() {
         return done;
     }
-    if observed.tasks.is_none() {
+    if observed.inputs.tasks.is_none() {
         return Next::Waits(format!(
             "a snapshot must come first, which needs the CRD {TASKS}: apply \
              manifests/crd/etcdopstasks.yaml"
@@ -154,8 +155,8 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
 }
 
 fn request_task(observed: &Observed, operation: &Operation, stage: OpStage, task: Task) -> Next {
-    let occasion = format!("{}, {stage}", operation.occasion());
-    if let Some(next) = follow_task(observed, operation, stage, &occasion) {
+    let request_id = format!("{}, {stage}", operation.request_id());
+    if let Some(next) = follow_task(observed, operation, stage, &request_id) {
         return next;
     }
     let Some(pod) = available_pods(observed).max_by_key(|pod| pod.minor()) else {
@@ -167,21 +168,25 @@ fn request_task(observed: &Observed, operation: &Operation, stage: OpStage, task
     let cost = if stage == OpStage::Enable { Cost::Voter } else { Cost::Turn };
     let message =
         format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
-    let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message);
-    Next::Propose(stage, Proposal::new(Write::task(pod, occasion, task), cost, Priority::Operation))
+    let stage = StageEntry::new(stage, Some(observed.inputs.etcd.member(pod.ordinal)), message);
+    Next::Propose(
+        stage,
+        Proposal::new(Write::task(pod, request_id, task), cost, Priority::Operation),
+    )
 }
 
 /// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read
 /// older snapshots.
 pub(crate) fn snapshot_after_downgrade(observed: &Observed) -> Option<String> {
-    let last = observed.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
+    let inputs = &observed.inputs;
+    let last = inputs.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
     if !last.is(OpState::Succeeded) {
         return None;
     }
 
     let ended: Timestamp = last.ended_at.as_ref()?.parse().ok()?;
-    let name = snapshot_task(&observed.etcd, "after-downgrade");
-    let is_recent = observed.now.duration_since(ended) < SignedDuration::from_mins(10);
-    let is_requested = observed.tasks.as_ref()?.iter().any(|task| task.name == name);
+    let name = snapshot_task(&inputs.etcd, "after-downgrade");
+    let is_recent = inputs.now.duration_since(ended) < SignedDuration::from_mins(10);
+    let is_requested = inputs.tasks.as_ref()?.iter().any(|task| task.name == name);
     (is_recent && observed.target.members > 0 && !is_requested).then_some(name)
 }

@@ -3,7 +3,7 @@
 use crate::base::member::{ClusterId, MemberId};
 use crate::controller::etcd::Etcd;
 
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Progress, Proposal, Write};
 use crate::controller::way_out::{Stall, WayOut};
 use crate::etcd::operation::OpStage;
@@ -31,7 +31,7 @@ pub(super) trait OperationKind {
 
     /// Checks that the operation is possible with `pods` pods. The check is repeated for as long as
     /// the operation can be cancelled.
-    fn admit(&self, _etcd: &Etcd, _pods: u32) -> Result<(), OpFault> {
+    fn admit(&self, _etcd: &Etcd, _pods: u32) -> Result<(), OperationError> {
         Ok(())
     }
 
@@ -56,8 +56,11 @@ pub(super) trait OperationKind {
 
     /// Returns the failure of an operation that has reached its deadline while it waited for
     /// `wait`.
-    fn expired(&self, _observed: &Observed, wait: &str) -> OpFault {
-        OpFault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline: {wait}"))
+    fn expired(&self, _observed: &Observed, wait: &str) -> OperationError {
+        OperationError::new(
+            "ERR_DEADLINE_EXCEEDED",
+            format!("no progress until its deadline: {wait}"),
+        )
     }
 }
 
@@ -65,7 +68,7 @@ pub(super) trait OperationKind {
 pub(super) enum Next {
     /// The operation has succeeded, with this message.
     Succeeded(String),
-    Failed(OpFault),
+    Failed(OperationError),
     /// Nothing can be done now. The text says what the operation waits for.
     Waits(String),
     /// The operation waits for something that probably needs a person.
@@ -129,16 +132,16 @@ impl StageEntry {
     }
 }
 
-/// Why an operation comes to nothing.
+/// Why an operation fails, or is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct OpFault {
+pub(crate) struct OperationError {
     /// The error code, for programs. Where etcd-druid has a code for the same failure, the codes
     /// are equal.
     pub(crate) code: &'static str,
     pub(crate) message: String,
 }
 
-impl OpFault {
+impl OperationError {
     pub(super) fn new(code: &'static str, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
@@ -150,7 +153,11 @@ impl OpFault {
 }
 
 /// Checks the preconditions of every operation, and then the preconditions of this kind.
-pub(super) fn admit(kind: &dyn OperationKind, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
+pub(super) fn admit(
+    kind: &dyn OperationKind,
+    etcd: &Etcd,
+    pods: u32,
+) -> Result<(), OperationError> {
     check_running(kind, etcd, pods)?;
     kind.admit(etcd, pods)
 }
@@ -160,9 +167,9 @@ pub(super) fn check_running(
     kind: &dyn OperationKind,
     etcd: &Etcd,
     pods: u32,
-) -> Result<(), OpFault> {
+) -> Result<(), OperationError> {
     if etcd.is_terminating {
-        return Err(OpFault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
+        return Err(OperationError::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
     if pods == 0 && !kind.is_succession() {
         let state = if etcd.status.holds(ConditionType::Ready) {
@@ -171,24 +178,24 @@ pub(super) fn check_running(
             "hibernated, and has no members now"
         };
         let message = format!("{} is {state}: set its spec.replicas", etcd.name);
-        return Err(OpFault::new(NOT_READY, message));
+        return Err(OperationError::new(NOT_READY, message));
     }
 
     Ok(())
 }
 
 /// Checks that the cluster has no voters of others.
-pub(super) fn check_alone(etcd: &Etcd, consequence: &str) -> Result<(), OpFault> {
+pub(super) fn check_alone(etcd: &Etcd, consequence: &str) -> Result<(), OperationError> {
     let others = &etcd.status.other_voters;
     if others.is_empty() {
         Ok(())
     } else {
-        Err(OpFault::shared(etcd, &others.join(", "), consequence))
+        Err(OperationError::shared(etcd, &others.join(", "), consequence))
     }
 }
 
 /// Returns the ordinal of a member that an Etcd has.
-pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, OpFault> {
+pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, OperationError> {
     if let Some(ordinal) = etcd.ordinal(member)
         && ordinal < pods
     {
@@ -196,7 +203,7 @@ pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, OpFau
     }
 
     let members: Vec<String> = (0..pods).map(|ordinal| etcd.member(ordinal)).collect();
-    Err(OpFault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
+    Err(OperationError::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", "))))
 }
 
 /// Follows the task that members were given in a stage. Returns `None` if no member works on the
@@ -205,11 +212,12 @@ pub(super) fn follow_task(
     observed: &Observed,
     operation: &Operation,
     stage: OpStage,
-    occasion: &str,
+    request_id: &str,
 ) -> Option<Next> {
-    for pod in &observed.pods {
-        let Some(result) = pod.result_of(occasion) else { continue };
-        let member = observed.etcd.member(pod.ordinal);
+    let inputs = &observed.inputs;
+    for pod in &inputs.pods {
+        let Some(result) = pod.result_of(request_id) else { continue };
+        let member = inputs.etcd.member(pod.ordinal);
         if operation.results_of(stage).all(|noted| noted.member != member) {
             let message = result.message.clone();
             let new = OperationResult {
@@ -224,18 +232,18 @@ pub(super) fn follow_task(
         }
     }
 
-    let pod = observed.pods.iter().find(|pod| pod.open_task() == Some(occasion))?;
-    if observed.lost_node(pod).is_some() || pod.has_failing_disk() {
-        return Some(Next::Failed(OpFault::new(
+    let pod = inputs.pods.iter().find(|pod| pod.open_task() == Some(request_id))?;
+    if inputs.lost_node(pod).is_some() || pod.has_failing_disk() {
+        return Some(Next::Failed(OperationError::new(
             MEMBER_FAILED,
             pod.waits_for().unwrap_or_default(),
         )));
     }
-    Some(Next::Waits(describe_work(observed, operation, stage)))
+    Some(Next::Waits(describe_work(inputs, operation, stage)))
 }
 
-fn describe_work(observed: &Observed, operation: &Operation, stage: OpStage) -> String {
-    let pod = operation.member.as_ref().and_then(|member| observed.pod_of(member));
+fn describe_work(inputs: &Inputs, operation: &Operation, stage: OpStage) -> String {
+    let pod = operation.member.as_ref().and_then(|member| inputs.pod_of(member));
     let member = operation.member.as_deref().unwrap_or("a member");
     if let Some(step) = pod.and_then(|pod| pod.stamp().volume.preparing.as_ref()) {
         return format!("{member} {step}");
@@ -249,7 +257,7 @@ fn describe_work(observed: &Observed, operation: &Operation, stage: OpStage) -> 
 pub(super) fn end_with(result: &OperationResult) -> Next {
     let message = format!("{}: {}", result.member, result.message);
     if result.failed {
-        Next::Failed(OpFault::new(MEMBER_FAILED, message))
+        Next::Failed(OperationError::new(MEMBER_FAILED, message))
     } else {
         Next::Succeeded(message)
     }
@@ -258,7 +266,7 @@ pub(super) fn end_with(result: &OperationResult) -> Next {
 /// Lists the pods that can carry out a task for the whole cluster.
 pub(super) fn available_pods(observed: &Observed) -> impl Iterator<Item = &Pod> {
     let is_able = |pod: &&Pod| pod.proves_quorum() && !pod.is_terminating && !pod.is_leaving();
-    observed.pods.iter().filter(is_able).filter(|pod| !observed.is_to_leave(pod))
+    observed.inputs.pods.iter().filter(is_able).filter(|pod| !observed.is_to_leave(pod))
 }
 
 /// Whether no other member could give the data to a replaced member.
@@ -268,16 +276,17 @@ pub(super) const fn has_only_one_member(etcd: &Etcd, pods: u32) -> bool {
 
 /// Says why a member doesn't vote.
 pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
-    let Some(pod) = observed.pod_of(member) else { return format!("{member} has no pod") };
+    let inputs = &observed.inputs;
+    let Some(pod) = inputs.pod_of(member) else { return format!("{member} has no pod") };
     let why = pod.waits_for().unwrap_or_else(|| format!("{member} is not ready"));
-    if observed.may_only_lack_room(pod) {
+    if inputs.may_only_lack_room(pod) {
         return Stall::new(why, WayOut::check_requests(observed)).into();
     }
 
     // The kubelet may not have noticed the failing disk yet.
     let disk_fails = pod.stamp().volume.disk_fails && pod.role().is_none();
-    let is_replaceable = !has_only_one_member(&observed.etcd, observed.target.pods);
-    if is_replaceable && (observed.is_stranded(pod) || disk_fails) {
+    let is_replaceable = !has_only_one_member(&inputs.etcd, observed.target.pods);
+    if is_replaceable && (inputs.is_stranded(pod) || disk_fails) {
         return Stall::new(why, WayOut::replace(observed, pod)).into();
     }
     why

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::kind::{
-    Next, OpFault, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter,
+    Next, OperationError, OperationKind, StageEntry, end_with, follow_task, ordinal, why_no_voter,
 };
 use crate::base::member::Task;
 use crate::controller::etcd::Etcd;
@@ -27,19 +27,19 @@ impl OperationKind for Lead {
         format!("{} takes over leadership", self.member)
     }
 
-    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OperationError> {
         ordinal(etcd, pods, &self.member).map(drop)
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
-        let occasion = operation.occasion();
+        let request_id = operation.request_id();
         if let Some(result) = operation.results.first() {
             return end_with(result);
         }
-        if let Some(next) = follow_task(observed, operation, OpStage::Lead, &occasion) {
+        if let Some(next) = follow_task(observed, operation, OpStage::Lead, &request_id) {
             return next;
         }
-        let Some(pod) = observed.pod_of(&self.member).filter(|pod| pod.is_voter()) else {
+        let Some(pod) = observed.inputs.pod_of(&self.member).filter(|pod| pod.is_voter()) else {
             return Next::Waits(why_no_voter(observed, &self.member));
         };
 
@@ -48,7 +48,7 @@ impl OperationKind for Lead {
             Some(self.member.clone()),
             format!("{} is asked to lead", pod.name),
         );
-        let task = Write::task(pod, occasion, Task::Lead);
+        let task = Write::task(pod, request_id, Task::Lead);
         Next::Propose(
             stage.within(TIMEOUT_SECONDS),
             Proposal::new(task, Cost::Voter, Priority::Operation),

@@ -32,7 +32,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{Derived, Observed, replacement};
+use crate::controller::observe::{Observed, replacement};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::plan::{Plan, Progress};
 use crate::controller::way_out::{Edit, Stall, WayOut};
@@ -45,7 +45,7 @@ pub(crate) use authenticate::{
 };
 pub(super) use authenticate::{authentication, shape_users};
 pub(crate) use defragment::NAME as DEFRAGMENTATION;
-pub(crate) use kind::{NO_MEMBER, OpFault};
+pub(crate) use kind::{NO_MEMBER, OperationError};
 pub(super) use records::advance;
 pub(crate) use records::preflight;
 pub(crate) use remedy::Remedy;
@@ -109,8 +109,8 @@ impl OpRequest {
         Self::new(&operation.kind, serde_json::from_str(&operation.parameters).unwrap_or_default())
     }
 
-    fn read(&self) -> Result<Box<dyn OperationKind>, OpFault> {
-        let unsupported = |why: String| OpFault::new("ERR_UNSUPPORTED_TASK", why);
+    fn read(&self) -> Result<Box<dyn OperationKind>, OperationError> {
+        let unsupported = |why: String| OperationError::new("ERR_UNSUPPORTED_TASK", why);
         let Some((name, read)) = KINDS.iter().find(|(name, _)| *name == self.kind) else {
             let known = operation_kinds().collect::<Vec<_>>().join(", ");
             return Err(unsupported(format!(
@@ -129,7 +129,7 @@ impl OpRequest {
     }
 
     /// Checks that the operation is possible for an Etcd, and returns what would happen.
-    pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, OpFault> {
+    pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, OperationError> {
         // During a scale-in, the members that have yet to leave keep their pods.
         let replicas = etcd.spec.replicas;
         self.admit_with(
@@ -138,7 +138,7 @@ impl OpRequest {
         )
     }
 
-    fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, OpFault> {
+    fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, OperationError> {
         let kind = self.read()?;
         kind::admit(&*kind, etcd, pods)?;
         Ok(kind.describe())
@@ -146,14 +146,14 @@ impl OpRequest {
 }
 
 /// Sets the number of members, and the access to a backup, that the running operations need.
-pub(super) fn shape(observed: &mut Derived) {
-    let etcd = &observed.etcd;
-    let succession = observed.succession();
+pub(super) fn shape(observed: &mut Observed) {
+    let etcd = &observed.inputs.etcd;
+    let succession = observed.inputs.succession();
     let moving = replacement::find_replacement(etcd)
         .filter(|operation| operation.is_at(&[OpStage::Spare, OpStage::Remove, OpStage::Join]));
     let has_spare = moving.is_some_and(|operation| replacement::needs_spare(etcd, operation));
     let spare = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
-    let members = succession::unstoppable_pods(observed).or_else(|| observed.held_pods());
+    let members = succession::unstoppable_pods(observed).or_else(|| observed.inputs.held_pods());
     let members = members.unwrap_or(etcd.spec.replicas + spare);
     let restores = succession.is_some_and(|succession| {
         succession.operation.kind == restore::NAME
@@ -201,7 +201,7 @@ pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
             if last.is_active() {
                 return Progress::Working(message);
             }
-            let correct = WayOut::edit(&observed.etcd, Edit::Correct("spec.storageClass"))
+            let correct = WayOut::edit(&observed.inputs.etcd, Edit::Correct("spec.storageClass"))
                 .saying("Correct that, or set spec.storageClass and spec.storageCapacity back");
             Stall::new(message, correct).into()
         }
@@ -242,7 +242,7 @@ pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), Committed> 
     kind.committed(operation).map_or(Ok(()), |step| Err(Committed { step }))
 }
 
-/// Whether the step that forbids a cancellation may still come to nothing. The controller then
+/// Whether the step that forbids a cancellation may still have no effect. The controller then
 /// cancels after all.
 pub(crate) fn awaits_effect(operation: &Operation) -> bool {
     OpRequest::from_operation(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))

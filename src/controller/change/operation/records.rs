@@ -4,12 +4,12 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::OpRequest;
 use super::downgrade::snapshot_after_downgrade;
-use super::kind::{Next, OpFault, OperationKind, StageEntry, admit, check_running};
+use super::kind::{Next, OperationError, OperationKind, StageEntry, admit, check_running};
 use super::sources::{RequestedOperation, is_withdrawn, requested};
 use super::succession::rival::check_rivals;
 use crate::base::text::{escaped, shortened};
 use crate::controller::observe::succession::Succession;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Draft, Write};
 use crate::controller::render::with;
 use crate::etcd::operation::{MESSAGE_MAX, OpSource, OpState};
@@ -29,7 +29,7 @@ const ENDED_MAX: usize = 5;
 pub(crate) fn advance(observed: &Observed, draft: &mut Draft) {
     // The records are in the order of admission.
     let mut records = Vec::new();
-    for mut operation in std::mem::take(&mut draft.status.operations) {
+    for mut operation in std::mem::take(&mut draft.plan.status.operations) {
         if operation.is_active() {
             advance_one(observed, draft, &mut operation, &records);
         }
@@ -43,10 +43,10 @@ pub(crate) fn advance(observed: &Observed, draft: &mut Draft) {
         records.push(create_record(observed, new, &records));
     }
 
-    forget_old_records(observed, &requested, &mut records);
-    draft.status.operations = records;
-    if !observed.etcd.is_terminating {
-        draft.write(snapshot_after_downgrade(observed).map(Write::CreateOpsTask));
+    forget_old_records(&observed.inputs, &requested, &mut records);
+    draft.plan.status.operations = records;
+    if !observed.inputs.etcd.is_terminating {
+        draft.plan.write(snapshot_after_downgrade(observed).map(Write::CreateOpsTask));
     }
 }
 
@@ -78,18 +78,18 @@ fn create_record(
         ..Operation::default()
     };
 
-    operation.renew(observed.now, None);
-    if let Err(fault) = check_request(observed, new, records) {
-        operation.fail(OpState::Rejected, &fault, observed.now);
+    operation.renew(observed.inputs.now, None);
+    if let Err(error) = check_request(observed, new, records) {
+        operation.fail(OpState::Rejected, &error, observed.inputs.now);
     }
     operation
 }
 
 /// Checks that the controller would accept a request now: first the admission, and then the
 /// operation's first step.
-pub(crate) fn preflight(observed: &Observed, request: &OpRequest) -> Result<(), OpFault> {
-    check_admission(observed, request, &observed.etcd.status.operations)?;
-    if observed.succession().is_some_and(Succession::is_stopped) {
+pub(crate) fn preflight(observed: &Observed, request: &OpRequest) -> Result<(), OperationError> {
+    check_admission(observed, request, &observed.inputs.etcd.status.operations)?;
+    if observed.inputs.succession().is_some_and(Succession::is_stopped) {
         return Ok(());
     }
 
@@ -100,8 +100,8 @@ pub(crate) fn preflight(observed: &Observed, request: &OpRequest) -> Result<(), 
         ..Operation::default()
     };
 
-    match request.read()?.next(observed, &queued, &observed.etcd.status.operations) {
-        Next::Failed(fault) => Err(fault),
+    match request.read()?.next(observed, &queued, &observed.inputs.etcd.status.operations) {
+        Next::Failed(error) => Err(error),
         _ => Ok(()),
     }
 }
@@ -110,14 +110,14 @@ fn check_admission(
     observed: &Observed,
     request: &OpRequest,
     earlier: &[Operation],
-) -> Result<(), OpFault> {
+) -> Result<(), OperationError> {
     check_rivals(observed, request, earlier)?;
 
     // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked
     // when its turn comes.
-    let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
+    let is_stopped = observed.inputs.succession().is_some_and(Succession::is_stopped);
     if !is_stopped {
-        request.admit_with(&observed.etcd, observed.target.pods)?;
+        request.admit_with(&observed.inputs.etcd, observed.target.pods)?;
     }
     Ok(())
 }
@@ -127,14 +127,14 @@ fn check_request(
     observed: &Observed,
     new: &RequestedOperation,
     records: &[Operation],
-) -> Result<(), OpFault> {
+) -> Result<(), OperationError> {
     check_admission(observed, &new.request, records)?;
     let queued =
         records.iter().filter(|other| other.is_active() && other.kind == new.request.kind).count();
     if new.source == OpSource::Task && queued >= QUEUE_MAX {
         let message =
             format!("{queued} such operations are queued already: wait for them, or cancel some");
-        return Err(OpFault::new("ERR_QUEUE_FULL", message));
+        return Err(OperationError::new("ERR_QUEUE_FULL", message));
     }
     Ok(())
 }
@@ -145,26 +145,30 @@ fn advance_one(
     operation: &mut Operation,
     earlier: &[Operation],
 ) {
-    let now = observed.now;
+    let now = observed.inputs.now;
     let request = OpRequest::from_operation(operation);
     let kind = match request.read() {
         Ok(kind) => kind,
-        Err(fault) => return operation.fail(OpState::Failed, &fault, now),
+        Err(error) => return operation.fail(OpState::Failed, &error, now),
     };
 
     // The first succession may have recovered, or an earlier release has queued this one.
     if operation.is(OpState::Pending)
-        && let Err(fault) = check_rivals(observed, &request, earlier)
+        && let Err(error) = check_rivals(observed, &request, earlier)
     {
-        return operation.fail(OpState::Rejected, &fault, now);
+        return operation.fail(OpState::Rejected, &error, now);
     }
 
     let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
-    if let Some(other) = observed.succession().filter(stops).map(|other| other.operation.title()) {
+    if let Some(other) =
+        observed.inputs.succession().filter(stops).map(|other| other.operation.title())
+    {
         if operation.is(OpState::InProgress) {
-            let fault =
-                OpFault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
-            return operation.fail(OpState::Failed, &fault, now);
+            let error = OperationError::new(
+                "ERR_CLUSTER_REPLACED",
+                format!("{other} has stopped the cluster"),
+            );
+            return operation.fail(OpState::Failed, &error, now);
         }
         return operation.say(&format!("waits: {other} comes first"));
     }
@@ -184,7 +188,7 @@ fn advance_one(
 
     let wait = match &next {
         Next::Succeeded(message) => return operation.end(OpState::Succeeded, message, now),
-        Next::Failed(fault) => return operation.fail(OpState::Failed, fault, now),
+        Next::Failed(error) => return operation.fail(OpState::Failed, error, now),
         Next::Waits(wait) => wait.clone(),
         Next::Stalled(stall) => stall.to_string(),
         Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => {
@@ -199,12 +203,12 @@ fn advance_one(
         && matches!(&next, Next::Enter(stage, _) if operation.stage() != Some(stage.name));
     let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
 
-    if let Some((state, fault)) = reason_to_stop(&*kind, observed, operation) {
+    if let Some((state, error)) = reason_to_stop(&*kind, observed, operation) {
         // A member that is at work counts as absent only while the member's request stands.
-        if is_late || kind.is_succession() || !is_at_work(observed, operation) {
-            return operation.fail(state, &fault, now);
+        if is_late || kind.is_succession() || !is_at_work(&observed.inputs, operation) {
+            return operation.fail(state, &error, now);
         }
-        return operation.say(&format!("{}, and ends after this: {wait}", fault.message));
+        return operation.say(&format!("{}, and ends after this: {wait}", error.message));
     }
     if is_late {
         return operation.fail(OpState::Failed, &kind.expired(observed, &wait), now);
@@ -213,7 +217,7 @@ fn advance_one(
     match next {
         Next::Enter(stage, write) => {
             operation.enter(&stage, now);
-            draft.write(write);
+            draft.plan.write(write);
         }
         Next::Propose(stage, proposal) => {
             let mut entered = operation.clone();
@@ -221,7 +225,7 @@ fn advance_one(
             draft.propose_stage(entered, proposal);
         }
         Next::Stalled(stall) => {
-            draft.stalled_operations.insert(operation.id.clone(), stall);
+            draft.plan.stalled_operations.insert(operation.id.clone(), stall);
             operation.say(&wait);
         }
         _ => operation.say(&wait),
@@ -231,7 +235,7 @@ fn advance_one(
 /// Drops the records of old operations. A record stays as long as its request, which would
 /// otherwise count as new.
 fn forget_old_records(
-    observed: &Observed,
+    inputs: &Inputs,
     requested: &[RequestedOperation],
     records: &mut Vec<Operation>,
 ) {
@@ -243,20 +247,20 @@ fn forget_old_records(
         .into_iter()
         .rev()
         .skip(ENDED_MAX)
-        .filter(|operation| !is_record_needed(observed, requested, operation));
+        .filter(|operation| !is_record_needed(inputs, requested, operation));
     let old: Vec<String> = old.map(|operation| operation.id.clone()).collect();
     records.retain(|operation| !old.contains(&operation.id));
 }
 
 fn is_record_needed(
-    observed: &Observed,
+    inputs: &Inputs,
     requested: &[RequestedOperation],
     operation: &Operation,
 ) -> bool {
-    let may_have_task = operation.is_from(OpSource::Task) && observed.tasks.is_none();
+    let may_have_task = operation.is_from(OpSource::Task) && inputs.tasks.is_none();
     may_have_task
         || requested.iter().any(|requested| requested.id == operation.id)
-        || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
+        || inputs.pods.iter().any(|pod| holds_request_of(pod, operation))
 }
 
 /// Returns how an operation ends that must not go on.
@@ -264,31 +268,31 @@ fn reason_to_stop(
     kind: &dyn OperationKind,
     observed: &Observed,
     operation: &Operation,
-) -> Option<(OpState, OpFault)> {
+) -> Option<(OpState, OperationError)> {
     let is_cancelled_in_time = is_withdrawn(observed, operation)
         && kind.awaits_effect(operation)
         && kind.has_had_no_effect(observed, operation);
     if kind.committed(operation).is_some() && !is_cancelled_in_time {
-        let fault = check_running(kind, &observed.etcd, observed.target.pods).err()?;
-        return Some((OpState::Failed, fault));
+        let error = check_running(kind, &observed.inputs.etcd, observed.target.pods).err()?;
+        return Some((OpState::Failed, error));
     }
     if is_withdrawn(observed, operation) {
-        return Some((OpState::Cancelled, OpFault::new("ERR_CANCELLED", "was cancelled")));
+        return Some((OpState::Cancelled, OperationError::new("ERR_CANCELLED", "was cancelled")));
     }
 
     let state = if operation.is(OpState::Pending) { OpState::Rejected } else { OpState::Failed };
-    admit(kind, &observed.etcd, observed.target.pods).err().map(|fault| (state, fault))
+    admit(kind, &observed.inputs.etcd, observed.target.pods).err().map(|error| (state, error))
 }
 
-fn is_at_work(observed: &Observed, operation: &Operation) -> bool {
-    let working = observed.pods.iter().filter(|pod| !pod.is_unresponsive() && !pod.runs_no_etcd());
+fn is_at_work(inputs: &Inputs, operation: &Operation) -> bool {
+    let working = inputs.pods.iter().filter(|pod| !pod.is_unresponsive() && !pod.runs_no_etcd());
     let mut open = working.filter_map(Pod::open_task);
-    open.any(|occasion| operation.has_requested(occasion))
+    open.any(|request_id| operation.has_requested(request_id))
 }
 
 fn holds_request_of(pod: &Pod, operation: &Operation) -> bool {
-    let mut occasions = pod.task_requested.iter().chain(&pod.snapshot_requested);
-    occasions.any(|occasion| operation.has_requested(occasion))
+    let mut request_ids = pod.task_requested.iter().chain(&pod.snapshot_requested);
+    request_ids.any(|request_id| operation.has_requested(request_id))
 }
 
 fn format_time(moment: Timestamp) -> String {
@@ -344,8 +348,8 @@ impl Operation {
         self.say(message);
     }
 
-    fn fail(&mut self, state: OpState, fault: &OpFault, now: Timestamp) {
-        self.code = Some(fault.code.to_owned());
-        self.end(state, &fault.message, now);
+    fn fail(&mut self, state: OpState, error: &OperationError, now: Timestamp) {
+        self.code = Some(error.code.to_owned());
+        self.end(state, &error.message, now);
     }
 }

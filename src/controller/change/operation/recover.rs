@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 
-use super::kind::{NO_MEMBER, NOT_READY, OpFault};
+use super::kind::{NO_MEMBER, NOT_READY, OperationError};
 use super::succession::{DataOrigin, Successor, check_unshared};
 use crate::base::member::ClusterId;
 use crate::base::text::in_shell;
@@ -26,7 +26,7 @@ pub(super) struct Recover {
 }
 
 impl Recover {
-    fn quorate_fault(&self, etcd: &Etcd) -> OpFault {
+    fn quorate_error(&self, etcd: &Etcd) -> OperationError {
         let consequence = if self.lost.is_empty() {
             "so that lost members join again by themselves".to_owned()
         } else {
@@ -36,7 +36,7 @@ impl Recover {
                 self.lost.join(", ")
             )
         };
-        OpFault::new("ERR_QUORATE", format!("{} has a quorum, {consequence}", etcd.name))
+        OperationError::new("ERR_QUORATE", format!("{} has a quorum, {consequence}", etcd.name))
     }
 
     /// Returns the command that names the right voters, and is otherwise this request.
@@ -68,7 +68,7 @@ impl Successor for Recover {
         !self.lost.is_empty()
     }
 
-    fn check_others(&self, etcd: &Etcd) -> Result<(), OpFault> {
+    fn check_others(&self, etcd: &Etcd) -> Result<(), OperationError> {
         let others: BTreeSet<&str> = etcd.status.other_voters.iter().map(String::as_str).collect();
         if others.is_empty() && (self.lost.is_empty() || etcd.is_joining()) {
             return check_unshared(etcd);
@@ -78,7 +78,7 @@ impl Successor for Recover {
         let command = self.corrected_command(etcd);
         if let Some(unknown) = lost.difference(&others).next() {
             let message = format!("{unknown:?} is no voter of another owner. Run: {command}");
-            return Err(OpFault::new(NO_MEMBER, message));
+            return Err(OperationError::new(NO_MEMBER, message));
         }
 
         let unnamed: Vec<&str> = others.difference(&lost).copied().collect();
@@ -89,23 +89,27 @@ impl Successor for Recover {
             "which would continue as a second cluster. If all other voters are lost for good, \
              run: {command}"
         );
-        Err(OpFault::shared(etcd, &unnamed.join(", "), &consequence))
+        Err(OperationError::shared(etcd, &unnamed.join(", "), &consequence))
     }
 
-    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
+    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OperationError> {
         if pods == 0 {
             let message = format!(
                 "{} is hibernated: set its spec.replicas, and see whether it has a quorum",
                 etcd.name
             );
-            return Err(OpFault::new(NOT_READY, message));
+            return Err(OperationError::new(NOT_READY, message));
         }
-        if etcd.status.holds(ConditionType::Ready) { Err(self.quorate_fault(etcd)) } else { Ok(()) }
+        if etcd.status.holds(ConditionType::Ready) { Err(self.quorate_error(etcd)) } else { Ok(()) }
     }
 
-    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, OpFault> {
+    fn origin(
+        &self,
+        observed: &Observed,
+        present: ClusterId,
+    ) -> Result<DataOrigin, OperationError> {
         if has_quorum(observed) {
-            return Err(self.quorate_fault(&observed.etcd));
+            return Err(self.quorate_error(&observed.inputs.etcd));
         }
         Ok(DataOrigin::Volumes { cluster: present, needed: 1 })
     }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::kind::OpFault;
+use super::kind::OperationError;
 use super::records::preflight;
 use super::succession::rival::REPLACEMENT_UNDER_WAY;
 use super::{OpRequest, recover, replace_member, restore};
@@ -19,8 +19,8 @@ pub(crate) enum Remedy<'a> {
 
 impl Remedy<'_> {
     /// Returns the way out, or why the controller would reject the operation now.
-    pub(crate) fn way_out(self, observed: &Observed) -> Result<WayOut, OpFault> {
-        let etcd = &observed.etcd;
+    pub(crate) fn way_out(self, observed: &Observed) -> Result<WayOut, OperationError> {
+        let etcd = &observed.inputs.etcd;
         let (request, way_out) = match self {
             Self::Restore => (
                 OpRequest::new(restore::NAME, json!({"moment": "latest"})),
@@ -39,7 +39,7 @@ impl Remedy<'_> {
         preflight(observed, &request)?;
         if request.is_succession() && observed.is_being_replaced {
             let message = "a restore, recovery or revert has just been requested";
-            return Err(OpFault::new(REPLACEMENT_UNDER_WAY, message));
+            return Err(OperationError::new(REPLACEMENT_UNDER_WAY, message));
         }
         Ok(way_out)
     }

@@ -12,8 +12,8 @@ use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{
-    NO_MEMBER, NOT_READY, Next, OpFault, OperationKind, StageEntry, available_pods, end_with,
-    follow_task, has_only_one_member, ordinal, why_no_voter,
+    NO_MEMBER, NOT_READY, Next, OperationError, OperationKind, StageEntry, available_pods,
+    end_with, follow_task, has_only_one_member, ordinal, why_no_voter,
 };
 use crate::base::member::{EvictionRequest, MemberId, RemovalRequest, Task};
 use crate::controller::change::tls::failed_handshake;
@@ -64,7 +64,7 @@ impl OperationKind for ReplaceMember {
         }
     }
 
-    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OperationError> {
         ordinal(etcd, pods, &self.member)?;
         if has_only_one_member(etcd, pods) {
             let message = format!(
@@ -72,7 +72,7 @@ impl OperationKind for ReplaceMember {
                  first, or restore a backup",
                 self.member
             );
-            return Err(OpFault::new(NOT_READY, message));
+            return Err(OperationError::new(NOT_READY, message));
         }
 
         Ok(())
@@ -92,14 +92,14 @@ impl OperationKind for ReplaceMember {
         let Some(id) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else {
             return true;
         };
-        let Some(ordinal) = observed.etcd.ordinal(&self.member) else { return true };
+        let Some(ordinal) = observed.inputs.etcd.ordinal(&self.member) else { return true };
 
         // The deadline was set when the stage began.
         let timeout = SignedDuration::from_secs(operation.timeout_seconds.into());
         let is_late = operation
             .deadline
             .as_ref()
-            .is_some_and(|time| observed.is_older(time, REMOVED_WITHIN - timeout));
+            .is_some_and(|time| observed.inputs.is_older(time, REMOVED_WITHIN - timeout));
         let is_listed =
             seen_in_cluster(observed).all(|list| list.iter().any(|member| member.id == id));
         is_late && has_quorum(observed) && is_listed && !is_removed(observed, ordinal, id)
@@ -110,9 +110,9 @@ impl OperationKind for ReplaceMember {
             return Next::Waits("no member runs".to_owned());
         }
 
-        let ordinal = ordinal(&observed.etcd, observed.target.pods, &self.member).ok();
+        let ordinal = ordinal(&observed.inputs.etcd, observed.target.pods, &self.member).ok();
         let Some(ordinal) = ordinal.filter(|ordinal| *ordinal < observed.target.members) else {
-            return Next::Failed(OpFault::new(
+            return Next::Failed(OperationError::new(
                 NO_MEMBER,
                 format!("{} isn't wanted any more", self.member),
             ));
@@ -123,7 +123,7 @@ impl OperationKind for ReplaceMember {
         if operation.stage() == Some(OpStage::Remove) && !is_removed(observed, ordinal, former) {
             // A member that crashes just after its removal can't report the removal. Only the other
             // members' lists show it.
-            if let Some(pod) = observed.pod(ordinal)
+            if let Some(pod) = observed.inputs.pod(ordinal)
                 && pod.is_unresponsive()
                 && !pod.stamp().volume.disk_fails
                 && pod.removal_requested == Some(former)
@@ -154,18 +154,19 @@ impl ReplaceMember {
 
     /// Decides what is next while no removal has begun.
     fn begin(&self, observed: &Observed, operation: &Operation, ordinal: u32) -> Next {
+        let inputs = &observed.inputs;
         if let Some(next) = self.replace_unlisted(observed, operation, ordinal) {
             return next;
         }
-        let Some(id) = observed.member_id(ordinal) else {
+        let Some(id) = inputs.member_id(ordinal) else {
             return Next::Waits(why_no_voter(observed, &self.member));
         };
 
         // An earlier operation has removed the member.
         if self.delete_volume
-            && observed.is_evicted(id)
-            && let Some(pod) = observed.pod(ordinal)
-            && observed.is_broken(pod)
+            && inputs.is_evicted(id)
+            && let Some(pod) = inputs.pod(ordinal)
+            && inputs.is_broken(pod)
         {
             let mut stage = StageEntry::new(
                 OpStage::Remove,
@@ -195,9 +196,11 @@ impl ReplaceMember {
             return Some(self.join(observed, operation, ordinal, None));
         }
 
-        let pod =
-            observed.pod(ordinal).filter(|pod| self.delete_volume && observed.is_broken(pod))?;
-        let is_listed = observed.member_id(ordinal).is_some()
+        let pod = observed
+            .inputs
+            .pod(ordinal)
+            .filter(|pod| self.delete_volume && observed.inputs.is_broken(pod))?;
+        let is_listed = observed.inputs.member_id(ordinal).is_some()
             || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
         if !has_quorum(observed) || is_listed {
             return None;
@@ -215,7 +218,8 @@ impl ReplaceMember {
         operation: &Operation,
         id: MemberId,
     ) -> Option<Next> {
-        if let Some(pod) = observed.pod_of(&self.member)
+        let inputs = &observed.inputs;
+        if let Some(pod) = inputs.pod_of(&self.member)
             && pod.usage().lacks_room
             && !self.gets_volume()
         {
@@ -223,12 +227,12 @@ impl ReplaceMember {
                 "{} wasn't removed: it would keep its present data, and its volume has no room for \
                  two more copies of the database. Enlarge the volume, or run {}",
                 self.member,
-                WayOut::replace(observed, pod).command(&observed.etcd)
+                WayOut::replace(observed, pod).command(&inputs.etcd)
             );
-            return Some(Next::Failed(OpFault::new("ERR_NO_SPACE", message)));
+            return Some(Next::Failed(OperationError::new("ERR_NO_SPACE", message)));
         }
         if self.gets_volume()
-            && let Some(pod) = observed.pod_of(&self.member)
+            && let Some(pod) = inputs.pod_of(&self.member)
             && let Some(wait) = await_handshake(observed, pod)
         {
             return Some(wait);
@@ -240,10 +244,10 @@ impl ReplaceMember {
         }
 
         // The other members can't defragment while a voter is down for good.
-        let is_down = observed
+        let is_down = inputs
             .pod_of(&self.member)
-            .is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
-        if observed.has_alarm(NOSPACE) && !is_down {
+            .is_some_and(|pod| inputs.is_stranded(pod) || pod.runs_no_etcd());
+        if inputs.has_alarm(NOSPACE) && !is_down {
             let wait = "the database is full, and no member can join until the alarm is cleared: \
                         see the condition Writable";
             return Some(Next::Waits(wait.to_owned()));
@@ -264,11 +268,11 @@ impl ReplaceMember {
             return result.failed.then(|| end_with(result));
         }
 
-        let occasion = format!("{}, {stage}", operation.occasion());
-        if let Some(next) = follow_task(observed, operation, stage, &occasion) {
+        let request_id = format!("{}, {stage}", operation.request_id());
+        if let Some(next) = follow_task(observed, operation, stage, &request_id) {
             return Some(next);
         }
-        if !observed.has_alarm(CORRUPT) {
+        if !observed.inputs.has_alarm(CORRUPT) {
             return None;
         }
         let Some(pod) = self.find_helper(observed) else { return Some(self.wait_for_helper()) };
@@ -278,9 +282,12 @@ impl ReplaceMember {
             if stage == OpStage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
         let cost = if stage == OpStage::ClearAlarm { Cost::Nothing } else { Cost::Turn };
         let message = format!("{} compares the keys of the other voters", pod.name);
-        let stage = StageEntry::new(stage, Some(observed.etcd.member(pod.ordinal)), message)
+        let stage = StageEntry::new(stage, Some(observed.inputs.etcd.member(pod.ordinal)), message)
             .within(COMPARE_SECONDS);
-        Some(Next::Propose(stage, Proposal::new(Write::task(pod, occasion, task), cost, priority)))
+        Some(Next::Propose(
+            stage,
+            Proposal::new(Write::task(pod, request_id, task), cost, priority),
+        ))
     }
 
     pub(super) const fn with_new_volume(member: String) -> Self {
@@ -288,8 +295,9 @@ impl ReplaceMember {
     }
 
     pub(super) fn remove(&self, observed: &Observed, ordinal: u32, id: MemberId) -> Next {
+        let inputs = &observed.inputs;
         let name = &self.member;
-        let own = observed.pod(ordinal);
+        let own = inputs.pod(ordinal);
         let gets_volume = self.gets_volume();
         if !gets_volume
             && let Some(pod) = own
@@ -299,10 +307,10 @@ impl ReplaceMember {
                 "{name} can't leave the cluster by itself: {}",
                 why_no_voter(observed, name)
             );
-            return Next::Failed(OpFault::new(NOT_READY, message));
+            return Next::Failed(OperationError::new(NOT_READY, message));
         }
 
-        if let Some(asked) = observed.pods.iter().find(|pod| is_asked_to_remove(pod, id)) {
+        if let Some(asked) = inputs.pods.iter().find(|pod| is_asked_to_remove(pod, id)) {
             let eviction =
                 asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
             let wait = eviction.or_else(|| asked.waits_for());
@@ -311,7 +319,7 @@ impl ReplaceMember {
             );
         }
         if own.is_some_and(Pod::proves_quorum)
-            && let Some(link) = observed.broken_links().first()
+            && let Some(link) = inputs.broken_links().first()
         {
             return Next::Waits(format!(
                 "{name} stays until it could join again: {}",
@@ -323,7 +331,7 @@ impl ReplaceMember {
             let Some(remover) = self.choose_remover(observed, ordinal) else {
                 return self.wait_for_helper();
             };
-            let Some(config) = observed.config() else { return self.wait_for_helper() };
+            let Some(config) = inputs.config() else { return self.wait_for_helper() };
             let request = EvictionRequest {
                 member: id,
                 name: name.clone(),
@@ -342,7 +350,7 @@ impl ReplaceMember {
         let mut stage = StageEntry::new(OpStage::Remove, Some(name.clone()), message);
         stage.removes = Some(id);
         if self.delete_volume {
-            let Some(claim) = observed.claims.get(&observed.etcd.pod_name(ordinal)) else {
+            let Some(claim) = inputs.claims.get(&inputs.etcd.pod_name(ordinal)) else {
                 return Next::Waits(why_no_voter(observed, name));
             };
             stage.deletes = Some(claim.uid.clone());
@@ -350,7 +358,7 @@ impl ReplaceMember {
 
         // The removal of a voter that is down costs no vote. No member could join while a second
         // voter is down.
-        let is_lost = own.is_some_and(|pod| observed.is_broken(pod))
+        let is_lost = own.is_some_and(|pod| inputs.is_broken(pod))
             && has_quorum(observed)
             && is_down(observed, id);
         let proposal = Proposal {
@@ -369,7 +377,7 @@ impl ReplaceMember {
     /// removal.
     fn choose_remover<'a>(&self, observed: &'a Observed, ordinal: u32) -> Option<&'a Pod> {
         let helper = self.find_helper(observed)?;
-        if observed.has_alarm(CORRUPT) {
+        if observed.inputs.has_alarm(CORRUPT) {
             return Some(helper);
         }
 
@@ -386,8 +394,9 @@ impl ReplaceMember {
         ordinal: u32,
         former: Option<MemberId>,
     ) -> Next {
+        let inputs = &observed.inputs;
         let name = &self.member;
-        let pod = observed.pod(ordinal);
+        let pod = inputs.pod(ordinal);
         let id = pod.and_then(Pod::member_id);
         if let Some(id) = id
             && Some(id) != former
@@ -404,7 +413,7 @@ impl ReplaceMember {
                 && let Some(claim) = &pod.claim
                 && Some(&claim.uid) == operation.claim_uid.as_ref()
             {
-                let by_force = observed.lost_node(pod).is_some();
+                let by_force = inputs.lost_node(pod).is_some();
                 let write =
                     Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
                 let message = format!("{name} has left the cluster, and its PVC is deleted");
@@ -417,12 +426,12 @@ impl ReplaceMember {
 
         // A pod that can't start reports nothing. The pod's volume is of no use unless a new member
         // was seen on that volume.
-        let is_stuck = pod.trouble.is_some() && observed.member_id(ordinal) == former;
+        let is_stuck = pod.trouble.is_some() && inputs.member_id(ordinal) == former;
         if self.new_volume && (id == former || is_stuck) {
             let delete = WayOut::new_volume(observed, pod).saying("To give it a new volume");
             let stall = Stall::new(format!("{name} has left the cluster"), delete);
             // A broken member has a stall of its own.
-            if operation.is_at(&[OpStage::Join]) && !observed.is_broken(pod) {
+            if operation.is_at(&[OpStage::Join]) && !inputs.is_broken(pod) {
                 return Next::Stalled(stall);
             }
             return Next::Enter(stage(stall.into()), None);
@@ -453,7 +462,7 @@ impl ReplaceMember {
         let is_free = |pod: &&Pod| pod.open_task().is_none();
         available_pods(observed)
             .filter(is_free)
-            .find(|pod| observed.etcd.member(pod.ordinal) != self.member)
+            .find(|pod| observed.inputs.etcd.member(pod.ordinal) != self.member)
     }
 
     fn wait_for_helper(&self) -> Next {
@@ -472,10 +481,10 @@ fn is_asked_to_remove(pod: &Pod, id: MemberId) -> bool {
 /// Whether the cluster is known to have no member with this id any more. Only the member's own list
 /// counts: another member's list may be older than the member's join.
 pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> bool {
-    if observed.is_evicted(id) {
+    if observed.inputs.is_evicted(id) {
         return true;
     }
-    let Some(report) = observed.pod(ordinal).and_then(Pod::report) else { return false };
+    let Some(report) = observed.inputs.pod(ordinal).and_then(Pod::report) else { return false };
 
     let is_unlisted =
         !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);

@@ -10,17 +10,19 @@
 //! | `Remove`, `Join` | the chosen member is removed, its PVC is deleted, and the member joins on a new PVC |
 //! | `Retire` | the spare member leaves, and its PVC is deleted |
 
+use std::ops::ControlFlow;
+
 use jiff::SignedDuration;
 use serde::Deserialize;
 
-use super::kind::{NOT_READY, Next, OpFault, OperationKind, StageEntry, why_no_voter};
+use super::kind::{NOT_READY, Next, OperationError, OperationKind, StageEntry, why_no_voter};
 use super::replace_member::{ReplaceMember, await_handshake, is_removed};
 use crate::base::member::{MemberId, Role, WaitReason};
 use crate::controller::change::objects::renewed_set;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::replacement::{REPLACE_VOLUMES, is_under_way, needs_spare};
-use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
+use crate::controller::observe::{CORRUPT, Inputs, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Quantity;
@@ -43,9 +45,13 @@ impl OperationKind for ReplaceVolumes {
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         let message = "spec.replaceVolumes isn't set, which allows the deletion of PVCs";
-        if etcd.spec.replace_volumes { Ok(()) } else { Err(OpFault::new(NOT_READY, message)) }
+        if etcd.spec.replace_volumes {
+            Ok(())
+        } else {
+            Err(OperationError::new(NOT_READY, message))
+        }
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
@@ -111,8 +117,8 @@ impl OperationKind for RescueVolumes {
 /// Returns `None` if a rescue is needed, and can begin.
 fn before_rescue(observed: &Observed) -> Option<Next> {
     let Some(why) = observed.explain_deleted_claims() else {
-        return Some(match explain_lost_data(observed) {
-            Some(why) => Next::Failed(OpFault::new(
+        return Some(match explain_lost_data(&observed.inputs) {
+            Some(why) => Next::Failed(OperationError::new(
                 NOT_READY,
                 format!("no deleted PVC has data left to move; {why}"),
             )),
@@ -120,14 +126,14 @@ fn before_rescue(observed: &Observed) -> Option<Next> {
         });
     };
     if !has_quorum(observed) {
-        return Some(Next::Failed(OpFault::new(NOT_READY, why)));
+        return Some(Next::Failed(OperationError::new(NOT_READY, why)));
     }
 
     why_incomplete(observed).map(Next::Waits)
 }
 
-fn explain_lost_data(observed: &Observed) -> Option<String> {
-    observed.pods.iter().find(|pod| pod.wait_reason() == Some(WaitReason::DataLost))?.waits_for()
+fn explain_lost_data(inputs: &Inputs) -> Option<String> {
+    inputs.pods.iter().find(|pod| pod.wait_reason() == Some(WaitReason::DataLost))?.waits_for()
 }
 
 fn committed(operation: &Operation) -> Option<String> {
@@ -168,18 +174,19 @@ fn why_not_yet(observed: &Observed) -> Option<String> {
 }
 
 fn why_incomplete(observed: &Observed) -> Option<String> {
-    if observed.etcd.spec.replicas == 0 {
+    if observed.inputs.etcd.spec.replicas == 0 {
         return Some("no spare member joins while spec.replicas is 0".to_owned());
     }
-    let is_incomplete =
-        observed.record.is_none() || observed.succession().is_some() || observed.is_joining();
+    let is_incomplete = observed.record.is_none()
+        || observed.inputs.succession().is_some()
+        || observed.inputs.is_joining();
     is_incomplete.then(|| "the cluster isn't complete yet".to_owned())
 }
 
 /// Recreates the StatefulSet with the template for the new PVCs, since Kubernetes doesn't let that
 /// template change.
 fn renew_stateful_set(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
-    let Some(set) = observed.stateful_set().filter(|set| !set.is_terminating) else {
+    let Some(set) = observed.inputs.stateful_set().filter(|set| !set.is_terminating) else {
         return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
     };
     if !set.as_set().is_some_and(|set| observed.creates_other_claims(set, Quantity::ne)) {
@@ -197,7 +204,7 @@ fn renew_stateful_set(observed: &Observed, stay: impl Fn(String) -> StageEntry) 
 
 /// Deletes a PVC that has never got a volume, and doesn't fit the spec any more.
 fn delete_unused(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
-    observed.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
+    observed.inputs.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
         let claim =
             observed.claim_to_replace(&pod.name).filter(|claim| claim.capacity.is_none())?;
         let write = Some(Write::DeleteClaim {
@@ -212,15 +219,15 @@ fn delete_unused(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Op
     })
 }
 
-/// Returns the spare member's pod once the member votes. Until then, the error says what the member
-/// waits for.
-#[allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
-fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
+/// Continues with the spare member's pod once the member votes. Until then, breaks with the step
+/// that comes first.
+fn await_spare(observed: &Observed) -> ControlFlow<Next, &Pod> {
+    let inputs = &observed.inputs;
     let last = observed.target.members.saturating_sub(1);
-    let spare = observed.etcd.member(last);
-    let pod = observed.pod(last);
+    let spare = inputs.etcd.member(last);
+    let pod = inputs.pod(last);
     if let Some(ready) = pod.filter(|pod| pod.proves_quorum()) {
-        return Ok(ready);
+        return ControlFlow::Continue(ready);
     }
 
     let why = why_no_voter(observed, &spare);
@@ -229,16 +236,19 @@ fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
         && claim.capacity.is_none()
         && let Some(since) = pod.created
     {
-        let hint = claim.hint(&observed.etcd.namespace);
+        let hint = claim.hint(&inputs.etcd.namespace);
         let why = format!("the spare member has no volume, and no other is moved: {why}; {hint}");
-        if observed.now.duration_since(since) >= PROVIDED_WITHIN {
-            return Err(Next::Failed(OpFault::new("ERR_NO_VOLUME", why)));
+        if inputs.now.duration_since(since) >= PROVIDED_WITHIN {
+            return ControlFlow::Break(Next::Failed(OperationError::new("ERR_NO_VOLUME", why)));
         }
-        return Err(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), why), None));
+        return ControlFlow::Break(Next::Enter(
+            StageEntry::new(OpStage::Spare, Some(spare), why),
+            None,
+        ));
     }
 
     let message = format!("the spare member joins: {why}");
-    Err(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), message), None))
+    ControlFlow::Break(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), message), None))
 }
 
 /// Proposes to remove the next member: a member that is down first, then the spare member, and the
@@ -248,32 +258,34 @@ fn choose_next_member(
     operation: &Operation,
     is_selected: impl Fn(&Pod) -> bool,
 ) -> Next {
-    let spare = if needs_spare(&observed.etcd, operation) {
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
+    let spare = if needs_spare(etcd, operation) {
         match await_spare(observed) {
-            Ok(spare) => Some(spare),
-            Err(wait) => return wait,
+            ControlFlow::Continue(spare) => Some(spare),
+            ControlFlow::Break(step) => return step,
         }
     } else {
         None
     };
 
-    let to_move = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod) && is_selected(pod));
+    let to_move = inputs.pods.iter().filter(|pod| !observed.is_to_leave(pod) && is_selected(pod));
     let is_spare = |pod: &Pod| spare.is_some_and(|spare| spare.ordinal == pod.ordinal);
     let rank =
         |pod: &&Pod| (!pod.is_ready, is_spare(pod), pod.role() != Some(Role::Leader), pod.ordinal);
     let Some(pod) = to_move.max_by_key(rank) else {
         let lacks_claim =
-            |ordinal: &u32| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none());
+            |ordinal: &u32| inputs.pod(*ordinal).is_none_or(|pod| pod.claim.is_none());
         if let Some(ordinal) = (0..observed.target.members).find(lacks_claim) {
-            return Next::Waits(why_no_voter(observed, &observed.etcd.member(ordinal)));
+            return Next::Waits(why_no_voter(observed, &etcd.member(ordinal)));
         }
         let Some(spare) = spare else { return Next::Succeeded(describe_success(operation)) };
 
-        let member = Some(observed.etcd.member(spare.ordinal));
+        let member = Some(etcd.member(spare.ordinal));
         let stage = StageEntry::new(OpStage::Retire, member, "the spare member leaves".to_owned());
         return Next::Enter(StageEntry { deletes: spare.claim_uid().cloned(), ..stage }, None);
     };
-    if let Some(alarm) = [CORRUPT, NOSPACE].into_iter().find(|alarm| observed.has_alarm(alarm)) {
+    if let Some(alarm) = [CORRUPT, NOSPACE].into_iter().find(|alarm| inputs.has_alarm(alarm)) {
         return Next::Waits(format!(
             "no member could join again while {alarm} is raised: see the condition Writable"
         ));
@@ -282,14 +294,14 @@ fn choose_next_member(
         return wait;
     }
 
-    match observed.member_id(pod.ordinal) {
+    match inputs.member_id(pod.ordinal) {
         Some(id) => remove(observed, pod.ordinal, id, pod.claim_uid().cloned()),
-        None => Next::Waits(why_no_voter(observed, &observed.etcd.member(pod.ordinal))),
+        None => Next::Waits(why_no_voter(observed, &etcd.member(pod.ordinal))),
     }
 }
 
 fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<String>) -> Next {
-    match ReplaceMember::with_new_volume(observed.etcd.member(ordinal))
+    match ReplaceMember::with_new_volume(observed.inputs.etcd.member(ordinal))
         .remove(observed, ordinal, id)
     {
         Next::Propose(stage, proposal) => Next::Propose(StageEntry { deletes, ..stage }, proposal),
@@ -302,8 +314,11 @@ fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<Strin
 fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Option<Next> {
     let member = operation.member.as_ref()?;
     let former = operation.member_id.as_ref()?.parse().ok()?;
-    let ordinal =
-        observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
+    let ordinal = observed
+        .inputs
+        .etcd
+        .ordinal(member)
+        .filter(|ordinal| *ordinal < observed.target.members)?;
     let joins = |message| {
         StageEntry::new(OpStage::Join, Some(member.clone()), message).within(REJOIN_SECONDS)
     };
@@ -316,7 +331,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Op
         });
     }
 
-    let pod = observed.pod(ordinal);
+    let pod = observed.inputs.pod(ordinal);
     let is_another = |pod: &Pod| pod.member_id().is_some_and(|id| id != former);
 
     // Only the recorded PVC is known to hold nothing that the cluster needs.
@@ -325,7 +340,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Op
     if let Some(pod) = pod.filter(is_former)
         && let Some(claim) = &pod.claim
     {
-        let by_force = observed.lost_node(pod).is_some();
+        let by_force = observed.inputs.lost_node(pod).is_some();
         let write =
             Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force });
         let message = format!("{member} has left the cluster, and its PVC is deleted");
@@ -358,17 +373,20 @@ fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Op
 }
 
 fn retire_spare(observed: &Observed, operation: &Operation) -> Next {
+    let inputs = &observed.inputs;
     let done = || Next::Succeeded(describe_success(operation));
-    let ordinal = operation.member.as_ref().and_then(|member| observed.etcd.ordinal(member));
+    let ordinal = operation.member.as_ref().and_then(|member| inputs.etcd.ordinal(member));
     let Some(ordinal) = ordinal.filter(|ordinal| *ordinal >= observed.target.members) else {
         return done();
     };
-    if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {
+    if ordinal < observed.target.pods || inputs.pod(ordinal).is_some() {
         return Next::Waits(
             "the spare member leaves: see the condition ScaleOperationComplete".to_owned(),
         );
     }
-    let Some(claim) = observed.claims.get(&observed.etcd.pod_name(ordinal)) else { return done() };
+    let Some(claim) = inputs.claims.get(&inputs.etcd.pod_name(ordinal)) else {
+        return done();
+    };
     if Some(&claim.uid) != operation.claim_uid.as_ref() {
         return done();
     }

@@ -26,10 +26,11 @@ impl OperationKind for Restart {
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let inputs = &observed.inputs;
         let since = self.since(operation);
         let is_old = |pod: &Pod| since.is_some_and(|since| was_created_before(pod, since));
         let is_back =
-            |member: &str| observed.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
+            |member: &str| inputs.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
         if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
             let stage = OpStage::Restart.to_string();
             let message = "has restarted".to_owned();
@@ -42,10 +43,10 @@ impl OperationKind for Restart {
         }
 
         let old: Vec<&Pod> =
-            observed.pods.iter().filter(|pod| is_old(pod) && !observed.is_to_leave(pod)).collect();
+            inputs.pods.iter().filter(|pod| is_old(pod) && !observed.is_to_leave(pod)).collect();
         if old.is_empty() {
             let mut wanted =
-                (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
+                (0..observed.target.members).map(|ordinal| inputs.etcd.member(ordinal));
             return match wanted.find(|member| !is_back(member)) {
                 Some(member) => Next::Waits(why_no_voter(observed, &member)),
                 None if observed.target.members == 0 => Next::Waits("no member runs".to_owned()),
@@ -56,7 +57,7 @@ impl OperationKind for Restart {
         match check_replaceable(observed).and_then(|()| next_pod(observed, &old)) {
             Err(why) => why.into(),
             Ok(pod) => {
-                let member = observed.etcd.member(pod.ordinal);
+                let member = inputs.etcd.member(pod.ordinal);
                 let stage = StageEntry::new(
                     OpStage::Restart,
                     Some(member),

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{NOT_READY, OpFault};
+use super::kind::{NOT_READY, OperationError};
 use super::succession::{DataOrigin, NO_DATA, Successor};
 use crate::base::member::ClusterId;
 use crate::base::util::moment::Moment;
@@ -28,15 +28,18 @@ impl Successor for Restore {
         self.member.as_deref()
     }
 
-    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         if let Err(error) = self.moment.parse::<Moment>() {
-            return Err(OpFault::new(NO_DATA, format!("the moment is {:?}: {error}", self.moment)));
+            return Err(OperationError::new(
+                NO_DATA,
+                format!("the moment is {:?}: {error}", self.moment),
+            ));
         }
 
-        backup_store(etcd).map_err(|why| OpFault::new(NO_DATA, why))?;
+        backup_store(etcd).map_err(|why| OperationError::new(NO_DATA, why))?;
         // The pod would mount the annotation's directory instead of its own backup directory.
         if has_local_store(etcd) && etcd.annotations.contains_key(RESTORE_PREFIX) {
-            return Err(OpFault::new(
+            return Err(OperationError::new(
                 NOT_READY,
                 format!("remove the annotation {RESTORE_PREFIX} first"),
             ));
@@ -44,11 +47,12 @@ impl Successor for Restore {
         Ok(())
     }
 
-    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, OpFault> {
+    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, OperationError> {
         if let Some(why) = &observed.target.refused_store {
-            return Err(OpFault::new(NO_DATA, why.clone()));
+            return Err(OperationError::new(NO_DATA, why.clone()));
         }
-        let store = backup_store(&observed.etcd).map_err(|why| OpFault::new(NO_DATA, why))?;
+        let store =
+            backup_store(&observed.inputs.etcd).map_err(|why| OperationError::new(NO_DATA, why))?;
         Ok(DataOrigin::Backup(store.request(&self.moment)))
     }
 }

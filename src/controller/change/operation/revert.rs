@@ -4,7 +4,7 @@
 use serde::Deserialize;
 
 use super::discard::find_former_cluster;
-use super::kind::OpFault;
+use super::kind::OperationError;
 use super::succession::{DataOrigin, Successor};
 use crate::base::member::{ClusterId, quorum};
 use crate::controller::etcd::Etcd;
@@ -27,14 +27,15 @@ impl Successor for Revert {
         self.member.as_deref()
     }
 
-    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         find_former_cluster(etcd, self.cluster).map(drop)
     }
 
-    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, OpFault> {
+    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<DataOrigin, OperationError> {
         // Each acknowledged write is in the newest log of any quorum.
-        let members = usize::try_from(find_former_cluster(&observed.etcd, self.cluster)?.members)
-            .unwrap_or(usize::MAX);
+        let members =
+            usize::try_from(find_former_cluster(&observed.inputs.etcd, self.cluster)?.members)
+                .unwrap_or(usize::MAX);
         Ok(DataOrigin::Volumes { cluster: self.cluster, needed: quorum(members) })
     }
 }

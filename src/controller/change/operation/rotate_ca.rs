@@ -6,11 +6,11 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::kind::{NOT_READY, Next, OpFault, OperationKind, StageEntry, check_alone};
+use super::kind::{NOT_READY, Next, OperationError, OperationKind, StageEntry, check_alone};
 use crate::base::pki::cluster::ClusterCa;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, Secrets, authority};
+use crate::controller::observe::{Inputs, Observed};
 use crate::etcd::desired::{CA_KEY, OwnSecret, Port};
 use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionStatus, ConditionType, Operation};
@@ -64,7 +64,7 @@ impl OperationKind for RotateCa {
         )
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         if !Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)) {
             let message = format!(
                 "{} has no CA of the controller: \
@@ -72,7 +72,7 @@ impl OperationKind for RotateCa {
                  another one",
                 etcd.name
             );
-            return Err(OpFault::new(NOT_READY, message));
+            return Err(OperationError::new(NOT_READY, message));
         }
         check_alone(etcd, "which would be cut off: rotate after they have left")
     }
@@ -97,14 +97,18 @@ impl OperationKind for RotateCa {
             Some(OpStage::Issue) => {
                 let started = parse_time(operation.started_at.as_deref());
                 let is_new = |ca: &ClusterCa| {
-                    started.is_some_and(|since| ca.is_newer_than(since, observed.now))
+                    started.is_some_and(|since| ca.is_newer_than(since, observed.inputs.now))
                 };
                 let seconds =
                     u64::from(self.overlap_seconds) + u64::from(operation.timeout_seconds);
                 let overlap = stage(OpStage::Overlap, "both CAs are trusted").within(seconds);
                 enter_once_in_force(observed, overlap, &is_new)
             }
-            Some(OpStage::Overlap) if let Some(wait) = await_overlap(observed, operation) => wait,
+            Some(OpStage::Overlap)
+                if let Some(wait) = await_overlap(&observed.inputs, operation) =>
+            {
+                wait
+            }
             Some(OpStage::Overlap) => enter_once_in_force(
                 observed,
                 stage(OpStage::Retire, "the former CAs are removed"),
@@ -127,7 +131,7 @@ fn enter_once_in_force(
 }
 
 /// Records when the overlap ends, and waits until then.
-fn await_overlap(observed: &Observed, operation: &Operation) -> Option<Next> {
+fn await_overlap(inputs: &Inputs, operation: &Operation) -> Option<Next> {
     let Some(end) = parse_time(operation.parameter(OVERLAP_ENDS).as_deref()) else {
         // The stage has begun with this deadline.
         let deadline = parse_time(operation.deadline.as_deref())?;
@@ -136,7 +140,7 @@ fn await_overlap(observed: &Observed, operation: &Operation) -> Option<Next> {
             .ok()?;
         return Some(Next::Remember(OVERLAP_ENDS, end.to_string()));
     };
-    if observed.now >= end {
+    if inputs.now >= end {
         return None;
     }
 
@@ -148,10 +152,11 @@ fn parse_time(time: Option<&str>) -> Option<Timestamp> {
 }
 
 fn explain_wait(observed: &Observed) -> Next {
-    if let Some(fault) = observed.security.faults.first().or(observed.secrets_fault.as_ref()) {
-        return Next::Waits(fault.clone());
+    if let Some(error) = observed.security.errors.first().or(observed.inputs.secrets_error.as_ref())
+    {
+        return Next::Waits(error.clone());
     }
-    match observed.etcd.status.find(ConditionType::AllMembersUpdated) {
+    match observed.inputs.etcd.status.find(ConditionType::AllMembersUpdated) {
         Some(rollout) if rollout.status == ConditionStatus::False => {
             Next::Waits(rollout.message.clone())
         }
@@ -162,9 +167,9 @@ fn explain_wait(observed: &Observed) -> Next {
 /// Whether each CA satisfies `is_done` and has signed all certificates, and all members run with
 /// the CAs.
 fn is_in_force(observed: &Observed, is_done: &dyn Fn(&ClusterCa) -> bool) -> bool {
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let security = &observed.security;
-    let Some(secrets) = Secrets::from_inputs(observed) else { return false };
+    let Some(secrets) = Secrets::from_inputs(&observed.inputs) else { return false };
     if !security.is_rolled_out || security.changes_client_ca() {
         return false;
     }
@@ -184,7 +189,8 @@ fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &Cl
         return false;
     }
 
-    let binding = (port == Port::Clients).then(|| OwnSecret::Binding.name(&observed.etcd.name));
+    let binding =
+        (port == Port::Clients).then(|| OwnSecret::Binding.name(&observed.inputs.etcd.name));
     let mut all = [&names.server].into_iter().chain(&names.client).chain(&binding);
     all.all(|name| has_signed(secrets, name, ca))
 }

@@ -4,7 +4,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Next, OpFault, OperationKind, StageEntry};
+use super::kind::{Next, OperationError, OperationKind, StageEntry};
 use crate::base::member::{Role, SnapshotRequest};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Observed, Pod};
@@ -36,27 +36,28 @@ impl OperationKind for TakeSnapshot {
             .to_owned()
     }
 
-    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
         if matches!(Destination::from_etcd(etcd), Destination::Store(..)) {
             return Ok(());
         }
         let message =
             format!("{} isn't backed up: name a store in its spec.backup.store", etcd.name);
-        Err(OpFault::new("ERR_BACKUP_NOT_ENABLED", message))
+        Err(OperationError::new("ERR_BACKUP_NOT_ENABLED", message))
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
-        let occasion = operation.occasion();
+        let request_id = operation.request_id();
         let results = observed
+            .inputs
             .pods
             .iter()
             .filter_map(|pod| Some((pod, pod.backup.as_ref()?.requested.as_ref()?)));
         if let Some((pod, result)) =
-            results.into_iter().find(|(_, result)| result.occasion == occasion)
+            results.into_iter().find(|(_, result)| result.request_id == request_id)
         {
             let message = format!("{}: {}", pod.name, result.message);
             return if result.failed {
-                Next::Failed(OpFault::new(FAILED, message))
+                Next::Failed(OperationError::new(FAILED, message))
             } else {
                 Next::Succeeded(message)
             };
@@ -68,10 +69,13 @@ impl OperationKind for TakeSnapshot {
             ));
         }
 
-        let able =
-            observed.pods.iter().filter(|pod| !pod.is_terminating && pod.can_take_snapshot());
+        let able = observed
+            .inputs
+            .pods
+            .iter()
+            .filter(|pod| !pod.is_terminating && pod.can_take_snapshot());
         let (asked, others): (Vec<&Pod>, Vec<&Pod>) =
-            able.partition(|pod| pod.snapshot_requested.as_ref() == Some(&occasion));
+            able.partition(|pod| pod.snapshot_requested.as_ref() == Some(&request_id));
 
         // Reading the whole database costs the leader more than a follower.
         let best =
@@ -82,18 +86,21 @@ impl OperationKind for TakeSnapshot {
         if asked.is_empty()
             && let Some(pod) = best
         {
-            let request = SnapshotRequest { occasion, full: self.is_full() };
+            let request = SnapshotRequest { request_id, full: self.is_full() };
             return Next::Enter(stage, Some(Write::RequestSnapshot(pod.into(), Some(request))));
         }
         Next::Enter(stage, None)
     }
 
-    fn expired(&self, observed: &Observed, _: &str) -> OpFault {
-        let fault =
-            observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
-        let because = fault.map_or_default(|(pod, fault)| format!(": {pod}: {fault}"));
-        let name = &observed.etcd.name;
-        OpFault::new(
+    fn expired(&self, observed: &Observed, _: &str) -> OperationError {
+        let error = observed
+            .inputs
+            .pods
+            .iter()
+            .find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
+        let because = error.map_or_default(|(pod, error)| format!(": {pod}: {error}"));
+        let name = &observed.inputs.etcd.name;
+        OperationError::new(
             FAILED,
             format!(
                 "no member of {name} has taken it within {} s{because}",

@@ -14,7 +14,7 @@ use crate::controller::change::minor::downgrade_target;
 use crate::controller::change::source_stop::{LeadershipTransfer, transfer};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_departed, listed};
-use crate::controller::observe::{NOSPACE, Observed};
+use crate::controller::observe::{Inputs, NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
 use crate::etcd::checks::Schedule;
 use crate::etcd::operation::{OpSource, OpState};
@@ -43,11 +43,13 @@ impl RequestedOperation {
 
 /// Lists what is requested now, the oldest first.
 pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
-    let tasks = observed.tasks.as_deref().unwrap_or_default();
+    let tasks = observed.inputs.tasks.as_deref().unwrap_or_default();
     let mut all: Vec<RequestedOperation> =
         tasks.iter().filter(|task| task.is_active() && !task.is_copy()).map(task_request).collect();
-    if observed.target.pods > 0 && !observed.etcd.is_terminating {
-        all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
+    if observed.target.pods > 0 && !observed.inputs.etcd.is_terminating {
+        all.extend(
+            annotated(&observed.inputs.etcd).filter(|requested| is_due(observed, requested)),
+        );
         if observed.cluster().is_some() {
             all.extend(scheduled(observed));
             all.extend(for_full_database(observed));
@@ -64,8 +66,8 @@ pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
 /// Whether the request for an operation was withdrawn. A request by an alarm or by the spec can't
 /// be withdrawn.
 pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
-    let etcd = &observed.etcd;
-    let tasks = observed.tasks.as_deref();
+    let etcd = &observed.inputs.etcd;
+    let tasks = observed.inputs.tasks.as_deref();
     if operation.is_from(OpSource::Task) {
         tasks.is_some_and(|tasks| {
             tasks.iter().all(|task| task.uid != operation.id || task.is_terminating)
@@ -119,11 +121,11 @@ fn annotated(etcd: &Etcd) -> impl Iterator<Item = RequestedOperation> {
 
 /// Returns how long it is until the next annotation or schedule is due. The clock of a command that
 /// has written an annotation may be ahead.
-pub(crate) fn time_to_next_request(observed: &Observed) -> Option<std::time::Duration> {
-    let schedule = observed.etcd.spec.etcd.defragmentation_schedule.as_deref();
-    let scheduled = schedule.and_then(|schedule| Schedule::read(schedule)?.next(observed.now));
-    let times = annotated(&observed.etcd).map(|requested| requested.time).chain(scheduled);
-    times.filter_map(|time| time.duration_since(observed.now).try_into().ok()).min()
+pub(crate) fn time_to_next_request(inputs: &Inputs) -> Option<std::time::Duration> {
+    let schedule = inputs.etcd.spec.etcd.defragmentation_schedule.as_deref();
+    let scheduled = schedule.and_then(|schedule| Schedule::read(schedule)?.next(inputs.now));
+    let times = annotated(&inputs.etcd).map(|requested| requested.time).chain(scheduled);
+    times.filter_map(|time| time.duration_since(inputs.now).try_into().ok()).min()
 }
 
 /// Returns the annotation that can request a kind of operation instead of a task.
@@ -139,20 +141,21 @@ pub(crate) fn annotation_of(kind: &str) -> Option<&'static str> {
 /// Whether an annotation counts now. An annotation stays in the manifest, and must not count again
 /// in a later cluster.
 fn is_due(observed: &Observed, requested: &RequestedOperation) -> bool {
-    let age = observed.now.duration_since(requested.time);
+    let age = observed.inputs.now.duration_since(requested.time);
     if requested.request.kind == restart::NAME {
         let is_older =
             |created: Option<Timestamp>| created.is_some_and(|created| created < requested.time);
-        return !age.is_negative() && observed.pods.iter().any(|pod| is_older(pod.created));
+        return !age.is_negative() && observed.inputs.pods.iter().any(|pod| is_older(pod.created));
     }
     (SignedDuration::ZERO..REQUEST_LIFETIME).contains(&age) && observed.cluster().is_some()
 }
 
 fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
-    let schedule = Schedule::read(observed.etcd.spec.etcd.defragmentation_schedule.as_deref()?)?;
-    let first = schedule.next(observed.now.checked_sub(REQUEST_LIFETIME).ok()?);
+    let schedule =
+        Schedule::read(observed.inputs.etcd.spec.etcd.defragmentation_schedule.as_deref()?)?;
+    let first = schedule.next(observed.inputs.now.checked_sub(REQUEST_LIFETIME).ok()?);
     let times = std::iter::successors(first, |time| schedule.next(*time));
-    let time = times.take_while(|time| *time <= observed.now).last()?;
+    let time = times.take_while(|time| *time <= observed.inputs.now).last()?;
     let request = OpRequest::new(defragment::NAME, json!({}));
     Some(RequestedOperation::new(OpSource::Schedule, format!("schedule of {time}"), request, time))
 }
@@ -161,64 +164,65 @@ fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
 /// after pods were replaced, since new pods may have a higher quota, and after the full members have
 /// left, since etcd keeps their alarms. A failed defragmentation is repeated once.
 fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
-    let hour = observed
+    let inputs = &observed.inputs;
+    let hour = inputs
         .now
         .as_second()
         .div_euclid(REQUEST_LIFETIME.as_secs())
         .saturating_mul(REQUEST_LIFETIME.as_secs());
     let hour = Timestamp::from_second(hour).ok()?;
     let request = OpRequest::new(defragment::NAME, json!({}));
-    if !observed.has_alarm(NOSPACE) {
+    if !inputs.has_alarm(NOSPACE) {
         if !wants_defragmentation(observed) {
             return None;
         }
         let id = format!("the database is mostly unused at {hour}");
-        return Some(RequestedOperation::new(OpSource::Alarm, id, request, observed.now));
+        return Some(RequestedOperation::new(OpSource::Alarm, id, request, inputs.now));
     }
 
     let mut pods =
-        sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
+        sha256(inputs.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
     pods.truncate(6);
     let mut id = format!("the database is full at {hour}, pods {pods}");
-    let alarms = observed.reports().flat_map(|report| &report.alarms);
+    let alarms = inputs.reports().flat_map(|report| &report.alarms);
     if alarms.filter(|alarm| alarm.kind == NOSPACE).all(|it| has_departed(observed, it.member)) {
         let members = listed(observed).unwrap_or_default().len();
         id = format!("{id}, of members that have left, while {members} remain");
     }
     let again = format!("again, {id}");
 
-    let mut known = observed.etcd.status.operations.iter();
+    let mut known = inputs.etcd.status.operations.iter();
     if known.any(|known| known.id == again || (known.id == id && known.is(OpState::Failed))) {
         id = again;
     }
-    Some(RequestedOperation::new(OpSource::Alarm, id, request, observed.now))
+    Some(RequestedOperation::new(OpSource::Alarm, id, request, inputs.now))
 }
 
 /// Asks for the operations that changes of the spec need. A failed operation is repeated with the
 /// next generation.
 fn changes_of_spec(observed: &Observed) -> Vec<RequestedOperation> {
     let mut all = Vec::new();
-    if observed.succession().is_some() {
+    if observed.inputs.succession().is_some() {
         return all;
     }
 
     if observed.wants_other_volumes() {
-        all.push(for_generation(observed, replace_volumes::NAME));
+        all.push(for_generation(&observed.inputs, replace_volumes::NAME));
     }
     if downgrade_target(observed).is_some() {
-        all.push(for_generation(observed, downgrade::NAME));
+        all.push(for_generation(&observed.inputs, downgrade::NAME));
     }
     all
 }
 
-fn for_generation(observed: &Observed, kind: &str) -> RequestedOperation {
-    let generation = observed.etcd.generation;
+fn for_generation(inputs: &Inputs, kind: &str) -> RequestedOperation {
+    let generation = inputs.etcd.generation;
     // An operation that has ended because the cluster was replaced begins again in the new cluster.
-    let id = match observed.etcd.status.former_clusters.last() {
+    let id = match inputs.etcd.status.former_clusters.last() {
         Some(former) => format!("{kind} for generation {generation} after cluster {}", former.id),
         None => format!("{kind} for generation {generation}"),
     };
-    RequestedOperation::new(OpSource::Spec, id, OpRequest::new(kind, json!({})), observed.now)
+    RequestedOperation::new(OpSource::Spec, id, OpRequest::new(kind, json!({})), inputs.now)
 }
 
 fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
@@ -227,7 +231,7 @@ fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
         OpSource::Spec,
         id,
         OpRequest::new(lead::NAME, json!({"member": to})),
-        observed.now,
+        observed.inputs.now,
     ))
 }
 
@@ -235,17 +239,18 @@ fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
 fn authentication(observed: &Observed) -> Option<RequestedOperation> {
     let revision = authenticate::pending_authentication(observed)?;
     let minute =
-        Timestamp::from_second(observed.now.as_second().div_euclid(60).saturating_mul(60)).ok()?;
+        Timestamp::from_second(observed.inputs.now.as_second().div_euclid(60).saturating_mul(60))
+            .ok()?;
     let id = format!(
         "generation {} at {minute}, {:.8}",
-        observed.etcd.generation,
+        observed.inputs.etcd.generation,
         sha256(revision.as_bytes())
     );
     Some(RequestedOperation::new(
         OpSource::Spec,
         id,
         OpRequest::new(authenticate::NAME, json!({})),
-        observed.now,
+        observed.inputs.now,
     ))
 }
 

@@ -41,36 +41,36 @@ pub(super) struct PortCas {
 impl SecretPlanner<'_> {
     /// Returns the CAs of peers and of clients that are in force after this plan.
     pub(super) fn authorities(&mut self) -> PortCas {
-        let name = self.observed.etcd.desired().ca_secret();
+        let name = self.observed.inputs.etcd.desired().ca_secret();
         let stored = self.secrets.find(&name);
         if stored.is_none()
             && let Some(why) = self.why_no_new_ca()
         {
-            self.faults.push(why.after(&format!("the Secret {name} doesn't exist, and ")));
+            self.errors.push(why.after(&format!("the Secret {name} doesn't exist, and ")));
             return PortCas::default();
         }
 
         let mut values = stored.map_or_default(|secret| secret.data.clone());
         let peers = self.plan_authority(Port::Peers, stored, &mut values);
         let clients = self.plan_authority(Port::Clients, stored, &mut values);
-        let faults = self.faults.len();
+        let errors = self.errors.len();
 
         if peers.is_some() || clients.is_some() {
             self.put(&name, TYPE, values);
         }
         // Nothing is signed by a CA that isn't stored.
-        if self.faults.len() > faults {
+        if self.errors.len() > errors {
             return PortCas::default();
         }
 
-        let now = self.observed.now;
+        let now = self.observed.inputs.now;
         if let Some(start) = peers.iter().chain(&clients).find_map(|ca| ca.future_start(now)) {
             let cause = format!(
                 "a CA in the Secret {name} isn't valid before {start}, and isn't replaced while \
                  members may use it"
             );
             let instruction = "Correct the controller's clock if it is behind, or wait until then";
-            self.faults.push(Stall::from_lost_ca(self.observed, cause, instruction));
+            self.errors.push(Stall::from_lost_ca(self.observed, cause, instruction));
         }
         PortCas { peers, clients }
     }
@@ -86,7 +86,7 @@ impl SecretPlanner<'_> {
             match self.next_authority(port, stored.and_then(|secret| authority(secret, port)))? {
                 Ok(next) => next,
                 Err(error) => {
-                    self.faults.push(Stall::from_secret(format!("can't create a CA: {error}")));
+                    self.errors.push(Stall::from_secret(format!("can't create a CA: {error}")));
                     return None;
                 }
             };
@@ -128,9 +128,9 @@ impl SecretPlanner<'_> {
         let Some(names) = peers.secrets() else { return false };
 
         let is_lost = peers.before > TlsLevel::Plain && self.secrets.find(&names.ca).is_none();
-        let pods = &self.observed.pods;
+        let pods = &self.observed.inputs.pods;
         is_lost
-            && self.observed.etcd.desired().has_own_ca(Port::Peers)
+            && self.observed.inputs.etcd.desired().has_own_ca(Port::Peers)
             && peers.certificates == security.wanted.peers.certificates
             && (pods.len() > 1 || security.is_shared)
             && pods.iter().any(|pod| pod.is_ready)
@@ -138,15 +138,15 @@ impl SecretPlanner<'_> {
 
     /// Whether a member that serves may depend on the CAs. By its clock, they may be valid.
     fn may_be_in_use(&self) -> bool {
-        self.observed.security.is_shared || self.observed.pods.iter().any(|pod| pod.is_ready)
+        self.observed.security.is_shared || self.observed.inputs.pods.iter().any(|pod| pod.is_ready)
     }
 
     /// Whether the CAs must be the source cluster's.
     fn needs_ca_of_source(&self) -> bool {
-        let desired = self.observed.etcd.desired();
+        let desired = self.observed.inputs.etcd.desired();
         let is_named =
             desired.spec.security.tls.as_ref().is_some_and(|tls| tls.ca_secret_name.is_some());
-        self.observed.is_joining()
+        self.observed.inputs.is_joining()
             && is_named
             && Port::ALL.into_iter().any(|port| desired.has_own_ca(port))
     }
@@ -156,8 +156,8 @@ impl SecretPlanner<'_> {
         port: Port,
         stored: Option<ClusterCa>,
     ) -> Option<Result<ClusterCa, rcgen::Error>> {
-        let etcd = &self.observed.etcd;
-        let now = self.observed.now;
+        let etcd = &self.observed.inputs.etcd;
+        let now = self.observed.inputs.now;
         let (_, tls) = etcd.desired().issuer(port)?;
         if !etcd.desired().has_own_ca(port) {
             return None;
@@ -182,7 +182,8 @@ impl SecretPlanner<'_> {
             }
             None if stored.future_start(now).is_some() => !self.may_be_in_use(),
             None => {
-                stored.is_due(now, life) && (self.observed.is_maintenance_time() || is_overdue())
+                stored.is_due(now, life)
+                    && (self.observed.inputs.is_maintenance_time() || is_overdue())
             }
         };
 

@@ -30,7 +30,7 @@ fn is_valid_client(data: &SecretData, trusted: &str, now: Timestamp) -> bool {
 impl SecretPlanner<'_> {
     /// Plans the Secret for an application, given the issued certificates.
     pub(super) fn binding(&mut self, binding: Binding<'_>, issued: &BTreeMap<String, SecretData>) {
-        let etcd = &self.observed.etcd;
+        let etcd = &self.observed.inputs.etcd;
         let security = &self.observed.security;
         let name = binding.secret(&etcd.name);
         let has_user =
@@ -89,7 +89,7 @@ impl SecretPlanner<'_> {
         let Some(user) = binding.user else { return true };
         let logins = self.observed.security.logins.as_ref();
         logins.and_then(|logins| logins.is_own(user)).unwrap_or_else(|| {
-            let secret = self.secrets.find(&binding.secret(&self.observed.etcd.name));
+            let secret = self.secrets.find(&binding.secret(&self.observed.inputs.etcd.name));
             secret.is_some_and(|secret| secret.data.contains_key(CERTIFICATE))
         })
     }
@@ -106,13 +106,13 @@ impl SecretPlanner<'_> {
     /// Whether the members reject what cert-manager has issued for an application, and accept the
     /// certificate in the binding.
     fn is_premature(&self, issued: &SecretData, binding: Option<&Secret>) -> bool {
-        if self.observed.etcd.desired().has_own_ca(Port::Clients) {
+        if self.observed.inputs.etcd.desired().has_own_ca(Port::Clients) {
             return false;
         }
         let Some(names) = self.observed.security.next.clients.secrets() else { return false };
         let Some(trusted) = self.value(&names.ca, &names.ca_key) else { return false };
 
-        let works = |data: &SecretData| is_valid_client(data, &trusted, self.observed.now);
+        let works = |data: &SecretData| is_valid_client(data, &trusted, self.observed.inputs.now);
         !works(issued) && binding.is_some_and(|binding| works(&binding.data))
     }
 
@@ -166,7 +166,7 @@ impl SecretPlanner<'_> {
     }
 
     fn password_of_source(&self, binding: Binding<'_>) -> Option<Zeroizing<String>> {
-        let source = self.secrets.find(&binding_of_source(&self.observed.etcd, binding)?)?;
+        let source = self.secrets.find(&binding_of_source(&self.observed.inputs.etcd, binding)?)?;
         if source.etcd.is_none() || !self.observed.security.is_shared {
             return None;
         }

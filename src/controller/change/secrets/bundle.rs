@@ -18,7 +18,7 @@ impl SecretPlanner<'_> {
     /// Plans the copy of the Secret that cert-manager has issued for peers.
     pub(super) fn bundle(&mut self, issued: &str) {
         let observed = self.observed;
-        let name = OwnSecret::PeerBundle.name(&self.observed.etcd.name);
+        let name = OwnSecret::PeerBundle.name(&self.observed.inputs.etcd.name);
         let Some(issued) = self.secrets.find(issued) else { return };
 
         let copy = self.secrets.find(&name);
@@ -26,17 +26,18 @@ impl SecretPlanner<'_> {
         if copy.is_none()
             && let Some(hazard) = &observed.security.hazard
             && observed
+                .inputs
                 .pods
                 .iter()
                 .any(|pod| pod.security().is_some_and(|report| report.rejected.is_some()))
         {
-            return self.faults.push(Stall::from_hazard(observed, hazard));
+            return self.errors.push(Stall::from_hazard(observed, hazard));
         }
 
-        let copy = if observed.pods.is_empty() { issued } else { copy.unwrap_or(issued) };
+        let copy = if observed.inputs.pods.is_empty() { issued } else { copy.unwrap_or(issued) };
         let new = issued.text(CA_KEY);
         let trusted = copy.text(CA_KEY);
-        let soon = observed.now.saturating_add(EXPIRY_MARGIN).unwrap_or(observed.now);
+        let soon = observed.inputs.now.saturating_add(EXPIRY_MARGIN).unwrap_or(observed.inputs.now);
         let accepts = |authorities: &str, secret: &Secret| is_trusted_at(soon, authorities, secret);
 
         // Members of others don't take part in these rollouts.

@@ -15,7 +15,7 @@ use crate::controller::change::client_ca::{ISSUER, is_from_issuer, issuer_title}
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::condition::RawCondition;
-use crate::controller::observe::namesake::was_created_for;
+use crate::controller::observe::earlier_etcd::was_created_for;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels, members_service, owner, with};
@@ -130,7 +130,7 @@ impl SecretPlanner<'_> {
         port: Port,
         authority: Option<&ClusterCa>,
     ) -> BTreeMap<String, SecretData> {
-        let etcd = &self.observed.etcd;
+        let etcd = &self.observed.inputs.etcd;
         let mut by_part = BTreeMap::new();
         let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
 
@@ -174,7 +174,7 @@ impl SecretPlanner<'_> {
         authority: &ClusterCa,
         tls: &OwnedIssuedTls,
     ) -> Option<SecretData> {
-        let now = self.observed.now;
+        let now = self.observed.inputs.now;
         let life = lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN);
         let bundle = authority.bundle();
         let secret = self.secrets.find(name);
@@ -187,7 +187,8 @@ impl SecretPlanner<'_> {
         };
 
         // Members accept a CA that isn't cross-signed by their present CA only after a restart.
-        let have_restarted = self.observed.security.is_rolled_out || self.observed.pods.is_empty();
+        let have_restarted =
+            self.observed.security.is_rolled_out || self.observed.inputs.pods.is_empty();
         let is_trusted = !authority.links.is_empty() || (ca == bundle && have_restarted);
         let stays = if authority.has_signed(certificate) {
             subject.is_served_by(pair, now, life)
@@ -204,7 +205,7 @@ impl SecretPlanner<'_> {
                 Some(data([(CA_KEY, &bundle), (CERTIFICATE, &certificate), (KEY, &key)]))
             }
             Err(error) => {
-                self.faults.push(Stall::from_secret(format!("can't issue {name}: {error}")));
+                self.errors.push(Stall::from_secret(format!("can't issue {name}: {error}")));
                 None
             }
         }
@@ -227,8 +228,8 @@ impl SecretPlanner<'_> {
         issuer: &OwnedIssuerRef,
         tls: &OwnedIssuedTls,
     ) -> Option<SecretData> {
-        let etcd = &self.observed.etcd;
-        let live = self.observed.certificates.get(name);
+        let etcd = &self.observed.inputs.etcd;
+        let live = self.observed.inputs.certificates.get(name);
         let (addresses, hosts): (Vec<_>, Vec<_>) =
             subject.hosts.iter().partition(|host| host.parse::<IpAddr>().is_ok());
 
@@ -260,8 +261,8 @@ impl SecretPlanner<'_> {
                 self.note_foreign(cause, "Certificate", name);
             }
             Some(live) if self.keeps_issuer(name) && !is_from_issuer(live, issuer) => {}
-            Some(live) if self.observed.adjustments.is_applied(&wanted, live) => {
-                self.faults.extend(unready(name, live));
+            Some(live) if self.observed.inputs.adjustments.is_applied(&wanted, live) => {
+                self.errors.extend(unready(name, live));
             }
             _ => self.writes.push(Write::ApplyCertificate(with_hash(wanted))),
         }

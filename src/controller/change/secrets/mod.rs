@@ -30,43 +30,44 @@ struct SecretPlanner<'a> {
     secrets: Secrets<'a>,
     writes: Vec<Write>,
     /// Why something can't be created.
-    faults: Vec<Stall>,
+    errors: Vec<Stall>,
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let progress = plan_secrets(observed, plan);
-    match &observed.secrets_fault {
-        Some(fault) => Stall::from_rejection(fault).into(),
+    match &observed.inputs.secrets_error {
+        Some(error) => Stall::from_rejection(error).into(),
         None => progress,
     }
 }
 
 fn plan_secrets(observed: &Observed, plan: &mut Plan) -> Progress {
-    let has_ended = observed.etcd.is_terminating && observed.pods.is_empty();
-    if !observed.etcd.has_finalizer() || has_ended {
+    let etcd = &observed.inputs.etcd;
+    let has_ended = etcd.is_terminating && observed.inputs.pods.is_empty();
+    if !etcd.has_finalizer() || has_ended {
         return Progress::Done;
     }
-    let Some(secrets) = Secrets::from_inputs(observed) else { return Progress::Done };
+    let Some(secrets) = Secrets::from_inputs(&observed.inputs) else { return Progress::Done };
 
-    let mut planner = SecretPlanner { observed, secrets, writes: Vec::new(), faults: Vec::new() };
+    let mut planner = SecretPlanner { observed, secrets, writes: Vec::new(), errors: Vec::new() };
     let authorities = planner.authorities();
     planner.certificates(Port::Peers, authorities.peers.as_ref());
     let issued = planner.certificates(Port::Clients, authorities.clients.as_ref());
 
     if let Some(changeover) = &observed.security.changeover {
-        let place = overlapping_cas(&observed.etcd);
+        let place = overlapping_cas(etcd);
         planner.put(&place.secret, OPAQUE, data([(&place.key, &changeover.trusted)]));
     }
 
     planner.credentials();
-    for binding in observed.etcd.desired().bindings() {
+    for binding in etcd.desired().bindings() {
         planner.binding(binding, &issued);
     }
 
     let has_writes = !planner.writes.is_empty();
     plan.write(planner.writes);
-    match planner.faults.into_iter().next() {
-        Some(fault) => Progress::Stalled(fault),
+    match planner.errors.into_iter().next() {
+        Some(error) => Progress::Stalled(error),
         None if has_writes => Progress::Working("Secrets are being written".to_owned()),
         None => Progress::Done,
     }
@@ -88,7 +89,7 @@ fn random<const N: usize>() -> Option<Zeroizing<String>> {
 impl SecretPlanner<'_> {
     /// Writes a Secret, unless the Secret has this content already, or has another owner.
     fn put(&mut self, name: &str, kind: &str, data: SecretData) {
-        let etcd = &self.observed.etcd.name;
+        let etcd = &self.observed.inputs.etcd.name;
         let secret = self.secrets.find(name).cloned().unwrap_or_else(|| Secret {
             name: name.to_owned(),
             version: None,
@@ -109,7 +110,7 @@ impl SecretPlanner<'_> {
     }
 
     fn note_foreign(&mut self, cause: String, kind: &'static str, name: &str) {
-        self.faults.push(Stall::new(cause, WayOut::for_foreign_object(self.observed, kind, name)));
+        self.errors.push(Stall::new(cause, WayOut::for_foreign_object(self.observed, kind, name)));
     }
 
     fn value(&self, name: &str, key: &str) -> Option<Zeroizing<String>> {
@@ -119,7 +120,7 @@ impl SecretPlanner<'_> {
 
     /// Generates the key that signs tokens, and root's password unless the spec names a password.
     fn credentials(&mut self) {
-        let etcd = &self.observed.etcd;
+        let etcd = &self.observed.inputs.etcd;
         let security = &self.observed.security;
         let name = OwnSecret::TokenKey.name(&etcd.name);
         let is_needed =

@@ -16,14 +16,15 @@ use crate::etcd::desired::{COMPONENT, MEMBERS};
 impl Takeover<'_> {
     /// Returns the first stage that isn't done.
     pub(super) fn back(self) -> Option<TakeoverStage> {
-        let own =
-            || self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid));
+        let own = || {
+            self.observed.inputs.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid))
+        };
         let finalizer = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
         TakeoverStage::writing(
             "Services and budget serve old and new pods",
             own().filter_map(widen_selector),
         )
-        .or_else(|| self.observed.stateful_set().map(Self::orphan))
+        .or_else(|| self.observed.inputs.stateful_set().map(Self::orphan))
         .or_else(|| self.return_pods())
         .or_else(|| self.return_objects())
         .or_else(|| TakeoverStage::writing("the controller's finalizer is removed", finalizer))
@@ -44,7 +45,7 @@ impl Takeover<'_> {
             json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
         let mut writes = relabel(Resource::Claim, self.claims(), DRUID);
         for object in
-            self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid))
+            self.observed.inputs.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid))
         {
             if unknown.contains(&object.name) {
                 writes.push(Write::delete(object));

@@ -16,15 +16,15 @@ use crate::etcd::desired::Port;
 use crate::etcd::image::check_image;
 use crate::etcd::{ConditionStatus, ConditionType, Minor, OwnedSecurity};
 
-/// What is checked, and the fault if the check fails.
+/// What is checked, and the blocker if the check fails.
 pub(crate) type TakeoverCheck = (&'static str, Option<String>);
 
-pub(super) fn first_fault(checks: Vec<TakeoverCheck>) -> Option<String> {
-    checks.into_iter().find_map(|(_, fault)| fault)
+pub(super) fn first_blocker(checks: Vec<TakeoverCheck>) -> Option<String> {
+    checks.into_iter().find_map(|(_, blocker)| blocker)
 }
 
-fn fault_unless(holds: bool, fault: &str) -> Option<String> {
-    (!holds).then(|| fault.to_owned())
+fn blocker_unless(holds: bool, blocker: &str) -> Option<String> {
+    (!holds).then(|| blocker.to_owned())
 }
 
 /// Returns a failed check if the members run outside of pods. The advice of every other check would
@@ -33,9 +33,9 @@ pub(crate) fn check_external_members(etcd: &Etcd) -> Option<TakeoverCheck> {
     if !etcd.spec.has_external_members() {
         return None;
     }
-    let fault = "externally managed members can't be taken over: move the cluster by a join \
+    let blocker = "externally managed members can't be taken over: move the cluster by a join \
                  (etcd-warden explain docs/migrate.md)";
-    Some(("the members run in etcd-druid's pods", Some(fault.to_owned())))
+    Some(("the members run in etcd-druid's pods", Some(blocker.to_owned())))
 }
 
 impl Takeover<'_> {
@@ -51,7 +51,7 @@ impl Takeover<'_> {
         }
 
         let spec = &self.etcd.spec;
-        let mut objects = self.observed.objects.iter();
+        let mut objects = self.observed.inputs.objects.iter();
         let foreign =
             objects.find(|object| !self.is_druids(object) && !object.belongs_to(&self.etcd.uid));
         let foreign = foreign.map(|object| {
@@ -60,7 +60,7 @@ impl Takeover<'_> {
         let druid = self.inventory.druid.as_ref();
         let druid =
             druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
-        let join = fault_unless(
+        let join = blocker_unless(
             spec.source().is_none(),
             "the spec names members of others: end the join, and remove them from the spec",
         );
@@ -105,8 +105,11 @@ impl Takeover<'_> {
 
     /// Names a field that etcd-druid hasn't applied. etcd-druid applies a change only on request.
     fn unapplied(self) -> Option<String> {
-        let Some(set) =
-            self.observed.object(Kind::StatefulSet, &self.etcd.name).and_then(LiveObject::as_set)
+        let Some(set) = self
+            .observed
+            .inputs
+            .object(Kind::StatefulSet, &self.etcd.name)
+            .and_then(LiveObject::as_set)
         else {
             return Some("there is no StatefulSet: let etcd-druid create it first".to_owned());
         };
@@ -144,12 +147,12 @@ impl Takeover<'_> {
 
         let skips = self.etcd.desired().skips_san_verification();
         let Some(minor) = self.etcd.spec.etcd.image.as_deref().and_then(Minor::of_image) else {
-            let fault = "spec.etcd.image must name plain etcd of the running minor, with the \
+            let blocker = "spec.etcd.image must name plain etcd of the running minor, with the \
                          version in its tag";
-            return Some(fault.to_owned());
+            return Some(blocker.to_owned());
         };
 
-        let fault = if self.cluster().is_none() {
+        let blocker = if self.cluster().is_none() {
             "the annotation etcd-warden.dev/takeover must have the cluster's id"
         } else if minor < Minor::new(3, 5) {
             "etcd 3.4 isn't supported: let etcd-druid update it to 3.5 first"
@@ -162,11 +165,11 @@ impl Takeover<'_> {
         } else {
             return self.config().err().map(|error| error.to_string());
         };
-        Some(fault.to_owned())
+        Some(blocker.to_owned())
     }
 
     fn unfit_certificate(self) -> Option<String> {
-        let secrets = Secrets::from_inputs(self.observed)?;
+        let secrets = Secrets::from_inputs(&self.observed.inputs)?;
         let wanted = Protection::wanted(self.etcd);
         let config = self.config().ok()?;
 
@@ -182,16 +185,19 @@ impl Takeover<'_> {
             Destination::Unsupported(provider) => {
                 Some(format!("etcd-warden takes no backups to {provider}: change the store first"))
             }
-            Destination::Store(..) => self.observed.refused_store.clone().or_else(|| {
+            Destination::Store(..) => self.observed.inputs.refused_store.clone().or_else(|| {
                 let works = self.etcd.status.holds(ConditionType::BackupReady);
-                fault_unless(works, "BackupReady isn't True: let etcd-druid take a snapshot first")
+                blocker_unless(
+                    works,
+                    "BackupReady isn't True: let etcd-druid take a snapshot first",
+                )
             }),
         }
     }
 
     /// Checks that etcd-druid can run the cluster.
     pub(super) fn checks_of_way_back(self) -> Vec<TakeoverCheck> {
-        let others = fault_unless(
+        let others = blocker_unless(
             self.etcd.status.other_voters.is_empty(),
             "let the other members leave first",
         );
@@ -227,7 +233,7 @@ impl Takeover<'_> {
         let is_idle = status
             .find(ConditionType::Reconciling)
             .is_none_or(|condition| condition.status == ConditionStatus::False);
-        fault_unless(is_idle, "a change of the spec is being carried out")
+        blocker_unless(is_idle, "a change of the spec is being carried out")
     }
 
     /// Names an unready pod that makes etcd-druid's rollout unsafe. That rollout begins with the

@@ -31,7 +31,7 @@ impl Takeover<'_> {
     pub(super) fn forward(self, cluster: ClusterId, plan: &mut Plan) -> Option<TakeoverStage> {
         let mut target = Target {
             has_voter: true,
-            refused_store: self.observed.refused_store.clone(),
+            refused_store: self.observed.inputs.refused_store.clone(),
             ..Target::from_etcd(self.etcd)
         };
         let existing = &self.observed.target;
@@ -39,7 +39,7 @@ impl Takeover<'_> {
         target.storage_class.clone_from(&existing.storage_class);
         target.resize(existing.pods);
 
-        let rendered = match render_for(&self.observed.installation, self.etcd, &target) {
+        let rendered = match render_for(&self.observed.inputs.installation, self.etcd, &target) {
             Ok(rendered) => rendered,
             Err(error) => {
                 let correct = WayOut::edit(self.etcd, Edit::Correct("the spec"));
@@ -77,7 +77,7 @@ impl Takeover<'_> {
     }
 
     fn share_objects(self, objects: &[Rendered]) -> Option<TakeoverStage> {
-        if self.observed.stateful_set().is_some() && self.pods().all(has_agent) {
+        if self.observed.inputs.stateful_set().is_some() && self.pods().all(has_agent) {
             return None;
         }
         let shared = objects.iter().filter_map(|object| self.shared(object.clone()));
@@ -88,10 +88,10 @@ impl Takeover<'_> {
     }
 
     fn orphan_old_pods(self) -> Option<TakeoverStage> {
-        if self.observed.stateful_set().is_some() {
+        if self.observed.inputs.stateful_set().is_some() {
             return None;
         }
-        self.observed.object(Kind::StatefulSet, &self.etcd.name).map(Self::orphan)
+        self.observed.inputs.object(Kind::StatefulSet, &self.etcd.name).map(Self::orphan)
     }
 
     fn relabel_pods(self) -> Option<TakeoverStage> {
@@ -102,7 +102,7 @@ impl Takeover<'_> {
     }
 
     fn adopt_pods(self, sets: Vec<Rendered>) -> Option<TakeoverStage> {
-        let exists = self.observed.object(Kind::StatefulSet, &self.etcd.name).is_some();
+        let exists = self.observed.inputs.object(Kind::StatefulSet, &self.etcd.name).is_some();
         if exists && !Safeguard::CorrectedTakeover.is_on() {
             return None;
         }
@@ -142,12 +142,14 @@ impl Takeover<'_> {
     /// Applies the objects that differ, also over etcd-druid's objects.
     fn apply(self, all: impl Iterator<Item = Rendered>) -> Vec<Write> {
         all.filter(|wanted| self.may_change(wanted))
-            .filter_map(|wanted| Write::apply(self.observed, &wanted))
+            .filter_map(|wanted| Write::apply(&self.observed.inputs, &wanted))
             .collect()
     }
 
     fn may_change(self, wanted: &Rendered) -> bool {
-        let Some(live) = self.observed.object(wanted.kind, &wanted.name) else { return true };
+        let Some(live) = self.observed.inputs.object(wanted.kind, &wanted.name) else {
+            return true;
+        };
         live.belongs_to(&self.etcd.uid) || self.is_druids(live)
     }
 
@@ -174,7 +176,7 @@ impl Takeover<'_> {
         let is_broken = |pod: &&Pod| {
             !is_old(&pod.ordinal) && pod.outdated.is_some() && !pod.is_ready && !pod.is_terminating
         };
-        let (pod, proposal) = if let Some(pod) = observed.pods.iter().find(is_broken) {
+        let (pod, proposal) = if let Some(pod) = observed.inputs.pods.iter().find(is_broken) {
             (pod, propose(observed, pod, Write::restart(pod, NEW_TEMPLATE), Priority::Repair))
         } else if let Some(wait) =
             all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster))
@@ -183,7 +185,7 @@ impl Takeover<'_> {
         } else {
             let next =
                 all.filter(is_old).min_by_key(|ordinal| (self.is_leader(*ordinal), *ordinal))?;
-            let pod = observed.pod(next)?;
+            let pod = observed.inputs.pod(next)?;
             // An Etcd that is being deleted needs no quorum.
             let cost = if etcd.is_terminating { Cost::Nothing } else { Cost::Voter };
             (pod, Proposal::new(Write::restart(pod, "it is taken over"), cost, Priority::Rollout))
@@ -201,7 +203,8 @@ impl Takeover<'_> {
     fn why_unconfirmed(self, ordinal: u32, cluster: ClusterId) -> Option<Progress> {
         let name = self.etcd.pod_name(ordinal);
         let observed = self.observed;
-        let pod = if observed.revision().is_some() { observed.pod(ordinal) } else { None };
+        let pod =
+            if observed.inputs.revision().is_some() { observed.inputs.pod(ordinal) } else { None };
         if pod.is_none() && self.pod(ordinal).is_some() {
             return Some(Progress::Waits(format!("the StatefulSet hasn't adopted {name} yet")));
         }
@@ -231,7 +234,9 @@ impl Takeover<'_> {
         let etcd = self.etcd;
         let mut writes = relabel(Resource::Claim, self.claims(), MANAGER);
         for wanted in rendered {
-            let Some(live) = self.observed.own_object(wanted.kind, &wanted.name) else { continue };
+            let Some(live) = self.observed.inputs.own_object(wanted.kind, &wanted.name) else {
+                continue;
+            };
             let ports = |object| at(object, "spec.ports");
             let patch = if live.metadata().owner_references.is_some() && !wanted.has_owner() {
                 json!({"metadata": {"ownerReferences": null}})
@@ -246,7 +251,7 @@ impl Takeover<'_> {
         }
 
         let interim = [Kind::RoleBinding, Kind::Role]
-            .map(|kind| self.observed.own_object(kind, &interim_role(&etcd.name)));
+            .map(|kind| self.observed.inputs.own_object(kind, &interim_role(&etcd.name)));
         writes.extend(interim.into_iter().flatten().map(Write::delete));
         if has_druid_finalizer(etcd) {
             let others: Vec<&String> =

@@ -18,7 +18,7 @@ use crate::base::member::Config;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::node::condition;
-use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
+use crate::controller::observe::{Inputs, Inventory, LiveObject, Observed};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
 use crate::controller::typed::MetadataExt as _;
@@ -43,15 +43,22 @@ const MARKS_WITHIN: Duration = Duration::from_secs(30);
 /// The reason of the condition `TakenOver`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::EnumIter)]
 pub(crate) enum TakeoverState {
+    #[strum(serialize = "ManagedByDruid")]
     ManagedByDruid,
     /// etcd-druid runs, and has marked an Etcd whose cluster it hasn't created.
+    #[strum(serialize = "DruidRuns")]
     DruidRuns,
     /// A takeover is requested, and nothing has changed.
+    #[strum(serialize = "ChecksFailed")]
     ChecksFailed,
+    #[strum(serialize = "InProgress")]
     InProgress,
+    #[strum(serialize = "Complete")]
     Complete,
     /// The way back is requested, and the controller still runs the cluster.
+    #[strum(serialize = "HandBackWaits")]
     HandBackWaits,
+    #[strum(serialize = "HandingBack")]
     HandingBack,
 }
 
@@ -91,18 +98,19 @@ impl TakeoverStage {
 struct Takeover<'a> {
     etcd: &'a Etcd,
     inventory: &'a Inventory,
-    observed: &'a Derived,
+    observed: &'a Observed,
 }
 
 /// Keeps the number of members until the takeover is complete.
-pub(crate) fn shape(observed: &mut Derived) {
-    let Some(inventory) = &observed.inventory else { return };
-    if TakeoverState::from_etcd(&observed.etcd) != Some(TakeoverState::InProgress) {
+pub(crate) fn shape(observed: &mut Observed) {
+    let Some(inventory) = &observed.inputs.inventory else { return };
+    if TakeoverState::from_etcd(&observed.inputs.etcd) != Some(TakeoverState::InProgress) {
         return;
     }
 
-    let set = observed.object(Kind::StatefulSet, &observed.etcd.name);
-    let present = set.and_then(LiveObject::replicas).or_else(|| Some(observed.config()?.replicas));
+    let set = observed.inputs.object(Kind::StatefulSet, &observed.inputs.etcd.name);
+    let present =
+        set.and_then(LiveObject::replicas).or_else(|| Some(observed.inputs.config()?.replicas));
     let pods = u32::try_from(inventory.pods.len()).unwrap_or(u32::MAX);
     observed.target.resize(present.unwrap_or(pods));
 }
@@ -115,15 +123,15 @@ pub(crate) struct AwaitedMark {
 
 /// Keeps both operators from beginning a new Etcd at once. Anyone can give a pod etcd-druid's
 /// label, so the pod alone causes only this short wait.
-pub(crate) fn await_mark(observed: &Derived) -> Option<AwaitedMark> {
-    let etcd = &observed.etcd;
-    let pod = observed.inventory.as_ref()?.druid.as_ref()?;
+pub(crate) fn await_mark(inputs: &Inputs) -> Option<AwaitedMark> {
+    let etcd = &inputs.etcd;
+    let pod = inputs.inventory.as_ref()?.druid.as_ref()?;
     if etcd.has_finalizer() || has_druid_finalizer(etcd) || etcd.is_terminating {
         return None;
     }
 
     // The API server's clock may be ahead.
-    let age = observed.now.duration_since(etcd.created?).unsigned_abs();
+    let age = inputs.now.duration_since(etcd.created?).unsigned_abs();
     if age >= MARKS_WITHIN {
         return None;
     }
@@ -137,19 +145,19 @@ pub(crate) fn await_mark(observed: &Derived) -> Option<AwaitedMark> {
 }
 
 /// Decides the next stage. Returns `None` for an Etcd that the controller runs like any other Etcd.
-pub(crate) fn next(observed: &Derived) -> Option<(TakeoverState, Plan)> {
-    let takeover =
-        Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
-    let mut plan = Plan::new(observed);
+pub(crate) fn next(observed: &Observed) -> Option<(TakeoverState, Plan)> {
+    let inputs = &observed.inputs;
+    let takeover = Takeover { etcd: &inputs.etcd, inventory: inputs.inventory.as_ref()?, observed };
+    let mut plan = Plan::new(inputs);
     let (state, TakeoverStage { mut progress, writes }) = takeover.next(&mut plan)?;
     plan.write(writes);
 
     if !plan.writes().is_empty()
-        && let Some(failure) = observed.failures.first()
+        && let Some(write_error) = inputs.write_errors.first()
         && let Some(stage) = progress.message()
     {
         let preface = format!("{stage}. That fails, and is tried again: ");
-        progress = Stall::from_problem(observed, failure).after(&preface).into();
+        progress = Stall::from_sync_error(observed, write_error).after(&preface).into();
     }
 
     plan.note(Mechanism::Takeover, progress);
@@ -170,15 +178,16 @@ pub(crate) struct TakeoverPreview {
 
 pub(crate) fn preview(inputs: Inputs) -> TakeoverPreview {
     let inventory = inputs.inventory.clone().unwrap_or_default();
-    let observed = Derived::new(inputs);
-    let takeover = Takeover { etcd: &observed.etcd, inventory: &inventory, observed: &observed };
+    let observed = Observed::new(inputs);
+    let takeover =
+        Takeover { etcd: &observed.inputs.etcd, inventory: &inventory, observed: &observed };
 
     let kept_forward = takeover.kept_in_takeover();
-    let mut object = json!({"spec": observed.etcd.spec});
+    let mut object = json!({"spec": observed.inputs.etcd.spec});
     for setting in &kept_forward {
         setting.add_to(&mut object);
     }
-    let mut patched = observed.etcd.clone();
+    let mut patched = observed.inputs.etcd.clone();
     if let Ok(spec) = read_owned(at(&object, "spec").clone()) {
         patched.spec = spec;
     }
@@ -266,13 +275,13 @@ impl<'a> Takeover<'a> {
             return Some(self.continue_takeover(plan));
         }
 
-        let is_own = self.observed.stateful_set().is_some() || self.record().is_some();
+        let is_own = self.observed.inputs.stateful_set().is_some() || self.record().is_some();
         if goes_back && is_own {
             return Some(self.begin_way_back(before));
         }
 
         let is_druids =
-            !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
+            !is_own && self.observed.inputs.objects.iter().any(|object| self.is_druids(object));
         if !is_druids {
             if let Some(stall) = self.find_other_operator() {
                 let stage = TakeoverStage::without_writes(stall.into());
@@ -309,11 +318,11 @@ impl<'a> Takeover<'a> {
     }
 
     fn begin_takeover(self) -> (TakeoverState, TakeoverStage) {
-        match checks::first_fault(self.checks()) {
+        match checks::first_blocker(self.checks()) {
             None => (TakeoverState::InProgress, TakeoverStage::waiting("the takeover begins")),
-            Some(fault) => (
+            Some(blocker) => (
                 TakeoverState::ChecksFailed,
-                TakeoverStage::waiting(&format!("nothing has changed: {fault}")),
+                TakeoverStage::waiting(&format!("nothing has changed: {blocker}")),
             ),
         }
     }
@@ -336,13 +345,13 @@ impl<'a> Takeover<'a> {
     }
 
     fn begin_way_back(self, before: Option<TakeoverState>) -> (TakeoverState, TakeoverStage) {
-        let Some(fault) = checks::first_fault(self.checks_of_way_back()) else {
+        let Some(blocker) = checks::first_blocker(self.checks_of_way_back()) else {
             return (TakeoverState::HandingBack, TakeoverStage::waiting("the way back begins"));
         };
         let is_taking_over = before == Some(TakeoverState::InProgress);
         let state =
             if is_taking_over { TakeoverState::InProgress } else { TakeoverState::HandBackWaits };
-        (state, TakeoverStage::waiting(&format!("the way back waits: {fault}")))
+        (state, TakeoverStage::waiting(&format!("the way back waits: {blocker}")))
     }
 
     fn leave_alone(self) -> TakeoverStage {
@@ -365,6 +374,7 @@ impl<'a> Takeover<'a> {
 
     fn record(self) -> Option<&'a LiveObject> {
         self.observed
+            .inputs
             .own_object(Kind::ConfigMap, &crate::base::member::ClusterRecord::name(&self.etcd.name))
     }
 

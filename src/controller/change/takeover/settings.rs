@@ -73,13 +73,14 @@ struct DruidConfig {
 
 impl<'a> Takeover<'a> {
     fn druid_config(self) -> Option<DruidConfig> {
-        let config_map = self.observed.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
+        let config_map =
+            self.observed.inputs.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
         serde_saphyr::from_str(config_map.entry(DRUID_CONFIG)?).ok()
     }
 
     /// Returns the value of a flag of etcd-druid's sidecar.
     fn druid_flag(self, name: &str) -> Option<&'a str> {
-        let set = self.observed.object(Kind::StatefulSet, &self.etcd.name);
+        let set = self.observed.inputs.object(Kind::StatefulSet, &self.etcd.name);
         let containers = set.and_then(LiveObject::as_set)?.pod_spec().containers.iter();
         let mut arguments = containers.flat_map(|container| container.args.iter().flatten());
         arguments.find_map(|argument| argument.strip_prefix(name)?.strip_prefix('='))
@@ -223,7 +224,7 @@ impl<'a> Takeover<'a> {
 
     /// Lists the settings of the controller's members that etcd-druid would change.
     pub(super) fn kept_on_way_back(self) -> Vec<KeptSetting> {
-        let set = self.observed.object(Kind::StatefulSet, &self.etcd.name);
+        let set = self.observed.inputs.object(Kind::StatefulSet, &self.etcd.name);
         if set.is_some_and(|set| self.is_druids(set)) || !self.pods().all(has_agent) {
             return Vec::new();
         }

@@ -104,7 +104,7 @@ fn inputs(change: Change) -> Inputs {
 }
 
 fn decide(change: Change) -> Option<Next> {
-    let (state, plan) = next(&Derived::new(inputs(change)))?;
+    let (state, plan) = next(&Observed::new(inputs(change)))?;
     Some(Next {
         state,
         message: plan.progress(Mechanism::Takeover).message()?.to_owned(),
@@ -259,7 +259,7 @@ fn takeover_keeps_what_the_spec_leaves_to_a_default() {
     for (change, expected) in cases {
         let preview = preview(inputs(change));
         assert_eq!(patch_of(&preview.kept_forward)["spec"], expected);
-        assert_eq!(checks::first_fault(preview.forward), None, "{expected}");
+        assert_eq!(checks::first_blocker(preview.forward), None, "{expected}");
     }
 }
 
@@ -277,7 +277,7 @@ fn takeover_keeps_the_urls_of_the_spec() {
         })));
     }));
 
-    assert_eq!(checks::first_fault(preview.forward), None);
+    assert_eq!(checks::first_blocker(preview.forward), None);
     let config = preview.config.unwrap();
     assert_eq!(config.peer_urls(1), ["http://a.example:2380"]);
     assert_eq!(config.client_urls(1), ["http://a.example:2379"]);

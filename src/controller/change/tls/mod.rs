@@ -15,7 +15,7 @@ use crate::base::member::Authentication;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::{Hazard, Security};
-use crate::controller::observe::{Derived, Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::config;
 use crate::controller::render::protection::{PodCredentials, Protection, SECURITY_HASH, TlsLevel};
@@ -29,7 +29,7 @@ use port::PortSwitch;
 pub(crate) use stored_dormancy::DORMANT;
 
 /// Sets the target's next TLS and authentication settings.
-pub(super) fn shape(observed: &mut Derived) -> Security {
+pub(super) fn shape(observed: &mut Observed) -> Security {
     let security = Security::from_observed(observed);
     observed.target.protection = security.next.clone();
     security
@@ -39,11 +39,11 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let security = &observed.security;
     let switch = security.describe_switch();
     if switch.is_some() {
-        if observed.pods.is_empty() {
+        if observed.inputs.pods.is_empty() {
             return Progress::Done;
         }
-        if let Some(fault) = security.faults.first() {
-            return Stall::from_secret(fault).into();
+        if let Some(error) = security.errors.first() {
+            return Stall::from_secret(error).into();
         }
     }
 
@@ -70,8 +70,8 @@ pub(crate) fn why_not_joinable(source: &Etcd) -> Option<String> {
 }
 
 /// Whether a restart gives a member other TLS settings, or other CAs.
-fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
-    observed.differs_in(pod, SECURITY_HASH) || pod.report().is_some_and(|report| report.ca_changed)
+fn has_former_tls(inputs: &Inputs, pod: &Pod) -> bool {
+    inputs.differs_in(pod, SECURITY_HASH) || pod.report().is_some_and(|report| report.ca_changed)
 }
 
 /// Names a member that has the next TLS settings, and no handshake with a peer. One working
@@ -79,7 +79,7 @@ fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
 /// the last member follows.
 pub(crate) fn failed_handshake(observed: &Observed) -> Option<String> {
     let (former, changed): (Vec<&Pod>, Vec<&Pod>) =
-        observed.pods.iter().partition(|pod| has_former_tls(observed, pod));
+        observed.inputs.pods.iter().partition(|pod| has_former_tls(&observed.inputs, pod));
     let peers = &observed.security.next.peers;
 
     // After a change is reverted, the only member with other settings is the failing member.
@@ -101,8 +101,9 @@ pub(crate) fn failed_handshake(observed: &Observed) -> Option<String> {
 }
 
 impl Security {
-    fn from_observed(observed: &Derived) -> Self {
-        let etcd = &observed.etcd;
+    fn from_observed(observed: &Observed) -> Self {
+        let inputs = &observed.inputs;
+        let etcd = &inputs.etcd;
         let stored = observed.target.frozen.as_ref().map(|frozen| &frozen.protection);
         let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
             || stored_dormancy::reports_dormant_reference(&etcd.status);
@@ -117,24 +118,24 @@ impl Security {
 
         // An operation is admitted by the stored status, which follows the member list later.
         let has_others = observed.target.others.all > 0 || etcd.sources() > 0;
-        let has_related_members = observed
+        let has_related_members = inputs
             .related_etcds
             .iter()
             .any(|related| !related.has_left && !related.members.is_empty());
         let mut security = Self {
             next: Protection { is_dormant, ..stored.unwrap_or(&wanted).clone() },
             wanted,
-            authentication: reported_authentication(observed),
-            is_shared: has_others || observed.sharing_etcd().is_some(),
+            authentication: reported_authentication(inputs),
+            is_shared: has_others || inputs.sharing_etcd().is_some(),
             shares_users: has_others || has_related_members,
-            is_pending: observed.awaited_source.is_some(),
+            is_pending: inputs.awaited_source.is_some(),
             ..Self::default()
         };
 
         let was_rolled_out = stored.is_some_and(|stored| is_rolled_out(observed, stored));
         let config = config(etcd, &observed.target).ok();
         let secrets = match &config {
-            Some(config) => Secrets::from_inputs(observed).map(|secrets| (secrets, config)),
+            Some(config) => Secrets::from_inputs(inputs).map(|secrets| (secrets, config)),
             None => None,
         };
 
@@ -153,7 +154,7 @@ impl Security {
         // Other Secrets in the spec put an end to a rejection.
         if security.hazard.is_none() && is_same {
             let mut current =
-                observed.pods.iter().filter(|pod| !observed.differs_in(pod, SECURITY_HASH));
+                inputs.pods.iter().filter(|pod| !inputs.differs_in(pod, SECURITY_HASH));
             security.hazard = current.find_map(Pod::rejected_certificates).map(Hazard::Unusable);
         }
 
@@ -165,36 +166,37 @@ impl Security {
     /// Says that the running members would reject a member that starts with the present peer
     /// Secret. The agents detect that too, but only when the kubelet has synced the Secret, which
     /// can take longer than a restart.
-    fn distrust(&self, observed: &Derived) -> Option<Hazard> {
+    fn distrust(&self, observed: &Observed) -> Option<Hazard> {
+        let inputs = &observed.inputs;
         let peers = &self.next.peers;
-        let secrets = Secrets::from_inputs(observed)?;
+        let secrets = Secrets::from_inputs(inputs)?;
         let names = peers.secrets()?;
         if peers.level.min(peers.before) != TlsLevel::Tls || !Safeguard::TrustedCa.is_on() {
             return None;
         }
 
-        let is_of_user = !observed.etcd.desired().has_own_bundle(Port::Peers);
+        let is_of_user = !inputs.etcd.desired().has_own_bundle(Port::Peers);
         let distrusts = |pod: &&Pod| distrusts_certificate(pod, secrets, names, is_of_user);
 
-        let serving = observed.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
+        let serving = inputs.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
         // If only one member of a cluster distrusts the certificate, restarting that member is the
         // remedy.
-        let is_alone_with_others = self.is_shared && observed.pods.len() == 1;
+        let is_alone_with_others = self.is_shared && inputs.pods.len() == 1;
         let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
 
         Some(Hazard::Distrusted { pod: pod.name.clone(), secret: names.server.clone() })
     }
 
-    fn next_credentials(&mut self, observed: &Derived) {
-        let secrets = Secrets::from_inputs(observed).ok_or(SecretError::Unreadable);
+    fn next_credentials(&mut self, observed: &Observed) {
+        let secrets = Secrets::from_inputs(&observed.inputs).ok_or(SecretError::Unreadable);
         let key = secrets.clone().and_then(Secrets::revision_of_token_key);
         let Some(PodCredentials { root, .. }) = self.wanted.authentication.clone() else {
             // Agents need the key until authentication is known to be disabled.
-            let status = &observed.etcd.status;
+            let status = &observed.inputs.etcd.status;
             let is_off = self.authentication == Some(Authentication::Disabled)
                 && status.authentication_revision.is_none();
 
-            let is_at_work = observed.pods.iter().any(|pod| pod.open_task().is_some());
+            let is_at_work = observed.inputs.pods.iter().any(|pod| pod.open_task().is_some());
             if is_off && !is_at_work {
                 self.next.authentication = None;
             }
@@ -235,22 +237,22 @@ fn distrusts_certificate(
 }
 
 /// Whether all members are healthy, and have this protection.
-fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
-    let Some(set) = observed.typed_set() else { return false };
+fn is_rolled_out(observed: &Observed, protection: &Protection) -> bool {
+    let Some(set) = observed.inputs.typed_set() else { return false };
     let hash = set.pod_annotation(SECURITY_HASH);
     let is_back =
-        |pod: &Pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
+        |pod: &Pod| observed.inputs.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
 
     hash == protection.hash().as_deref()
         && observed.target.pods > 0
         && observed.missing_pod().is_none()
-        && observed.pods.iter().all(is_back)
+        && observed.inputs.pods.iter().all(is_back)
 }
 
 /// Returns `Denied` if a voter reports `Denied`, and otherwise the state on which all voters agree.
 /// Members notice a change one after the other.
-fn reported_authentication(observed: &Derived) -> Option<Authentication> {
-    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+fn reported_authentication(inputs: &Inputs) -> Option<Authentication> {
+    let voters = inputs.pods.iter().filter(|pod| pod.is_voter());
     let all: Vec<Authentication> =
         voters.filter_map(|pod| pod.security()?.authentication).collect();
     if all.contains(&Authentication::Denied) {

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use crate::base::member::{Config, Scheme};
 use crate::controller::change::client_ca;
-use crate::controller::observe::Derived;
+use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::secrets::{SecretError, Secrets};
 use crate::controller::observe::security::{Hazard, Security};
@@ -29,7 +29,7 @@ impl Side {
 
 /// What the next step of a port depends on.
 pub(super) struct PortSwitch<'a> {
-    pub(super) observed: &'a Derived,
+    pub(super) observed: &'a Observed,
     pub(super) port: Port,
     /// `None` if the Secrets can't be read, or the members' configuration can't be rendered.
     pub(super) secrets: Option<(Secrets<'a>, &'a Config)>,
@@ -91,7 +91,8 @@ impl PortSwitch<'_> {
     /// Whether members are being registered with the present peer URLs, by a permit or a join.
     fn is_forming(&self) -> bool {
         let observed = self.observed;
-        let has_begun = observed.etcd.status.bootstrap_attempt.is_some() || observed.is_joining();
+        let has_begun =
+            observed.inputs.etcd.status.bootstrap_attempt.is_some() || observed.inputs.is_joining();
         observed.target.frozen.is_some() && observed.cluster().is_none() && has_begun
     }
 }
@@ -110,7 +111,7 @@ impl Security {
     /// Returns the next level and certificates of a port, and records what hinders the change.
     pub(super) fn next_side(&mut self, switch: &PortSwitch<'_>) -> Side {
         let port = switch.port;
-        let etcd = &switch.observed.etcd;
+        let etcd = &switch.observed.inputs.etcd;
         let wanted = self.wanted.side(port).clone();
         let mut side = self.next.side(port).clone();
 
@@ -133,7 +134,8 @@ impl Security {
         let target = self.next_level(switch, &side, valid.is_ok(), usable.is_ok());
         // Without pods, no two levels meet. Peer URLs stay registered, so peers still need their
         // steps.
-        if port == Port::Clients && switch.observed.pods.is_empty() && target == wanted.level {
+        if port == Port::Clients && switch.observed.inputs.pods.is_empty() && target == wanted.level
+        {
             side.level = target;
             side.before = target;
         }
@@ -185,7 +187,7 @@ impl Security {
             let error = switch.check_restart(&side).err();
             self.hazard = error.map(|error| Hazard::Unusable(error.to_string()));
         }
-        self.faults.extend(usable.err().map(|error| error.to_string()));
+        self.errors.extend(usable.err().map(|error| error.to_string()));
         side
     }
 

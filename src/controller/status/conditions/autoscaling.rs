@@ -1,12 +1,12 @@
 //! The condition `Autoscaling`, which an Etcd has only if the spec enables autoscaling.
 
-use super::{Assessment, finding};
+use super::{Assessment, assessment};
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Limit, Plan};
 use crate::etcd::Reason;
 
 pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Assessment> {
-    let wanted = &observed.etcd.spec.autoscaling;
+    let wanted = &observed.inputs.etcd.spec.autoscaling;
     if wanted.storage.is_none() && wanted.compute.is_none() {
         return None;
     }
@@ -21,17 +21,17 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Assessment
 
     let (reasons, messages): (Vec<Reason>, Vec<&str>) = limits.unzip();
     if let Some(reason) = reasons.first() {
-        return Some(finding(*reason, messages.join("; ")));
+        return Some(assessment(*reason, messages.join("; ")));
     }
 
     let scaled = plan.status.autoscaling.clone().unwrap_or_default();
-    let spec = &observed.etcd.spec;
+    let spec = &observed.inputs.etcd.spec;
     let mut all = Vec::new();
     if wanted.storage.is_some() {
         let quota = scaled.quota.unwrap_or_else(|| spec.etcd.quota.as_text().into_owned());
         let capacity = scaled
             .storage_capacity
-            .unwrap_or_else(|| observed.written_capacity().as_text().into_owned());
+            .unwrap_or_else(|| observed.inputs.written_capacity().as_text().into_owned());
         all.push(format!("quota {quota}"));
         all.push(format!("volumes {capacity}"));
     }
@@ -42,5 +42,5 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Assessment
     if let Some(memory) = scaled.memory {
         all.push(format!("memory {memory}"));
     }
-    Some(finding(Reason::WithinBounds, format!("in force: {}", all.join(", "))))
+    Some(assessment(Reason::WithinBounds, format!("in force: {}", all.join(", "))))
 }

@@ -2,10 +2,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Assessment, finding, stopped};
+use super::{Assessment, assessment, stopped};
 use crate::base::member::BackupReport;
 use crate::controller::change::verification::{failed_verification, is_verifying};
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::render::{Destination, verification_name};
 use crate::controller::safeguard::Safeguard;
@@ -24,18 +24,20 @@ const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
 /// Checks the backups of an Etcd that names a store. The backups have failed if no member's backup
 /// works, or if the newest recoverable moment is too old.
 pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Assessment> {
-    match Destination::from_etcd(&observed.etcd) {
+    match Destination::from_etcd(&observed.inputs.etcd) {
         Destination::None => return None,
         Destination::Unsupported(provider) => {
             let message = format!(
                 "no backups are taken to {provider}: use a store of aws, azure, gcp or Local"
             );
-            return Some(finding(Reason::NotSupported, message));
+            return Some(assessment(Reason::NotSupported, message));
         }
         Destination::Store(..) if let Some(why) = &observed.target.refused_store => {
-            return Some(finding(Reason::NotSupported, format!("no backups are taken: {why}")));
+            return Some(assessment(Reason::NotSupported, format!("no backups are taken: {why}")));
         }
-        Destination::Store(..) if observed.target.pods == 0 => return Some(stopped(observed)),
+        Destination::Store(..) if observed.target.pods == 0 => {
+            return Some(stopped(&observed.inputs));
+        }
         Destination::Store(..) => {}
     }
     Some(check_reports(observed))
@@ -53,50 +55,51 @@ fn covered_span(report: &BackupReport) -> Option<CoveredSpan<'_>> {
 }
 
 fn check_reports(observed: &Observed) -> Assessment {
-    let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    let inputs = &observed.inputs;
+    let reports = || inputs.pods.iter().filter_map(|pod| pod.backup.as_ref());
     if let Some(notice) = reports().find_map(|report| report.notice()) {
-        return finding(Reason::OtherBackupsFound, notice);
+        return assessment(Reason::OtherBackupsFound, notice);
     }
-    if let Some(fault) = reports().find_map(|report| report.key_fault.as_ref()) {
-        return finding(Reason::EncryptionKeyMissing, fault);
+    if let Some(error) = reports().find_map(|report| report.key_error.as_ref()) {
+        return assessment(Reason::EncryptionKeyMissing, error);
     }
 
     if let Some(why) = explain_pending_backup(observed) {
-        return finding(Reason::NotReported, why);
+        return assessment(Reason::NotReported, why);
     }
 
-    let fault = reports().find_map(|report| report.failure());
-    let because = fault.map_or_default(|fault| format!(": {fault}"));
+    let error = reports().find_map(|report| report.failure());
+    let because = error.map_or_default(|error| format!(": {error}"));
     let Some(CoveredSpan { from, until }) = reports().filter_map(covered_span).max() else {
-        return match fault {
-            Some(_) => finding(Reason::BackupFailed, format!("no member is backed up{because}")),
-            None => finding(Reason::NotReported, "no member has reported a backup yet"),
+        return match error {
+            Some(_) => assessment(Reason::BackupFailed, format!("no member is backed up{because}")),
+            None => assessment(Reason::NotReported, "no member has reported a backup yet"),
         };
     };
 
-    let due = next_backup(&observed.etcd.spec.backup, until);
-    let works = observed.pods.iter().any(has_working_backup);
-    if observed.now.duration_since(due) > BACKUP_LATE {
+    let due = next_backup(&inputs.etcd.spec.backup, until);
+    let works = inputs.pods.iter().any(has_working_backup);
+    if inputs.now.duration_since(due) > BACKUP_LATE {
         let message = format!("nothing after {until:.0} can be recovered{because}");
-        finding(Reason::BackupFailed, message)
-    } else if !works && fault.is_some() {
+        assessment(Reason::BackupFailed, message)
+    } else if !works && error.is_some() {
         let message = format!(
             "no member is backed up, and the last reported backup is of {until:.0}{because}"
         );
-        finding(Reason::BackupFailed, message)
+        assessment(Reason::BackupFailed, message)
     } else if !works && Safeguard::PresentEvidence.is_on() {
-        finding(
+        assessment(
             Reason::NotReported,
             format!("no member that is ready reports a backup, and the last one is of {until:.0}"),
         )
     } else {
         let message = format!("every second from {from} to {until:.0} can be recovered, at least");
-        match reports().find_map(|report| report.expiry_fault.as_ref()) {
-            Some(fault) => {
-                let message = format!("{message}, but old backups can't expire: {fault}");
-                finding(Reason::ExpiryFailed, message)
+        match reports().find_map(|report| report.expiry_error.as_ref()) {
+            Some(error) => {
+                let message = format!("{message}, but old backups can't expire: {error}");
+                assessment(Reason::ExpiryFailed, message)
             }
-            None => finding(Reason::BackupSucceeded, message),
+            None => assessment(Reason::BackupSucceeded, message),
         }
     }
 }
@@ -104,35 +107,36 @@ fn check_reports(observed: &Observed) -> Assessment {
 /// Says why a cluster that is being created or replaced can't have a backup yet. The backup process
 /// next to an etcd that doesn't serve reports a failure, which says nothing about the store.
 fn explain_pending_backup(observed: &Observed) -> Option<&'static str> {
-    let serving = || observed.pods.iter().filter(|pod| pod.is_ready);
+    let inputs = &observed.inputs;
+    let serving = || inputs.pods.iter().filter(|pod| pod.is_ready);
     if serving().next().is_none() {
-        let is_new = observed.record.is_none() || observed.succession().is_some();
+        let is_new = observed.record.is_none() || inputs.succession().is_some();
         return is_new.then_some("backups begin when the new cluster runs");
     }
 
-    let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    let reports = || inputs.pods.iter().filter_map(|pod| pod.backup.as_ref());
     if reports().any(|report| covered_span(report).is_some()) {
         return None;
     }
 
     let has_failure =
         serving().any(|pod| pod.backup.as_ref().and_then(BackupReport::failure).is_some());
-    let is_starting = match observed.succession() {
+    let is_starting = match inputs.succession() {
         Some(succession) => succession.is_between_clusters(),
-        None => observed.record.is_none() && observed.etcd.status.bootstrap_attempt.is_some(),
+        None => observed.record.is_none() && inputs.etcd.status.bootstrap_attempt.is_some(),
     };
-    let is_early = is_starting || time_to_first_backup(observed).is_some();
+    let is_early = is_starting || time_to_first_backup(inputs).is_some();
     (is_early || !has_failure).then_some("no member has reported a backup yet")
 }
 
 /// Returns how long the first backup of a new cluster may still take.
-fn time_to_first_backup(observed: &Observed) -> Option<std::time::Duration> {
-    let status = &observed.etcd.status;
+fn time_to_first_backup(inputs: &Inputs) -> Option<std::time::Duration> {
+    let status = &inputs.etcd.status;
     let ready = status.find(ConditionType::Ready)?;
     let serves_since = if status.holds(ConditionType::Ready) {
         ready.last_transition_time.parse().ok()?
     } else {
-        observed.now
+        inputs.now
     };
 
     // A restore may have ended long before its cluster serves.
@@ -140,19 +144,19 @@ fn time_to_first_backup(observed: &Observed) -> Option<std::time::Duration> {
     if serves_since.duration_since(began) > BACKUP_LATE {
         return None;
     }
-    FIRST_BACKUP_WITHIN.checked_sub(observed.now.duration_since(serves_since))?.try_into().ok()
+    FIRST_BACKUP_WITHIN.checked_sub(inputs.now.duration_since(serves_since))?.try_into().ok()
 }
 
 /// Returns how long it is until the newest backup is too old, or the first one is due, unless
 /// another one is reported.
-pub(crate) fn time_to_late_backup(observed: &Observed) -> Option<std::time::Duration> {
-    let newest = observed.pods.iter().filter_map(|pod| covered_span(pod.backup.as_ref()?)).max();
+pub(crate) fn time_to_late_backup(inputs: &Inputs) -> Option<std::time::Duration> {
+    let newest = inputs.pods.iter().filter_map(|pod| covered_span(pod.backup.as_ref()?)).max();
     let Some(newest) = newest else {
-        let has_report = observed.pods.iter().any(|pod| pod.backup.is_some());
-        return if has_report { time_to_first_backup(observed) } else { None };
+        let has_report = inputs.pods.iter().any(|pod| pod.backup.is_some());
+        return if has_report { time_to_first_backup(inputs) } else { None };
     };
-    let due = next_backup(&observed.etcd.spec.backup, newest.until);
-    BACKUP_LATE.checked_sub(observed.now.duration_since(due))?.try_into().ok()
+    let due = next_backup(&inputs.etcd.spec.backup, newest.until);
+    BACKUP_LATE.checked_sub(inputs.now.duration_since(due))?.try_into().ok()
 }
 
 /// The report of a pod that isn't ready may be old.
@@ -162,27 +166,28 @@ fn has_working_backup(pod: &Pod) -> bool {
 
 pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if let Some(why) = plan.progress(Mechanism::Verification).message() {
-        return Some(finding(Reason::NotScheduled, why));
+        return Some(assessment(Reason::NotScheduled, why));
     }
 
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     if etcd.spec.backup.verification_schedule.is_none() || etcd.is_terminating {
         return None;
     }
 
     let name = verification_name(&etcd.name);
-    Some(finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")))
+    Some(assessment(Reason::Scheduled, format!("the CronJob {name} verifies the backups")))
 }
 
 /// Applies only if the backup was ever verified, or the job has failed: a person who has set up
 /// verification expects it to go on.
 pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessment> {
-    let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    let inputs = &observed.inputs;
+    let reports = inputs.pods.iter().filter_map(|pod| pod.backup.as_ref());
     let times = reports.filter_map(|report| report.verified.as_ref()?.parse::<Timestamp>().ok());
     let verified = times.max();
-    let etcd = &observed.etcd;
+    let etcd = &inputs.etcd;
 
-    if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
+    if let Some(began) = failed_verification(inputs).filter(|began| verified < Some(*began)) {
         let message = format!(
             "the verification of {began:.0} has failed: \
              kubectl logs -n {} -l app.kubernetes.io/name={},\
@@ -190,29 +195,29 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessmen
             etcd.namespace,
             verification_name(&etcd.name)
         );
-        return Some(finding(Reason::VerificationFailed, message));
+        return Some(assessment(Reason::VerificationFailed, message));
     }
 
     // A failure stands until the next run has ended.
     if let Some(before) = etcd.status.find(ConditionType::BackupVerified)
         && before.reason == Reason::VerificationFailed
-        && is_verifying(observed)
+        && is_verifying(inputs)
     {
-        return Some(finding(Reason::VerificationFailed, &before.message));
+        return Some(assessment(Reason::VerificationFailed, &before.message));
     }
 
     let verified = verified?;
-    Some(if observed.now.duration_since(verified) > VERIFIED_LONG_AGO {
+    Some(if inputs.now.duration_since(verified) > VERIFIED_LONG_AGO {
         let message = format!(
             "the backup was last recovered and compared at {verified:.0}: check the job that \
              runs etcd-warden backup verify"
         );
-        finding(Reason::BackupVerifiedLongAgo, message)
+        assessment(Reason::BackupVerifiedLongAgo, message)
     } else {
         let message = format!(
             "the backup was recovered at {verified:.0}, and contained what the cluster did"
         );
-        finding(Reason::BackupVerified, message)
+        assessment(Reason::BackupVerified, message)
     })
 }
 

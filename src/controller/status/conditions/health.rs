@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Assessment, finding, stopped};
+use super::{Assessment, assessment, stopped};
 use crate::base::member::{Alarm, ClusterId, Listed, MemberId, Volume, WaitReason, quorum};
 use crate::base::text::size;
 use crate::controller::change::bootstrap::incomplete_bootstrap;
@@ -20,22 +20,23 @@ use crate::etcd::operation::OpState;
 /// A member is ready only as a voter that answers a linearizable read, so one ready member proves a
 /// quorum. A member that reports no quorum proves nothing, even if the kubelet hasn't noticed yet.
 pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
+    let inputs = &observed.inputs;
     if let Some(succession) =
-        observed.succession().filter(|succession| succession.is_between_clusters())
+        inputs.succession().filter(|succession| succession.is_between_clusters())
     {
         let operation = succession.operation;
-        return Some(finding(
+        return Some(assessment(
             Reason::Restoring,
             format!("{}: {}", operation.title(), operation.message),
         ));
     }
     if observed.target.pods == 0 {
-        return Some(stopped(observed));
+        return Some(stopped(&observed.inputs));
     }
 
-    let ready = observed.pods.iter().filter(|pod| pod.proves_quorum()).count();
+    let ready = inputs.pods.iter().filter(|pod| pod.proves_quorum()).count();
     if ready > 0
-        && !observed.etcd.is_terminating
+        && !inputs.etcd.is_terminating
         && let Some(voters) = missing_quorum(observed)
     {
         let needed = quorum(voters.all);
@@ -45,33 +46,36 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
         let message = format!(
             "quorum needs {needed} voters, and only {there} are available{separator}{waits}"
         );
-        return Some(finding(Reason::QuorumLost, message));
+        return Some(assessment(Reason::QuorumLost, message));
     }
 
     Some(if ready > 0 {
         let all = observed.target.pods;
         let unhealthy = describe_unhealthy_others(observed);
-        finding(
+        assessment(
             Reason::Quorate,
             format!("{ready} of {all} members answer linearizable reads{unhealthy}"),
         )
     } else if !observed.has_members {
-        finding(Reason::NoMembersInStatus, no_cluster_yet(plan))
-    } else if observed.etcd.is_terminating {
-        finding(Reason::Terminating, format!("it is being deleted; {}", waits(observed)))
+        assessment(Reason::NoMembersInStatus, no_cluster_yet(plan))
+    } else if inputs.etcd.is_terminating {
+        assessment(Reason::Terminating, format!("it is being deleted; {}", waits(observed)))
     } else if observed.record.is_none() {
         // A quorum that never was can't be lost.
         let why = incomplete_bootstrap(observed).map_or_else(|| waits(observed), String::from);
-        finding(Reason::NotQuorateYet, format!("no member answers linearizable reads yet; {why}"))
-    } else if observed.reports().next().is_none() {
-        finding(Reason::NotReported, format!("no member reports; {}", waits(observed)))
-    } else if observed.pods.iter().any(Pod::serves_without_report) {
-        finding(
+        assessment(
+            Reason::NotQuorateYet,
+            format!("no member answers linearizable reads yet; {why}"),
+        )
+    } else if inputs.reports().next().is_none() {
+        assessment(Reason::NotReported, format!("no member reports; {}", waits(observed)))
+    } else if inputs.pods.iter().any(Pod::serves_without_report) {
+        assessment(
             Reason::NotReported,
             format!("the members that are ready don't report; {}", waits(observed)),
         )
     } else {
-        finding(
+        assessment(
             Reason::QuorumLost,
             format!("no member answers linearizable reads; {}", waits(observed)),
         )
@@ -97,16 +101,16 @@ fn describe_unhealthy_others(observed: &Observed) -> String {
 /// etcd rejects writes while an alarm is raised, and still answers reads.
 pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.target.pods == 0 {
-        return Some(stopped(observed));
+        return Some(stopped(&observed.inputs));
     }
 
-    let voters = observed.pods.iter().filter(|pod| pod.is_voter());
+    let voters = observed.inputs.pods.iter().filter(|pod| pod.is_voter());
     let alarms: BTreeSet<&Alarm> =
         voters.filter_map(Pod::report).flat_map(|report| &report.alarms).collect();
     let raised = alarms.iter().map(|alarm| describe_alarm(observed, alarm));
     let raised = raised.collect::<Vec<_>>().join(", ");
-    let name = &observed.etcd.name;
-    let namespace = &observed.etcd.namespace;
+    let name = &observed.inputs.etcd.name;
+    let namespace = &observed.inputs.etcd.namespace;
 
     let corrupt: Vec<&&Alarm> = alarms.iter().filter(|alarm| alarm.kind == CORRUPT).collect();
     let is_orphaned = corrupt.iter().all(|alarm| has_departed(observed, alarm.member));
@@ -117,7 +121,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
              members are equal (etcdctl endpoint hashkv --cluster) and their data is right, run \
              etcdctl alarm disarm"
         );
-        finding(Reason::MembersDiffer, message)
+        assessment(Reason::MembersDiffer, message)
     } else if !corrupt.is_empty()
         && let Some(outvoted) = observed.describe_outvoted()
     {
@@ -130,7 +134,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
             _ => "See etcd-warden explain docs/member-down.md#members-have-different-data".into(),
         };
         let message = format!("etcd rejects writes with the alarm {CORRUPT}: {outvoted}. {advice}");
-        finding(Reason::MembersDiffer, message)
+        assessment(Reason::MembersDiffer, message)
     } else if !corrupt.is_empty() {
         let message = format!(
             "etcd rejects writes, since members hold different data: {raised}. Compare them \
@@ -138,7 +142,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
              clears the alarm: etcd-warden replace-member {name} MEMBER -n {namespace}. If it \
              isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm"
         );
-        finding(Reason::MembersDiffer, message)
+        assessment(Reason::MembersDiffer, message)
     } else if !alarms.is_empty() {
         let raise = if alarms.iter().any(|alarm| find_other(observed, alarm.member).is_some()) {
             "spec.etcd.quota doesn't apply to another owner's member: raise that member's \
@@ -165,11 +169,11 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
         let message = format!(
             "etcd rejects writes, since its database has reached the quota: {raised}. {next}"
         );
-        finding(Reason::NoSpace, message)
+        assessment(Reason::NoSpace, message)
     } else if has_quorum(observed) {
-        finding(Reason::NoAlarm, "no alarm is raised, and a quorum answers")
+        assessment(Reason::NoAlarm, "no alarm is raised, and a quorum answers")
     } else {
-        finding(Reason::NotQuorate, "no member reports that it answers linearizable reads")
+        assessment(Reason::NotQuorate, "no member reports that it answers linearizable reads")
     })
 }
 
@@ -183,13 +187,13 @@ fn describe_alarm(observed: &Observed, Alarm { kind, member }: &Alarm) -> String
     if *member == MemberId(0) {
         return kind.clone();
     }
-    if let Some(pod) = observed.pods.iter().find(|pod| pod.member_id() == Some(*member))
+    if let Some(pod) = observed.inputs.pods.iter().find(|pod| pod.member_id() == Some(*member))
         && !has_departed(observed, *member)
     {
-        return format!("{kind} by {}", observed.etcd.member(pod.ordinal));
+        return format!("{kind} by {}", observed.inputs.etcd.member(pod.ordinal));
     }
 
-    let quota = observed.pods.iter().find_map(|pod| pod.stamp().cluster.quotas.get(member));
+    let quota = observed.inputs.pods.iter().find_map(|pod| pod.stamp().cluster.quotas.get(member));
     let detail = match (find_other(observed, *member), quota) {
         (Some(other), Some(quota)) => {
             format!(" ({}, whose own quota is {})", other.name, size(*quota))
@@ -219,65 +223,66 @@ fn waits(observed: &Observed) -> String {
 pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let wanted = observed.target.pods;
     if wanted == 0 {
-        return Some(stopped(observed));
+        return Some(stopped(&observed.inputs));
     }
-    if !observed.has_members && observed.pods.iter().all(|pod| !pod.is_ready) {
-        return Some(finding(Reason::NoMembersInStatus, no_cluster_yet(plan)));
+    if !observed.has_members && observed.inputs.pods.iter().all(|pod| !pod.is_ready) {
+        return Some(assessment(Reason::NoMembersInStatus, no_cluster_yet(plan)));
     }
 
     let waits = waits(observed);
     Some(if !waits.is_empty() {
-        finding(Reason::NotAllMembersReady, waits)
+        assessment(Reason::NotAllMembersReady, waits)
     } else if let Some(partition) = observed.explain_partition() {
-        finding(Reason::MembersPartitioned, partition)
+        assessment(Reason::MembersPartitioned, partition)
     } else {
-        finding(Reason::AllMembersReady, format!("all {wanted} members are ready"))
+        assessment(Reason::AllMembersReady, format!("all {wanted} members are ready"))
     })
 }
 
 /// A running container has its volume, and the agent reports the volume's content.
 pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assessment> {
+    let inputs = &observed.inputs;
     let wanted = observed.target.pods;
     if wanted == 0 {
-        return Some(stopped(observed));
+        return Some(stopped(&observed.inputs));
     }
     if let Some(why) = observed.explain_deleted_claims() {
-        return Some(finding(Reason::ClaimDeleted, why));
+        return Some(assessment(Reason::ClaimDeleted, why));
     }
 
-    let mut expected_whole = observed.pods.iter().filter(|pod| !pod.is_withdrawn());
+    let mut expected_whole = inputs.pods.iter().filter(|pod| !pod.is_withdrawn());
     let unreadable = expected_whole.find_map(|pod| match &pod.report()?.volume {
         Volume::Unreadable(why) => Some(format!("the volume of {}: {why}", pod.name)),
         Volume::Empty | Volume::Data { .. } => None,
     });
 
     if let Some(unreadable) = unreadable {
-        return Some(finding(Reason::VolumeUnreadable, unreadable));
+        return Some(assessment(Reason::VolumeUnreadable, unreadable));
     }
 
     // Until a new cluster answers, an empty volume looks lost.
-    let find_fault = |pod| Some((find_data_fault(observed, pod)?, pod));
+    let find_in_pod = |pod| Some((find_volume_reason(observed, pod)?, pod));
     if Safeguard::PresentEvidence.is_on()
-        && observed.succession().is_none()
-        && let Some((reason, pod)) = observed.pods.iter().find_map(find_fault)
+        && inputs.succession().is_none()
+        && let Some((reason, pod)) = inputs.pods.iter().find_map(find_in_pod)
     {
-        return Some(finding(reason, pod.waits_for()?));
+        return Some(assessment(reason, pod.waits_for()?));
     }
 
     // Only an etcd that answers shows that the data of a member can be read.
     let is_proved = |pod: &Pod| {
-        pod.role().is_some() || !observed.lists(pod) || !Safeguard::PresentEvidence.is_on()
+        pod.role().is_some() || !inputs.lists(pod) || !Safeguard::PresentEvidence.is_on()
     };
     let has_reported = |ordinal: &u32| {
-        observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod))
+        inputs.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod))
     };
     let missing = (0..wanted).filter(|ordinal| !has_reported(ordinal));
-    let missing: Vec<String> = missing.map(|ordinal| observed.etcd.pod_name(ordinal)).collect();
+    let missing: Vec<String> = missing.map(|ordinal| inputs.etcd.pod_name(ordinal)).collect();
 
     Some(if missing.is_empty() {
-        finding(Reason::VolumesMounted, format!("all {wanted} volumes are mounted and readable"))
+        assessment(Reason::VolumesMounted, format!("all {wanted} volumes are mounted and readable"))
     } else {
-        finding(
+        assessment(
             Reason::NotReported,
             format!("no report yet of the volumes of {}", missing.join(", ")),
         )
@@ -285,7 +290,7 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
 }
 
 /// Returns why a member doesn't start on what its volume has.
-fn find_data_fault(observed: &Observed, pod: &Pod) -> Option<Reason> {
+fn find_volume_reason(observed: &Observed, pod: &Pod) -> Option<Reason> {
     match pod.wait_reason()? {
         WaitReason::ForeignData => Some(Reason::ForeignData),
         WaitReason::DataLost if observed.has_earlier_data(pod) => Some(Reason::ForeignData),
@@ -295,16 +300,16 @@ fn find_data_fault(observed: &Observed, pod: &Pod) -> Option<Reason> {
 }
 
 pub(super) fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Assessment> {
-    let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
+    let ids: BTreeSet<ClusterId> = observed.inputs.reports().flat_map(clusters).collect();
     let all: BTreeSet<ClusterId> = ids.iter().copied().chain(observed.cluster()).collect();
     let named = all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     Some(match (ids.len(), all.len()) {
-        (0, _) => finding(Reason::NoClusterIDDetected, "no member reports a cluster"),
-        (_, 1) => finding(
+        (0, _) => assessment(Reason::NoClusterIDDetected, "no member reports a cluster"),
+        (_, 1) => assessment(
             Reason::NoClusterIDMismatchDetected,
             format!("all members that report are in cluster {named}"),
         ),
-        _ => finding(
+        _ => assessment(
             Reason::MultipleClusterIDsDetected,
             format!("clusters {named} are reported or recorded: check the members' volumes"),
         ),

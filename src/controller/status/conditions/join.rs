@@ -2,10 +2,10 @@
 //! of the source.
 
 use super::stored_messages::without_uncompared_members;
-use super::{Assessment, finding};
+use super::{Assessment, assessment};
 use crate::base::member::comparison::Verdict;
 use crate::controller::observe::Observed;
-use crate::controller::observe::stored_clearances::{OF_THE_OTHERS, UNCOMPARED};
+use crate::controller::observe::stored_approvals::{OF_THE_OTHERS, UNCOMPARED};
 use crate::controller::plan::Plan;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
 
@@ -13,7 +13,7 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Assessment> 
     let join = observed.join()?;
     let reason =
         if join.is_complete() { Reason::BootstrapSucceeded } else { Reason::BootstrapInProgress };
-    Some(finding(reason, join.message(observed.target.pods)))
+    Some(assessment(reason, join.message(observed.target.pods)))
 }
 
 /// Keeps the last comparison of a migration, which a pod reports only for a while.
@@ -25,26 +25,26 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment>
         } else {
             Reason::DataDiffers
         };
-        let Some(uncompared) = uncompared else { return Some(finding(reason, difference)) };
+        let Some(uncompared) = uncompared else { return Some(assessment(reason, difference)) };
 
         let reported = observed.reported_difference();
         // The stored message begins with the uncompared members already.
         let difference =
             reported.as_deref().unwrap_or_else(|| without_uncompared_members(&difference));
-        return Some(finding(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
+        return Some(assessment(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
     }
 
-    let before = observed.etcd.status.find(ConditionType::MembersAgree);
+    let before = observed.inputs.etcd.status.find(ConditionType::MembersAgree);
     if let Some(message) = uncompared {
         let others = observed
             .latest_comparison()
             .map(|comparison| format!("{OF_THE_OTHERS}{}", comparison.message));
-        return Some(finding(Reason::LeftUncompared, message + &others.unwrap_or_default()));
+        return Some(assessment(Reason::LeftUncompared, message + &others.unwrap_or_default()));
     }
 
     let down = observed.held_and_down_sources();
     if !down.is_empty() {
-        return Some(finding(
+        return Some(assessment(
             Reason::NotCompared,
             format!("not compared, and down: {}", down.join(", ")),
         ));
@@ -55,13 +55,14 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment>
         Some(comparison)
             if comparison.verdict == Verdict::Equal && observed.wished_comparison().is_some() =>
         {
-            Some(finding(Reason::EqualOnRequest, &comparison.message))
+            Some(assessment(Reason::EqualOnRequest, &comparison.message))
         }
         Some(comparison) => {
-            Some(finding(reason(comparison.verdict == Verdict::Equal), &comparison.message))
+            Some(assessment(reason(comparison.verdict == Verdict::Equal), &comparison.message))
         }
-        None => before
-            .map(|before| finding(reason(before.status == ConditionStatus::True), &before.message)),
+        None => before.map(|before| {
+            assessment(reason(before.status == ConditionStatus::True), &before.message)
+        }),
     }
 }
 
@@ -73,5 +74,5 @@ fn explain_uncompared(observed: &Observed) -> Option<String> {
 
 pub(super) fn sources_left(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let message = "the source's members were removed: the cluster belongs to this Etcd alone";
-    observed.has_source_left().then(|| finding(Reason::SourceMembersRemoved, message))
+    observed.has_source_left().then(|| assessment(Reason::SourceMembersRemoved, message))
 }

@@ -12,7 +12,7 @@ mod stored_messages;
 use super::unsupported::{unsupported_fields, unsupported_security, unsupported_sizes};
 use super::{MESSAGE_MAX, time};
 use crate::base::text::{escaped, shortened};
-use crate::controller::observe::{Derived, Observed};
+use crate::controller::observe::{Inputs, Observed};
 use crate::controller::plan::Plan;
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
 use backup::{backup_ready, backup_verified, verification_scheduled};
@@ -29,7 +29,7 @@ struct Assessment {
     message: String,
 }
 
-fn finding(reason: Reason, message: impl Into<String>) -> Assessment {
+fn assessment(reason: Reason, message: impl Into<String>) -> Assessment {
     Assessment { reason, message: message.into() }
 }
 
@@ -68,14 +68,14 @@ pub fn conditions_written() -> impl Iterator<Item = &'static str> {
 
 /// Checks every condition, and keeps the conditions of other controllers.
 pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition> {
-    let before = &observed.etcd.status;
+    let before = &observed.inputs.etcd.status;
     let is_foreign =
         |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| condition.kind != *kind);
     let mut conditions: Vec<OwnedCondition> =
         before.conditions.iter().filter(is_foreign).cloned().collect();
     for (kind, check) in CONDITIONS {
-        if let Some(finding) = check(observed, plan) {
-            conditions.push(condition(observed, kind, finding));
+        if let Some(assessment) = check(observed, plan) {
+            conditions.push(condition(observed, kind, assessment));
         }
     }
 
@@ -84,12 +84,12 @@ pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition
 }
 
 /// Checks `Stalled`, the only condition that also applies during a takeover.
-pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> OwnedCondition {
+pub(super) fn check_stalled(observed: &Observed, plan: &Plan) -> OwnedCondition {
     condition(observed, ConditionType::Stalled, stalled(observed, plan))
 }
 
 fn condition(
-    observed: &Derived,
+    observed: &Observed,
     kind: ConditionType,
     Assessment { reason, message }: Assessment,
 ) -> OwnedCondition {
@@ -98,14 +98,14 @@ fn condition(
         reason.explain().conditions.contains(&kind.into()),
         "{reason:?} isn't explained for {kind}"
     );
-    let before = observed.etcd.status.find(kind);
+    let before = observed.inputs.etcd.status.find(kind);
     dated_condition(
         kind,
         reason.status(),
-        format!("{reason:?}"),
+        reason.to_string(),
         &message,
         before,
-        &time(observed.now),
+        &time(observed.inputs.now),
     )
 }
 
@@ -138,13 +138,13 @@ pub(super) fn dated_condition(
 }
 
 /// Says why there are no pods.
-fn stopped(observed: &Observed) -> Assessment {
-    match observed.succession() {
-        Some(succession) => finding(
+fn stopped(inputs: &Inputs) -> Assessment {
+    match inputs.succession() {
+        Some(succession) => assessment(
             Reason::NotQuorate,
             format!("{} has stopped the members", succession.operation.title()),
         ),
-        None => finding(Reason::Hibernated, "hibernated: spec.replicas is 0"),
+        None => assessment(Reason::Hibernated, "hibernated: spec.replicas is 0"),
     }
 }
 
@@ -152,13 +152,13 @@ fn supported(observed: &Observed, _: &Plan) -> Option<Assessment> {
     // Security comes first, since `tls::stored_dormancy` and earlier releases read the message
     // back, and a long message is cut at the end.
     let mut unsupported = unsupported_security(&observed.security);
-    unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));
-    unsupported.extend(observed.installation.platform.refusals(&observed.etcd));
+    unsupported.extend(unsupported_fields(&observed.inputs.etcd, &observed.target));
+    unsupported.extend(observed.inputs.installation.platform.blockers(&observed.inputs.etcd));
     unsupported.extend(unsupported_sizes(observed));
 
     Some(if unsupported.is_empty() {
-        finding(Reason::AllFieldsSupported, "every field of the spec is supported")
+        assessment(Reason::AllFieldsSupported, "every field of the spec is supported")
     } else {
-        finding(Reason::FieldsNotSupported, unsupported.join("; "))
+        assessment(Reason::FieldsNotSupported, unsupported.join("; "))
     })
 }

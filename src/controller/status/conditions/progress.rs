@@ -1,68 +1,68 @@
 //! The conditions about changes, which follow from the mechanisms' progress.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
-use super::{Assessment, finding, stopped};
+use super::{Assessment, assessment, stopped};
+use crate::controller::observe::Observed;
 use crate::controller::observe::membership::new_members;
-use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
-use crate::controller::status::stall::{Hindrance, find_unrelated_stall};
+use crate::controller::status::stall::{StalledCondition, find_unrelated_stall};
 use crate::etcd::{ConditionStatus, Reason};
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Assessment> {
-    if observed.stateful_set().is_none() {
-        let message = format!("there is no StatefulSet {}", observed.etcd.name);
-        return Some(finding(Reason::StatefulSetNotFound, message));
+    if observed.inputs.stateful_set().is_none() {
+        let message = format!("there is no StatefulSet {}", observed.inputs.etcd.name);
+        return Some(assessment(Reason::StatefulSetNotFound, message));
     }
-    if observed.etcd.is_terminating {
-        return Some(finding(Reason::NotAllMembersUpdated, "it is being deleted"));
+    if observed.inputs.etcd.is_terminating {
+        return Some(assessment(Reason::NotAllMembersUpdated, "it is being deleted"));
     }
 
     let first =
         updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
     Some(match (first, plan.progress(Mechanism::Upgrade)) {
         (Some(Progress::Stalled(why)), _) => {
-            finding(Reason::NotAllMembersUpdated, format!("waits: {why}"))
+            assessment(Reason::NotAllMembersUpdated, format!("waits: {why}"))
         }
         (Some(Progress::Waits(why)), _) => {
-            finding(Reason::NotAllMembersUpdated, format!("waits: {why}"))
+            assessment(Reason::NotAllMembersUpdated, format!("waits: {why}"))
         }
-        (Some(Progress::Working(what)), _) => finding(Reason::NotAllMembersUpdated, what),
-        (_, Progress::Waits(why)) => finding(Reason::UpgradePending, why),
-        _ => finding(Reason::AllMembersUpdated, "every pod is as the spec wants it"),
+        (Some(Progress::Working(what)), _) => assessment(Reason::NotAllMembersUpdated, what),
+        (_, Progress::Waits(why)) => assessment(Reason::UpgradePending, why),
+        _ => assessment(Reason::AllMembersUpdated, "every pod is as the spec wants it"),
     })
 }
 
 /// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD:
 /// `Ready` stays `True` meanwhile. Flux doesn't read `Stalled` while `Reconciling` is `True`.
 pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Assessment> {
-    let phase = Phase::now(observed, plan, observed.is_joined());
+    let phase = Phase::now(observed, plan, observed.inputs.is_joined());
     let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
     if stalled(observed, plan).reason.status() == ConditionStatus::True || has_stalled_growth {
-        return Some(finding(Reason::Stalled, "see the condition Stalled"));
+        return Some(assessment(Reason::Stalled, "see the condition Stalled"));
     }
 
     Some(match phase {
         Phase::Running if plan.is_open(Mechanism::Return) => {
-            finding(Reason::NothingInProgress, "no change is under way")
+            assessment(Reason::NothingInProgress, "no change is under way")
         }
         Phase::Running | Phase::Hibernated => {
-            finding(Reason::NothingInProgress, "the spec is carried out")
+            assessment(Reason::NothingInProgress, "the spec is carried out")
         }
-        phase => finding(Reason::InProgress, format!("the phase is {phase}")),
+        phase => assessment(Reason::InProgress, format!("the phase is {phase}")),
     })
 }
 
-pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Assessment {
-    let Some(Hindrance { reason, stall }) = Hindrance::find(observed, plan) else {
-        return finding(Reason::NotStalled, "nothing blocks the controller");
+pub(super) fn stalled(observed: &Observed, plan: &Plan) -> Assessment {
+    let Some(StalledCondition { reason, stall }) = StalledCondition::find(observed, plan) else {
+        return assessment(Reason::NotStalled, "nothing blocks the controller");
     };
-    match find_unrelated_stall(observed, plan) {
+    match find_unrelated_stall(&observed.inputs, plan) {
         Some(other) if reason == Reason::MembersDisagree => {
-            finding(reason, format!("{stall}. Also, {other}"))
+            assessment(reason, format!("{stall}. Also, {other}"))
         }
-        _ => finding(reason, stall),
+        _ => assessment(reason, stall),
     }
 }
 
@@ -70,11 +70,11 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Assessment {
 /// condition exists before any member leaves, since it tells admission that a controller removes
 /// members.
 pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Option<Assessment> {
-    if observed.etcd.is_terminating {
+    if observed.inputs.etcd.is_terminating {
         return None;
     }
     if observed.target.pods == 0 {
-        return Some(stopped(observed));
+        return Some(stopped(&observed.inputs));
     }
 
     let wanted = observed.target.members;
@@ -82,7 +82,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
     if let Some(next) = plan.progress(Mechanism::Hibernation).message() {
         let is_needed = plan.progress(Mechanism::Hibernation).is_stalled()
             && check_other_votes(observed).is_err();
-        return Some(finding(
+        return Some(assessment(
             if is_needed { Reason::VotesNeeded } else { Reason::Hibernating },
             next,
         ));
@@ -92,21 +92,21 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
     let is_growing = observed.record.is_some() && !new.is_empty();
     Some(match departure(observed, plan) {
         Some(next) if wanted < present => {
-            finding(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
+            assessment(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
         }
-        Some(next) => finding(
+        Some(next) => assessment(
             Reason::BootstrapMembersRemoval,
             format!("members of the source cluster leave: {next}"),
         ),
-        None if observed.is_joining() || is_growing => {
+        None if observed.inputs.is_joining() || is_growing => {
             let joining = if new.is_empty() {
                 "the join is being completed".to_owned()
             } else {
                 format!("{} will join the cluster", new.join(", "))
             };
-            finding(Reason::ScalingOut, joining)
+            assessment(Reason::ScalingOut, joining)
         }
-        None => finding(Reason::NoScaleOperation, "no member joins or leaves"),
+        None => assessment(Reason::NoScaleOperation, "no member joins or leaves"),
     })
 }
 
@@ -119,5 +119,5 @@ pub(super) fn left(_: &Observed, plan: &Plan) -> Option<Assessment> {
         DeletionStage::ObjectsGo => Reason::ObjectsBeingDeleted,
         DeletionStage::NothingIsLeft => Reason::AllObjectsDeleted,
     };
-    Some(finding(reason, plan.progress(Mechanism::Deletion).message()?))
+    Some(assessment(reason, plan.progress(Mechanism::Deletion).message()?))
 }

@@ -1,7 +1,7 @@
 //! The conditions about TLS and authentication. An Etcd has each condition only if the feature is
 //! used or wanted.
 
-use super::{Assessment, finding};
+use super::{Assessment, assessment};
 use crate::base::member::Authentication;
 use crate::controller::change::operation::{
     SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
@@ -19,7 +19,7 @@ use crate::etcd::Reason;
 use crate::etcd::desired::Port;
 use crate::etcd::operation::OpSource;
 
-/// Returns why a Secret can't be read, written or issued. Such an error is the cause of any fault
+/// Returns why a Secret can't be read, written or issued. Such an error is the cause of any error
 /// in the Secret's content.
 fn secrets_error(plan: &Plan) -> Option<&str> {
     plan.progress(Mechanism::Secrets).stall().map(Stall::message)
@@ -39,37 +39,37 @@ pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> 
 fn check_tls(observed: &Observed, plan: &Plan) -> Assessment {
     let security = &observed.security;
     if let Some(why) = secrets_error(plan) {
-        return finding(Reason::InvalidSecret, why);
+        return assessment(Reason::InvalidSecret, why);
     }
     let hazard = security.hazard.as_ref().map(|hazard| Stall::from_hazard(observed, hazard));
-    if let Some(why) = security.faults.first().cloned().or_else(|| hazard.map(String::from)) {
+    if let Some(why) = security.errors.first().cloned().or_else(|| hazard.map(String::from)) {
         if plan.is_open(Mechanism::Secrets) {
-            return finding(Reason::Changing, "the certificates are being issued");
+            return assessment(Reason::Changing, "the certificates are being issued");
         }
-        return finding(Reason::InvalidSecret, why);
+        return assessment(Reason::InvalidSecret, why);
     }
     if let Some(why) = failed_handshake(observed) {
-        return finding(Reason::Changing, why);
+        return assessment(Reason::Changing, why);
     }
     if let Some(change) = describe_tls_change(security) {
-        return finding(Reason::Changing, change);
+        return assessment(Reason::Changing, change);
     }
     if security.keeps_peer_scheme {
         let peers = describe_port(security, Port::Peers);
-        return finding(
+        return assessment(
             Reason::SharedCluster,
             format!("{peers} while the cluster has members of others"),
         );
     }
     if let Some(why) = rejected_certificate(observed) {
-        return finding(Reason::InvalidSecret, why);
+        return assessment(Reason::InvalidSecret, why);
     }
     if !has_quorum(observed) {
-        return finding(Reason::NotReported, "no quorum shows that it works");
+        return assessment(Reason::NotReported, "no quorum shows that it works");
     }
 
     let ports = Port::ALL.map(|port| describe_port(security, port));
-    finding(Reason::AsWanted, ports.join("; "))
+    assessment(Reason::AsWanted, ports.join("; "))
 }
 
 fn describe_tls_change(security: &Security) -> Option<String> {
@@ -97,7 +97,7 @@ fn describe_port(security: &Security, port: Port) -> String {
 /// Says who rejects a certificate: applications with a binding, the JSON gateway, or a member.
 fn rejected_certificate(observed: &Observed) -> Option<String> {
     let clients = &observed.security.next.clients;
-    if let Some(secrets) = Secrets::from_inputs(observed) {
+    if let Some(secrets) = Secrets::from_inputs(&observed.inputs) {
         if let Some(why) = secrets.rejected_by_bindings(clients) {
             return Some(why.to_string());
         }
@@ -106,7 +106,7 @@ fn rejected_certificate(observed: &Observed) -> Option<String> {
         }
     }
 
-    observed.pods.iter().find_map(Pod::rejected_certificates)
+    observed.inputs.pods.iter().find_map(Pod::rejected_certificates)
 }
 
 pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
@@ -117,7 +117,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<A
     if security.wanted.authentication.is_none() && security.next.authentication.is_none() {
         if !is_denied {
             let (reason, message) = check_unwanted_authentication(observed)?;
-            return Some(finding(reason, message));
+            return Some(assessment(reason, message));
         }
 
         let message = format!(
@@ -126,27 +126,27 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<A
              in spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run \
              etcdctl auth disable"
         );
-        return Some(finding(Reason::EnabledByHand, message));
+        return Some(assessment(Reason::EnabledByHand, message));
     }
     if let Some(Err(flaw)) = &security.passwords {
         return Some(match secrets_error(plan) {
-            Some(why) => finding(Reason::InvalidSecret, why),
+            Some(why) => assessment(Reason::InvalidSecret, why),
             None if plan.is_open(Mechanism::Secrets) => {
-                finding(Reason::Changing, "the passwords are being generated")
+                assessment(Reason::Changing, "the passwords are being generated")
             }
-            None => finding(Reason::InvalidSecret, flaw.to_string()),
+            None => assessment(Reason::InvalidSecret, flaw.to_string()),
         });
     }
 
     Some(if is_denied {
-        finding(
+        assessment(
             Reason::Changing,
             format!("until a member has restarted with its credentials, its {STOPPED}"),
         )
-    } else if observed.pods.is_empty() {
-        finding(Reason::NotReported, "no member runs")
+    } else if observed.inputs.pods.is_empty() {
+        assessment(Reason::NotReported, "no member runs")
     } else if !has_quorum(observed) {
-        finding(Reason::NotReported, "no quorum shows that it works")
+        assessment(Reason::NotReported, "no quorum shows that it works")
     } else if security.shares_users {
         check_shared_users(observed)
     } else {
@@ -159,11 +159,11 @@ fn check_shared_users(observed: &Observed) -> Assessment {
     let security = &observed.security;
     match (security.authentication, &security.wanted.authentication) {
         (Some(Authentication::Enabled), Some(_)) => check_logins(observed),
-        (Some(Authentication::Disabled), Some(_)) => finding(
+        (Some(Authentication::Disabled), Some(_)) => assessment(
             Reason::SharedCluster,
             "authentication is off, and can't be enabled while the cluster has members of others",
         ),
-        _ => finding(
+        _ => assessment(
             Reason::SharedCluster,
             "authentication stays as it is while the cluster has members of others",
         ),
@@ -178,11 +178,11 @@ fn check_own_users(observed: &Observed, plan: &Plan) -> Assessment {
     });
     let is_pending = pending_authentication(observed).is_some();
     let is_applied = authentication_revision(observed, &plan.status.operations)
-        != observed.etcd.status.authentication_revision;
+        != observed.inputs.etcd.status.authentication_revision;
 
     let is_syncing = is_pending && !is_applied;
     if is_syncing && let Some(last) = last {
-        return finding(Reason::Changing, format!("{}: {}", last.kind, last.message));
+        return assessment(Reason::Changing, format!("{}: {}", last.kind, last.message));
     }
 
     let has_passwords = matches!(security.passwords, Some(Ok(_)));
@@ -190,9 +190,9 @@ fn check_own_users(observed: &Observed, plan: &Plan) -> Assessment {
     if has_passwords && is_enabled && !is_syncing {
         check_logins(observed)
     } else if has_passwords && !is_pending {
-        finding(Reason::NotReported, "not all members have confirmed yet that it is enabled")
+        assessment(Reason::NotReported, "not all members have confirmed yet that it is enabled")
     } else {
-        finding(Reason::Changing, "authentication is being changed")
+        assessment(Reason::Changing, "authentication is being changed")
     }
 }
 
@@ -200,7 +200,7 @@ fn check_own_users(observed: &Observed, plan: &Plan) -> Assessment {
 fn check_logins(observed: &Observed) -> Assessment {
     const FROZEN: &str = "the users stay as they are while the cluster has members of others";
 
-    let etcd = &observed.etcd;
+    let etcd = &observed.inputs.etcd;
     let security = &observed.security;
     let users = observed.target.users.as_ref();
     let user = security.logins.as_ref().and_then(|logins| logins.rejected.as_deref());
@@ -216,8 +216,10 @@ fn check_logins(observed: &Observed) -> Assessment {
     };
 
     match (rejected, security.shares_users) {
-        (Some(rejected), true) => finding(Reason::SharedCluster, format!("{rejected}: {FROZEN}")),
-        (Some(rejected), false) => finding(
+        (Some(rejected), true) => {
+            assessment(Reason::SharedCluster, format!("{rejected}: {FROZEN}"))
+        }
+        (Some(rejected), false) => assessment(
             Reason::LoginFailed,
             format!(
                 "{rejected}: to undo a change by etcdctl, request the operation \
@@ -225,18 +227,18 @@ fn check_logins(observed: &Observed) -> Assessment {
             ),
         ),
         _ if users.is_some() && security.logins.is_none() => {
-            finding(Reason::NotReported, "no member has logged in with the passwords yet")
+            assessment(Reason::NotReported, "no member has logged in with the passwords yet")
         }
-        (None, true) if is_outdated => finding(
+        (None, true) if is_outdated => assessment(
             Reason::SharedCluster,
             format!("the users of the spec aren't applied yet: {FROZEN}"),
         ),
-        (None, _) if is_root_passwordless => finding(
+        (None, _) if is_root_passwordless => assessment(
             Reason::RootWithoutPassword,
             "enabled; root has no password, and etcd can't give it one: its clients need a \
              certificate",
         ),
-        (None, true) => finding(Reason::AsWanted, format!("enabled; {FROZEN}")),
-        (None, false) => finding(Reason::AsWanted, "enabled, with the passwords in the Secrets"),
+        (None, true) => assessment(Reason::AsWanted, format!("enabled; {FROZEN}")),
+        (None, false) => assessment(Reason::AsWanted, "enabled, with the passwords in the Secrets"),
     }
 }

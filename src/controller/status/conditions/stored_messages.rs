@@ -1,6 +1,6 @@
 //! Keeps a message from repeating what a stored message says already.
 
-use crate::controller::observe::stored_clearances::OF_THE_OTHERS;
+use crate::controller::observe::stored_approvals::OF_THE_OTHERS;
 
 /// Returns a stored message of `MembersAgree` without the members that weren't compared.
 pub(super) fn without_uncompared_members(message: &str) -> &str {

@@ -193,7 +193,7 @@ impl Cluster {
         }
     }
 
-    fn answer(&mut self, pod: &str, TaskRequest { occasion, task }: TaskRequest) {
+    fn answer(&mut self, pod: &str, TaskRequest { request_id, task }: TaskRequest) {
         let kind = task.kind().to_owned();
         match task {
             Task::SyncUsers { .. } => {
@@ -202,7 +202,7 @@ impl Cluster {
                 (self.root, self.users) = (Some(wanted.root), wanted.declared);
             }
             Task::CompareMembers | Task::HashMembers => {
-                return comparison::agree(self.pod(pod), occasion);
+                return comparison::agree(self.pod(pod), request_id);
             }
             Task::DisableAuthentication => self.root = None,
             Task::EnableDowngrade { .. } => self.is_downgraded = true,
@@ -219,10 +219,10 @@ impl Cluster {
         }
 
         let pod = self.pod(pod);
-        pod.task_requested = Some(occasion.clone());
+        pod.task_requested = Some(request_id.clone());
         report_mut(pod).tasks = vec![TaskResult {
             kind,
-            occasion,
+            request_id,
             message: "done".to_owned(),
             failed: false,
             last_entry: None,

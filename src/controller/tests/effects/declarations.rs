@@ -63,7 +63,7 @@ fn differs(path: &str, specs: &[Value; 2]) -> bool {
 #[test]
 fn fields_declare_all_that_they_do_and_no_more() {
     let mut seen: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    let mut faults = BTreeSet::new();
+    let mut findings = BTreeSet::new();
     for trial in SINGLE_CHANGES.iter() {
         let changed: Vec<_> =
             declared().iter().filter(|field| differs(&field.path, &trial.specs)).collect();
@@ -73,7 +73,7 @@ fn fields_declare_all_that_they_do_and_no_more() {
             .flat_map(|effect| warnings(*effect))
             .collect();
         let paths: Vec<&str> = changed.iter().map(|field| field.path.as_str()).collect();
-        faults.extend(
+        findings.extend(
             trial
                 .deserved
                 .iter()
@@ -97,9 +97,10 @@ fn fields_declare_all_that_they_do_and_no_more() {
             Effect::Nothing | Effect::Ignored(_) | Effect::Autoscaling => seen.is_some(),
             _ => seen.is_some_and(|seen| warnings(**effect).iter().any(|id| seen.contains(id))),
         };
-        let unseen = field.effects.iter().filter(|effect| !is_true(effect));
-        faults.extend(unseen.map(|effect| format!("no value of {} shows {effect:?}", field.path)));
+        let unproved = field.effects.iter().filter(|effect| !is_true(effect));
+        findings
+            .extend(unproved.map(|effect| format!("no value of {} shows {effect:?}", field.path)));
     }
 
-    assert!(faults.is_empty(), "{faults:#?}");
+    assert!(findings.is_empty(), "{findings:#?}");
 }

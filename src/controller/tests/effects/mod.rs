@@ -97,7 +97,7 @@ fn review(old: Option<(&Value, &World)>, new: &Value) -> Option<Vec<Warning>> {
 struct Trial {
     specs: [Value; 2],
     deserved: BTreeSet<&'static str>,
-    faults: Vec<String>,
+    findings: Vec<String>,
 }
 
 impl Trial {
@@ -142,7 +142,7 @@ impl Trial {
                 || after.refuses_peer_ca()
                 || is_shared && (is_about_users(id) || !said("downgrade").is_empty())
         };
-        let mut faults: Vec<String> = outcome
+        let mut findings: Vec<String> = outcome
             .iter()
             .filter_map(|(id, is_deserved)| match (is_deserved, said(id).is_empty()) {
                 (true, true) => Some(format!("{id} isn't announced")),
@@ -151,7 +151,8 @@ impl Trial {
             })
             .collect();
 
-        let mut expect = |holds: bool, what: &str| faults.extend((!holds).then(|| what.to_owned()));
+        let mut expect =
+            |holds: bool, what: &str| findings.extend((!holds).then(|| what.to_owned()));
         let is_resize = said("restart").contains("other CPU or memory");
         expect(
             !outcome["restart"]
@@ -189,10 +190,11 @@ impl Trial {
             "which changes are ignored",
         );
 
-        let faults = faults.iter().map(|fault| format!("{fault}: {old} -> {new}")).collect();
+        let findings =
+            findings.iter().map(|finding| format!("{finding}: {old} -> {new}")).collect();
         let deserved =
             outcome.into_iter().filter_map(|(id, is_deserved)| is_deserved.then_some(id)).collect();
-        Some(Self { specs: [old.clone(), new.clone()], deserved, faults })
+        Some(Self { specs: [old.clone(), new.clone()], deserved, findings })
     }
 }
 
@@ -203,14 +205,14 @@ fn each_field_of_the_crd_has_values() {
 
 #[test]
 fn every_change_of_one_field_does_what_is_announced() {
-    let faults: Vec<&str> =
-        SINGLE_CHANGES.iter().flat_map(|trial| &trial.faults).map(String::as_str).collect();
+    let findings: Vec<&str> =
+        SINGLE_CHANGES.iter().flat_map(|trial| &trial.findings).map(String::as_str).collect();
     assert!(
-        faults.is_empty(),
-        "{} faults in {} changes:\n{}",
-        faults.len(),
+        findings.is_empty(),
+        "{} findings in {} changes:\n{}",
+        findings.len(),
         SINGLE_CHANGES.len(),
-        faults.join("\n")
+        findings.join("\n")
     );
     assert!(SINGLE_CHANGES.len() > by_depth(5, 400, 400), "{}", SINGLE_CHANGES.len());
 }
@@ -255,7 +257,7 @@ proptest! {
             spec_with(samples.iter().copied())
         });
         if let Some(trial) = Trial::run(&Cluster::at_rest(&old), &old, &new) {
-            prop_assert!(trial.faults.is_empty(), "{}", trial.faults.join("\n"));
+            prop_assert!(trial.findings.is_empty(), "{}", trial.findings.join("\n"));
         }
     }
 }

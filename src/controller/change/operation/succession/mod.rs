@@ -23,10 +23,9 @@ mod switch;
 
 use jiff::SignedDuration;
 
-use super::kind::{Next, OpFault, OperationKind, check_alone, ordinal};
+use super::kind::{Next, OperationError, OperationKind, check_alone, ordinal};
 use crate::base::member::{ClusterId, RestoreRequest};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Derived;
 use crate::controller::observe::Observed;
 use crate::controller::observe::copies::LostCopies;
 use crate::etcd::Operation;
@@ -69,16 +68,17 @@ pub(super) trait Successor {
     }
 
     /// Checks that no voter of another owner would be left behind against a person's will.
-    fn check_others(&self, etcd: &Etcd) -> Result<(), OpFault> {
+    fn check_others(&self, etcd: &Etcd) -> Result<(), OperationError> {
         check_unshared(etcd)
     }
 
     /// Checks that the operation is possible.
-    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault>;
+    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), OperationError>;
 
     /// Returns the origin of the new cluster's keys, or why the present cluster must not be
     /// stopped.
-    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<DataOrigin, OpFault>;
+    fn origin(&self, observed: &Observed, present: ClusterId)
+    -> Result<DataOrigin, OperationError>;
 }
 
 impl<S: Successor> OperationKind for S {
@@ -94,7 +94,7 @@ impl<S: Successor> OperationKind for S {
         true
     }
 
-    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OpFault> {
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), OperationError> {
         self.check_others(etcd)?;
         if let Some(member) = self.member() {
             ordinal(etcd, awake_size(etcd, pods), member)?;
@@ -120,8 +120,9 @@ impl<S: Successor> OperationKind for S {
         }
     }
 
-    fn expired(&self, observed: &Observed, wait: &str) -> OpFault {
+    fn expired(&self, observed: &Observed, wait: &str) -> OperationError {
         let has_started = observed
+            .inputs
             .succession()
             .is_some_and(|succession| succession.operation.is_at(&[OpStage::Start, OpStage::Join]));
         let state = if observed.is_new || has_started {
@@ -129,7 +130,7 @@ impl<S: Successor> OperationKind for S {
         } else {
             "the cluster wasn't replaced"
         };
-        OpFault::new(
+        OperationError::new(
             "ERR_DEADLINE_EXCEEDED",
             format!("no progress until its deadline; {state}: {wait}"),
         )
@@ -137,20 +138,22 @@ impl<S: Successor> OperationKind for S {
 }
 
 /// Checks that the cluster has only this Etcd's members.
-pub(super) fn check_unshared(etcd: &Etcd) -> Result<(), OpFault> {
+pub(super) fn check_unshared(etcd: &Etcd) -> Result<(), OperationError> {
     if etcd.is_joining() {
-        return Err(OpFault::shared(etcd, "its source", SPLIT_WARNING));
+        return Err(OperationError::shared(etcd, "its source", SPLIT_WARNING));
     }
     check_alone(etcd, SPLIT_WARNING)
 }
 
 /// Returns the number of pods that must keep running because a PVC was deleted after the decision
 /// to stop them.
-pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
-    if !observed.succession()?.is_stopped() || observed.check_copies(LostCopies::Cluster).is_ok() {
+pub(super) fn unstoppable_pods(observed: &Observed) -> Option<u32> {
+    if !observed.inputs.succession()?.is_stopped()
+        || observed.check_copies(LostCopies::Cluster).is_ok()
+    {
         return None;
     }
-    let pods = observed.stateful_set()?.kept_pods();
+    let pods = observed.inputs.stateful_set()?.kept_pods();
     (pods > 0).then_some(pods)
 }
 

@@ -1,19 +1,21 @@
 //! The stages while the present cluster still runs: a member is chosen, and prepares the new
 //! cluster.
-#![allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
+#![allow(clippy::result_large_err, reason = "a wait or a failure is a `Next`, too")]
+
+use std::ops::ControlFlow;
 
 use jiff::Timestamp;
 
 use super::{ANSWER_TIMEOUT, DataOrigin, NO_DATA, SPLIT_WARNING, Successor, awake_size};
 use crate::base::member::{BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Task, Volume};
-use crate::controller::change::operation::OpFault;
+use crate::controller::change::operation::OperationError;
 use crate::controller::change::operation::kind::{
     MEMBER_FAILED, NOT_READY, Next, StageEntry, follow_task, why_no_voter,
 };
 use crate::controller::change::size::advise_size;
 use crate::controller::observe::copies::LostCopies;
 
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Inputs, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::controller::way_out::{Stall, WayOut};
 use crate::etcd::operation::OpStage;
@@ -25,21 +27,23 @@ const BEING_RECORDED: &str = "the present cluster is being recorded";
 /// Seconds for the preparation, which reads a whole backup.
 const PREPARE_SECONDS: u64 = 6 * 3600;
 
-/// Decides the stages before the members stop. An error is what comes first.
+/// Decides the stages before the members stop. The error is a wait or a failure.
 pub(super) fn prepare(
     kind: &impl Successor,
     observed: &Observed,
     operation: &Operation,
 ) -> Result<Next, Next> {
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
     let present =
         if kind.gives_up_others() { abandoned_cluster(observed) } else { own_cluster(observed) };
     let present = present.map_err(Next::Failed)?;
     let origin = kind.origin(observed, present).map_err(Next::Failed)?;
     check_claims(observed).map_err(Next::Failed)?;
-    observed.check_nodes().map_err(|lost| wait_for(Stall::from_lost_nodes(observed, &lost)))?;
-    check_preparer(observed, operation).map_err(Next::Failed)?;
+    inputs.check_nodes().map_err(|lost| wait_for(Stall::from_lost_nodes(observed, &lost)))?;
+    check_preparer(inputs, operation).map_err(Next::Failed)?;
 
-    let replicas = awake_size(&observed.etcd, observed.target.pods);
+    let replicas = awake_size(etcd, observed.target.pods);
     if operation.stage.is_none() {
         let inspects = kind.member().is_none() && matches!(origin, DataOrigin::Volumes { .. });
         let stage = if inspects {
@@ -60,18 +64,18 @@ pub(super) fn prepare(
         if result.failed {
             let message =
                 format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
-            return Err(Next::Failed(OpFault::new(MEMBER_FAILED, message)));
+            return Err(Next::Failed(OperationError::new(MEMBER_FAILED, message)));
         }
 
         check_complete(observed, operation, &origin).map_err(Next::Failed)?;
         if let Some(wait) = failing_template(observed)
-            && observed.pods.iter().any(Pod::proves_quorum)
+            && inputs.pods.iter().any(Pod::proves_quorum)
         {
             return Err(wait);
         }
 
-        for pod in &observed.pods {
-            observed
+        for pod in &inputs.pods {
+            inputs
                 .check_deletion(&pod.name)
                 .map_err(|why| wait_for(Stall::from_no_successor(observed, &why)))?;
         }
@@ -80,30 +84,34 @@ pub(super) fn prepare(
             await_silence(observed, &result.member)?;
         }
 
-        let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
+        let least = etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
         let stage = StageEntry::new(OpStage::Stop, None, "all members stop".to_owned());
         return Ok(Next::Enter(StageEntry { replicas: Some(replicas.max(least)), ..stage }, None));
     }
-    if let Some(next) = follow_task(observed, operation, OpStage::Prepare, &operation.occasion()) {
+    if let Some(next) = follow_task(observed, operation, OpStage::Prepare, &operation.request_id())
+    {
         return Ok(next);
     }
 
     let chosen = operation.member.as_deref().or_else(|| kind.member());
     let pod = match (chosen, &origin) {
         (Some(member), _) => {
-            observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))?
+            inputs.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))?
         }
         (None, DataOrigin::Backup(_)) => {
             least_needed(observed).ok_or_else(|| why_none_can_restore(observed))?
         }
         (None, DataOrigin::Volumes { cluster, needed }) => {
-            find_newest_pod(observed, operation, *cluster, *needed)?
+            match find_newest_pod(observed, operation, *cluster, *needed) {
+                ControlFlow::Continue(pod) => pod,
+                ControlFlow::Break(step) => return Ok(step),
+            }
         }
     };
 
     // An outdated pod is replaced first, and its agent may be too old to probe.
-    if kind.gives_up_others() && observed.is_current(pod) {
-        await_silence(observed, &observed.etcd.member(pod.ordinal))?;
+    if kind.gives_up_others() && inputs.is_current(pod) {
+        await_silence(observed, &etcd.member(pod.ordinal))?;
     }
     ask_to_prepare(observed, operation, pod, origin)
 }
@@ -114,46 +122,57 @@ fn wait_for(stall: Stall) -> Next {
 
 /// Checks that the chosen member hasn't lost its node or its disk. The member's replacement would
 /// wait for this operation.
-fn check_preparer(observed: &Observed, operation: &Operation) -> Result<(), OpFault> {
+fn check_preparer(inputs: &Inputs, operation: &Operation) -> Result<(), OperationError> {
     let has_prepared = operation.results_of(OpStage::Prepare).map(|result| &result.member).next();
-    let pod = operation.member.as_ref().or(has_prepared).and_then(|member| observed.pod_of(member));
+    let pod = operation.member.as_ref().or(has_prepared).and_then(|member| inputs.pod_of(member));
     let Some(pod) = pod else { return Ok(()) };
 
     let is_old =
-        pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER_TIMEOUT);
-    let has_lost_node = observed.is_stranded(pod) && is_old;
+        pod.created.is_some_and(|created| inputs.now.duration_since(created) >= ANSWER_TIMEOUT);
+    let has_lost_node = inputs.is_stranded(pod) && is_old;
     if pod.has_failing_disk() || has_lost_node {
         let why = pod.waits_for().unwrap_or_default();
-        return Err(OpFault::new(MEMBER_FAILED, format!("{why}; the cluster wasn't replaced")));
+        return Err(OperationError::new(
+            MEMBER_FAILED,
+            format!("{why}; the cluster wasn't replaced"),
+        ));
     }
     Ok(())
 }
 
 /// Checks that the volumes outlast their pods. The volumes hold both the prepared data and the
 /// present data.
-pub(super) fn check_claims(observed: &Observed) -> Result<(), OpFault> {
+pub(super) fn check_claims(observed: &Observed) -> Result<(), OperationError> {
     let Err(why) = observed.check_copies(LostCopies::Cluster) else { return Ok(()) };
     let stall = Stall::from_risk(observed, &why).after("the cluster wasn't replaced, since ");
-    Err(OpFault::new(NOT_READY, stall))
+    Err(OperationError::new(NOT_READY, stall))
 }
 
 /// Returns the present cluster, if all its members belong to this Etcd.
-fn own_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
-    let etcd = &observed.etcd;
-    if let Some(related) = observed.sharing_etcd() {
-        return Err(OpFault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT_WARNING));
+fn own_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
+    let etcd = &observed.inputs.etcd;
+    if let Some(related) = observed.inputs.sharing_etcd() {
+        return Err(OperationError::shared(
+            etcd,
+            &format!("the Etcd {}", related.etcd),
+            SPLIT_WARNING,
+        ));
     }
     if observed.target.others.all > 0 {
-        return Err(OpFault::shared(etcd, "its source, or other voters", SPLIT_WARNING));
+        return Err(OperationError::shared(etcd, "its source, or other voters", SPLIT_WARNING));
     }
     recorded_cluster(observed)
 }
 
 /// Returns the present cluster, unless something shows that its other voters aren't lost.
-fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
-    let etcd = &observed.etcd;
+fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
+    let etcd = &observed.inputs.etcd;
     if let Some(related) = observed.find_etcd_in_cluster() {
-        return Err(OpFault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT_WARNING));
+        return Err(OperationError::shared(
+            etcd,
+            &format!("the Etcd {}", related.etcd),
+            SPLIT_WARNING,
+        ));
     }
     if let Some((pod, names)) = observed.find_answering_voters() {
         let consequence = format!(
@@ -161,7 +180,7 @@ fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
              stop all other voters for good",
             pod.name
         );
-        return Err(OpFault::shared(etcd, &names.join(", "), &consequence));
+        return Err(OperationError::shared(etcd, &names.join(", "), &consequence));
     }
 
     if observed.record.is_some() || advise_size(observed).is_some() {
@@ -170,15 +189,15 @@ fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
     observed.unrecorded_shared_cluster().ok_or_else(|| {
         let message =
             format!("no member of {} is known to vote, and a learner may lack data", etcd.name);
-        OpFault::new(NO_DATA, message)
+        OperationError::new(NO_DATA, message)
     })
 }
 
 /// Waits until a member has just found all voters of other owners silent. After its preparation,
 /// an agent only reports a later probe.
 fn await_silence(observed: &Observed, member: &str) -> Result<(), Next> {
-    if !observed.pod_of(member).is_some_and(|pod| observed.proves_silence(pod)) {
-        let others = observed.etcd.status.other_voters.join(", ");
+    if !observed.inputs.pod_of(member).is_some_and(|pod| observed.proves_silence(pod)) {
+        let others = observed.inputs.etcd.status.other_voters.join(", ");
         return Err(Next::Waits(format!("{member} checks that nothing answers from {others}")));
     }
     if observed.record.is_none() {
@@ -187,14 +206,15 @@ fn await_silence(observed: &Observed, member: &str) -> Result<(), Next> {
     Ok(())
 }
 
-fn recorded_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
-    let etcd = &observed.etcd;
+fn recorded_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
+    let etcd = &observed.inputs.etcd;
     match &observed.record {
         Some(Ok(record)) => Ok(record.cluster),
-        Some(Err(why)) => {
-            Err(OpFault::new(NOT_READY, format!("the record of its cluster can't be read: {why}")))
-        }
-        None if let Some(advice) = advise_size(observed) => Err(OpFault::new(
+        Some(Err(why)) => Err(OperationError::new(
+            NOT_READY,
+            format!("the record of its cluster can't be read: {why}"),
+        )),
+        None if let Some(advice) = advise_size(observed) => Err(OperationError::new(
             NOT_READY,
             format!("{} has no cluster yet. {}", etcd.name, advice.way_out()),
         )),
@@ -205,7 +225,7 @@ fn recorded_cluster(observed: &Observed) -> Result<ClusterId, OpFault> {
                  etcd-warden.dev/restore",
                 etcd.name
             );
-            Err(OpFault::new(NOT_READY, message))
+            Err(OperationError::new(NOT_READY, message))
         }
     }
 }
@@ -217,8 +237,10 @@ fn can_work(pod: &Pod) -> bool {
 /// A backup is restored on a member's volume. Only a person may give up the last volumes with the
 /// present data.
 fn why_none_can_restore(observed: &Observed) -> Next {
-    match observed.pods.first() {
-        Some(pod) if observed.pods.iter().all(|pod| observed.has_lost_volume(pod)) => {
+    match observed.inputs.pods.first() {
+        Some(pod)
+            if observed.inputs.pods.iter().all(|pod| observed.inputs.has_lost_volume(pod)) =>
+        {
             let cause = format!("no member has a usable volume ({})", pod.explain_unready());
             Next::Stalled(Stall::new(cause, WayOut::new_volume(observed, pod)))
         }
@@ -228,8 +250,11 @@ fn why_none_can_restore(observed: &Observed) -> Next {
 
 /// Returns the pod that the present cluster can best do without.
 fn least_needed(observed: &Observed) -> Option<&Pod> {
-    let usable =
-        observed.pods.iter().filter(|pod| can_restore_backup(pod) && !observed.is_to_leave(pod));
+    let usable = observed
+        .inputs
+        .pods
+        .iter()
+        .filter(|pod| can_restore_backup(pod) && !observed.is_to_leave(pod));
     usable.min_by_key(|pod| {
         (pod.has_unusable_volume(), pod.is_ready, pod.role() == Some(Role::Leader), pod.ordinal)
     })
@@ -243,41 +268,52 @@ fn can_restore_backup(pod: &Pod) -> bool {
     can_work(pod) && answers && is_readable
 }
 
-/// Asks each member where its WAL of a cluster ends. Returns the pod with the newest WAL.
+/// Asks each member where its WAL of a cluster ends. Continues with the pod that has the newest
+/// WAL, or breaks with the step that comes first.
 fn find_newest_pod<'a>(
     observed: &'a Observed,
     operation: &Operation,
     cluster: ClusterId,
     needed: usize,
-) -> Result<&'a Pod, Next> {
-    let occasion = format!("{}, {}", operation.occasion(), OpStage::Inspect);
-    let etcd = &observed.etcd;
+) -> ControlFlow<Next, &'a Pod> {
+    let request_id = format!("{}, {}", operation.request_id(), OpStage::Inspect);
+    let etcd = &observed.inputs.etcd;
     if let Some(note @ Next::Note(_)) =
-        follow_task(observed, operation, OpStage::Inspect, &occasion)
+        follow_task(observed, operation, OpStage::Inspect, &request_id)
     {
-        return Err(note);
+        return ControlFlow::Break(note);
     }
 
     let has_answered = |ordinal: u32| find_inspection(observed, operation, ordinal).is_some();
-    let mut silent = observed.pods.iter().filter(|pod| can_work(pod) && !has_answered(pod.ordinal));
-    if let Some(pod) = silent.find(|pod| pod.task_requested.as_ref() != Some(&occasion)) {
+    let mut silent =
+        observed.inputs.pods.iter().filter(|pod| can_work(pod) && !has_answered(pod.ordinal));
+    if let Some(pod) = silent.find(|pod| pod.task_requested.as_ref() != Some(&request_id)) {
         let stage = StageEntry::new(OpStage::Inspect, None, INSPECTION_MESSAGE.to_owned());
         // An agent of an earlier release doesn't know the task, and no rollout replaces that agent
         // without a quorum.
-        let task = Write::task(pod, occasion, Task::Inspect { cluster });
-        return Err(propose_task(observed, operation, pod, stage, task, !pod.proves_quorum()));
+        let task = Write::task(pod, request_id, Task::Inspect { cluster });
+        let template = if pod.proves_quorum() { PodTemplate::Any } else { PodTemplate::Current };
+        return ControlFlow::Break(propose_task(observed, operation, pod, stage, task, template));
     }
 
     let may_answer = |pod: &Pod| pod.trouble.is_none() && !pod.has_failing_disk();
     let mut unanswered = (0..observed.target.pods).filter(|ordinal| !has_answered(*ordinal));
-    if let Some(ordinal) = unanswered.find(|ordinal| observed.pod(*ordinal).is_none_or(may_answer))
+    if let Some(ordinal) =
+        unanswered.find(|ordinal| observed.inputs.pod(*ordinal).is_none_or(may_answer))
         && !has_waited(observed, operation)
     {
-        return Err(Next::Waits(format!("{} has not answered yet", etcd.member(ordinal))));
+        let why = format!("{} has not answered yet", etcd.member(ordinal));
+        return ControlFlow::Break(Next::Waits(why));
     }
 
-    let member = member_with_newest_log(operation, cluster, needed).map_err(Next::Failed)?;
-    observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))
+    let member = match member_with_newest_log(operation, cluster, needed) {
+        Ok(member) => member,
+        Err(error) => return ControlFlow::Break(Next::Failed(error)),
+    };
+    match observed.inputs.pod_of(member) {
+        Some(pod) => ControlFlow::Continue(pod),
+        None => ControlFlow::Break(Next::Waits(why_no_voter(observed, member))),
+    }
 }
 
 /// Returns a member's answer to the question where its WAL ends.
@@ -286,7 +322,7 @@ fn find_inspection<'o>(
     operation: &'o Operation,
     ordinal: u32,
 ) -> Option<&'o OperationResult> {
-    let member = observed.etcd.member(ordinal);
+    let member = observed.inputs.etcd.member(ordinal);
     operation.results_of(OpStage::Inspect).find(|result| result.member == member)
 }
 
@@ -299,7 +335,7 @@ fn member_with_newest_log(
     operation: &Operation,
     cluster: ClusterId,
     needed: usize,
-) -> Result<&str, OpFault> {
+) -> Result<&str, OperationError> {
     let logs = operation
         .results_of(OpStage::Inspect)
         .filter_map(|result| Some((last_entry(result)?, &result.member)));
@@ -309,7 +345,7 @@ fn member_with_newest_log(
     else {
         let message =
             format!("no member that answers has data of cluster {cluster}: restore a backup");
-        return Err(OpFault::new(NO_DATA, message));
+        return Err(OperationError::new(NO_DATA, message));
     };
     if logs.len() < needed {
         let message = format!(
@@ -317,7 +353,7 @@ fn member_with_newest_log(
              so writes may be missing. To accept that, repeat it with --from {member}",
             logs.len()
         );
-        return Err(OpFault::new(NO_DATA, message));
+        return Err(OperationError::new(NO_DATA, message));
     }
 
     Ok(member)
@@ -328,17 +364,17 @@ fn check_complete(
     observed: &Observed,
     operation: &Operation,
     origin: &DataOrigin,
-) -> Result<(), OpFault> {
+) -> Result<(), OperationError> {
     let DataOrigin::Volumes { cluster, .. } = origin else { return Ok(()) };
     let were_compared = operation.results_of(OpStage::Inspect).next().is_some();
     if !were_compared {
         return Ok(());
     }
 
-    let mut missed = observed.pods.iter().filter(|pod| was_missed(observed, operation, pod));
+    let mut missed = observed.inputs.pods.iter().filter(|pod| was_missed(observed, operation, pod));
     let Some(pod) = missed.find(|pod| has_data_of(pod, *cluster)) else { return Ok(()) };
 
-    Err(OpFault::new(
+    Err(OperationError::new(
         NOT_READY,
         format!("{} has returned with data: the cluster wasn't replaced", pod.name),
     ))
@@ -364,14 +400,14 @@ fn ask_to_prepare(
     pod: &Pod,
     origin: DataOrigin,
 ) -> Result<Next, Next> {
-    let member = observed.etcd.member(pod.ordinal);
-    let config = match observed.config() {
+    let member = observed.inputs.etcd.member(pod.ordinal);
+    let config = match observed.inputs.config() {
         Some(config) if can_work(pod) => config,
         _ => return Err(Next::Waits(why_no_voter(observed, &member))),
     };
     let (restore, from) = match origin {
-        DataOrigin::Backup(_) if let Some(why) = &observed.refusal => {
-            let why = Stall::from_refusal(observed, why);
+        DataOrigin::Backup(_) if let Some(why) = &observed.template_blocker => {
+            let why = Stall::from_pod_blocker(observed, why);
             return Err(Next::Waits(format!("waits: no pod can get access to the backup: {why}")));
         }
         DataOrigin::Backup(backup) => (Some(backup), None),
@@ -379,7 +415,7 @@ fn ask_to_prepare(
     };
 
     let permit = BootstrapPermit {
-        token: format!("{}/{}", observed.etcd.uid, operation.id),
+        token: format!("{}/{}", observed.inputs.etcd.uid, operation.id),
         initial_cluster: config.initial_entries(pod.ordinal),
         restore,
     };
@@ -390,21 +426,27 @@ fn ask_to_prepare(
     );
     let stage = StageEntry { prepares: permit.cluster(), ..stage }.within(PREPARE_SECONDS);
     let preparation = Task::Prepare(Box::new(Preparation { permit, from }));
-    let task = Write::task(pod, operation.occasion(), preparation);
-    Ok(propose_task(observed, operation, pod, stage, task, /* needs_template */ true))
+    let task = Write::task(pod, operation.request_id(), preparation);
+    Ok(propose_task(observed, operation, pod, stage, task, PodTemplate::Current))
 }
 
-/// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the present
-/// template has access to the backup.
+/// The template that a pod needs for a task.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PodTemplate {
+    Any,
+    /// An outdated pod is replaced first: only the current template has access to the backup.
+    Current,
+}
+
 fn propose_task(
     observed: &Observed,
     operation: &Operation,
     pod: &Pod,
     stage: StageEntry,
     task: Write,
-    needs_template: bool,
+    template: PodTemplate,
 ) -> Next {
-    let Some(revision) = observed.revision() else {
+    let Some(revision) = observed.inputs.revision() else {
         return Next::Waits(
             "the StatefulSet's last change has not been seen by its controller yet".to_owned(),
         );
@@ -412,7 +454,7 @@ fn propose_task(
     if pod.open_task().is_some() && pod.proves_quorum() {
         return Next::Waits(format!("{} is at work on another request", pod.name));
     }
-    if !needs_template || pod.revision == revision {
+    if template == PodTemplate::Any || pod.revision == revision {
         return Next::Propose(stage, Proposal::new(task, Cost::Nothing, Priority::Succession));
     }
     if pod.proves_quorum()
@@ -425,7 +467,7 @@ fn propose_task(
     let cost = if pod.proves_quorum() { Cost::Voter } else { Cost::Nothing };
 
     // A member that is down may never return, and the cluster is about to stop anyway.
-    let all = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
+    let all = (0..observed.target.pods).map(|ordinal| observed.inputs.etcd.member(ordinal));
     let excused = if has_waited(observed, operation) { all.collect() } else { Vec::new() };
     let stage = StageEntry { message: format!("{} restarts first", pod.name), ..stage };
     Next::Propose(stage, Proposal { excused, ..Proposal::new(restart, cost, Priority::Succession) })
@@ -434,11 +476,11 @@ fn propose_task(
 /// Keeps serving members running while no pod has started from the present template, and one such
 /// pod can't start.
 fn failing_template(observed: &Observed) -> Option<Next> {
-    let current = || observed.pods.iter().filter(|pod| observed.is_current(pod));
+    let current = || observed.inputs.pods.iter().filter(|pod| observed.inputs.is_current(pod));
     if current().any(|pod| pod.report().is_some()) {
         return None;
     }
-    let pod = current().find(|pod| pod.trouble.is_some() && !observed.is_stranded(pod))?;
+    let pod = current().find(|pod| pod.trouble.is_some() && !observed.inputs.is_stranded(pod))?;
     let stall = Stall::from_member(observed, pod);
     Some(wait_for(stall.after("no serving member stops while a new pod can't start: ")))
 }
@@ -446,5 +488,5 @@ fn failing_template(observed: &Observed) -> Option<Next> {
 /// Whether the members have had their time to answer.
 fn has_waited(observed: &Observed, operation: &Operation) -> bool {
     let began = operation.started_at.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
-    began.is_none_or(|began| observed.now.duration_since(began) >= ANSWER_TIMEOUT)
+    began.is_none_or(|began| observed.inputs.now.duration_since(began) >= ANSWER_TIMEOUT)
 }

@@ -3,11 +3,11 @@
 
 use super::ANSWER_TIMEOUT;
 use crate::base::member::WaitReason;
-use crate::controller::change::operation::kind::OpFault;
+use crate::controller::change::operation::kind::OperationError;
 use crate::controller::change::operation::{OpRequest, check_cancellable};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Derived;
 use crate::controller::observe::membership::has_lost_quorum;
+use crate::controller::observe::{Inputs, Observed};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionType, Operation};
@@ -17,22 +17,25 @@ pub(crate) const REPLACEMENT_UNDER_WAY: &str = "ERR_REPLACEMENT_UNDER_WAY";
 
 /// Checks that a request is no succession, or that none of the `earlier` operations is in its way.
 pub(crate) fn check_rivals(
-    observed: &Derived,
+    observed: &Observed,
     request: &OpRequest,
     earlier: &[Operation],
-) -> Result<(), OpFault> {
+) -> Result<(), OperationError> {
     if !request.is_succession() || !Safeguard::OneSuccession.is_on() {
         return Ok(());
     }
     match active_successions(earlier).find(|first| !needs_successor(observed, first)) {
-        Some(first) => Err(refuse(&observed.etcd, first)),
+        Some(first) => Err(refuse(&observed.inputs.etcd, first)),
         None => Ok(()),
     }
 }
 
 /// Does the same for a command, from the status alone. Only the controller can tell whether a new
 /// cluster that doesn't serve has failed.
-pub(crate) fn check_rivals_in_status(etcd: &Etcd, request: &OpRequest) -> Result<(), OpFault> {
+pub(crate) fn check_rivals_in_status(
+    etcd: &Etcd,
+    request: &OpRequest,
+) -> Result<(), OperationError> {
     if !request.is_succession() {
         return Ok(());
     }
@@ -46,9 +49,9 @@ pub(crate) fn check_rivals_in_status(etcd: &Etcd, request: &OpRequest) -> Result
 }
 
 /// Whether another succession would be rejected, also because of a task that has no record yet.
-pub(crate) fn is_being_replaced(observed: &Derived) -> bool {
-    let etcd = &observed.etcd;
-    let tasks = observed.tasks.iter().flatten();
+pub(crate) fn is_being_replaced(observed: &Observed) -> bool {
+    let etcd = &observed.inputs.etcd;
+    let tasks = observed.inputs.tasks.iter().flatten();
     let mut new = tasks.filter(|task| task.is_new_to(etcd) && !task.is_copy());
     new.any(|task| OpRequest::from_task(task).is_succession())
         || active_successions(&etcd.status.operations)
@@ -62,26 +65,26 @@ fn active_successions(operations: &[Operation]) -> impl Iterator<Item = &Operati
 
 /// Whether the new cluster of an operation can't start, or has lost its quorum. The operation can't
 /// be cancelled any more, and only another succession may help.
-fn needs_successor(observed: &Derived, operation: &Operation) -> bool {
+fn needs_successor(observed: &Observed, operation: &Operation) -> bool {
     match operation.stage() {
-        Some(OpStage::Start) => is_founder_stuck(observed, operation),
+        Some(OpStage::Start) => is_founder_stuck(&observed.inputs, operation),
         Some(OpStage::Join) => has_lost_quorum(observed),
         _ => false,
     }
 }
 
 /// Whether the member with the new cluster's data has had its time, and can't start.
-fn is_founder_stuck(observed: &Derived, operation: &Operation) -> bool {
+fn is_founder_stuck(inputs: &Inputs, operation: &Operation) -> bool {
     let Some(prepared) = operation.results_of(OpStage::Prepare).next() else { return false };
-    let Some(pod) = observed.pod_of(&prepared.member) else { return false };
+    let Some(pod) = inputs.pod_of(&prepared.member) else { return false };
 
     let has_had_time =
-        pod.created.is_some_and(|created| observed.now.duration_since(created) >= ANSWER_TIMEOUT);
+        pod.created.is_some_and(|created| inputs.now.duration_since(created) >= ANSWER_TIMEOUT);
     let is_blocked = !matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp));
-    has_had_time && (is_blocked || pod.trouble.is_some() || observed.is_broken(pod))
+    has_had_time && (is_blocked || pod.trouble.is_some() || inputs.is_broken(pod))
 }
 
-fn refuse(etcd: &Etcd, first: &Operation) -> OpFault {
+fn refuse(etcd: &Etcd, first: &Operation) -> OperationError {
     let Etcd { name, namespace, .. } = etcd;
     let cancel = match &first.task {
         Some(task) if check_cancellable(first).is_ok() => {
@@ -91,5 +94,5 @@ fn refuse(etcd: &Etcd, first: &Operation) -> OpFault {
     };
     let message =
         format!("{} is replacing the cluster already: wait until it ends{cancel}", first.title());
-    OpFault::new(REPLACEMENT_UNDER_WAY, message)
+    OperationError::new(REPLACEMENT_UNDER_WAY, message)
 }

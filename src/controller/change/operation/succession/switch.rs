@@ -8,7 +8,7 @@ use super::unstoppable_pods;
 use crate::base::member::WaitReason;
 use crate::controller::change::operation::kind::{Next, StageEntry, why_no_voter};
 use crate::controller::observe::node::Placement;
-use crate::controller::observe::{LiveObject, Observed, Pod};
+use crate::controller::observe::{Inputs, LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
 use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
@@ -20,15 +20,15 @@ const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
     if unstoppable_pods(observed).is_some()
-        && let Err(fault) = check_claims(observed)
+        && let Err(error) = check_claims(observed)
     {
-        return Next::Failed(fault);
+        return Next::Failed(error);
     }
 
     let is_off = |set: &LiveObject| {
         set.as_set().and_then(current_revision).is_some() && set.replicas() == Some(0)
     };
-    if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
+    if observed.inputs.stateful_set().is_some_and(is_off) && observed.inputs.pods.is_empty() {
         let stage = if observed.is_new {
             StageEntry::new(OpStage::Start, None, format!("cluster {cluster} starts"))
         } else {
@@ -37,7 +37,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
         return Next::Enter(stage, None);
     }
 
-    match observed.check_nodes() {
+    match observed.inputs.check_nodes() {
         Ok(()) => Next::Waits("all members stop".to_owned()),
         Err(lost) => Next::Stalled(Stall::from_lost_nodes(observed, &lost)),
     }
@@ -45,7 +45,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
 
 pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
-    let votes = |member: &str| votes_in(observed, member, cluster);
+    let votes = |member: &str| votes_in(&observed.inputs, member, cluster);
 
     if operation.is_at(&[OpStage::Start]) {
         let first =
@@ -63,7 +63,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     }
 
     let absent: Vec<String> = (0..observed.target.members)
-        .map(|ordinal| observed.etcd.member(ordinal))
+        .map(|ordinal| observed.inputs.etcd.member(ordinal))
         .filter(|member| !votes(member))
         .collect();
 
@@ -71,7 +71,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         return Next::Succeeded(format!("cluster {cluster} runs with all members"));
     };
     let needs_person = |pod: &Pod| needs_person(observed, pod);
-    if absent.iter().all(|member| observed.pod_of(member).is_some_and(needs_person)) {
+    if absent.iter().all(|member| observed.inputs.pod_of(member).is_some_and(needs_person)) {
         let why = why_no_voter(observed, first);
         return Next::Succeeded(format!(
             "cluster {cluster} serves without {}: {why}",
@@ -86,8 +86,8 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     Next::Enter(StageEntry::new(OpStage::Join, Some(first.clone()), message), None)
 }
 
-fn votes_in(observed: &Observed, member: &str, cluster: &str) -> bool {
-    let Some(pod) = observed.pod_of(member) else { return false };
+fn votes_in(inputs: &Inputs, member: &str, cluster: &str) -> bool {
+    let Some(pod) = inputs.pod_of(member) else { return false };
     let reported = pod.report().and_then(|report| report.cluster);
     pod.proves_quorum() && reported.is_some_and(|reported| reported.to_string() == cluster)
 }
@@ -95,11 +95,11 @@ fn votes_in(observed: &Observed, member: &str, cluster: &str) -> bool {
 /// A member without a node or a usable volume needs a person, who would otherwise wait for this
 /// operation.
 fn needs_person(observed: &Observed, pod: &Pod) -> bool {
-    let is_stuck = observed.is_broken(pod) || pod.placement == Placement::Unschedulable;
+    let is_stuck = observed.inputs.is_broken(pod) || pod.placement == Placement::Unschedulable;
     is_stuck
         && pod
             .created
-            .is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
+            .is_some_and(|created| observed.inputs.now.duration_since(created) > SCHEDULED_WITHIN)
 }
 
 /// Whether a pod waits only for what every start waits for. Until the new cluster answers, an empty
@@ -111,7 +111,7 @@ fn is_starting_normally(pod: &Pod) -> bool {
 
 /// Says what a member waits for, unless the wait is part of every start.
 fn progress_of(observed: &Observed, member: &str) -> String {
-    if observed.pod_of(member).is_some_and(is_starting_normally) {
+    if observed.inputs.pod_of(member).is_some_and(is_starting_normally) {
         format!("{member} is next")
     } else {
         why_no_voter(observed, member)

@@ -1,6 +1,6 @@
 //! Reads what a status of 0.6.0 or earlier has only in a message.
 
-use crate::controller::render::{Clearance, Clearances, Cleared};
+use crate::controller::render::{Approval, ApprovalReason, Approvals};
 use crate::etcd::{ConditionType, OwnedStatus};
 
 /// Follows the name of a dead source member in the message of `MembersAgree`.
@@ -10,11 +10,11 @@ pub(crate) const UNCOMPARED: &str = " was down for five minutes, and wasn't comp
 pub(crate) const OF_THE_OTHERS: &str = ". The others: ";
 
 /// Returns the source members that `MembersAgree` names as not compared.
-pub(super) fn read_clearances(status: &OwnedStatus) -> Clearances {
+pub(super) fn read_approvals(status: &OwnedStatus) -> Approvals {
     let message =
         status.find(ConditionType::MembersAgree).map_or("", |condition| &condition.message);
     let sentences = message.split(OF_THE_OTHERS).next().unwrap_or_default();
     let names = sentences.split("; ").filter_map(|sentence| sentence.strip_suffix(UNCOMPARED));
-    let dead = |name: &str| (name.to_owned(), Cleared { id: None, why: Clearance::Dead });
-    Clearances { members: names.map(dead).collect() }
+    let dead = |name: &str| (name.to_owned(), Approval { id: None, why: ApprovalReason::Dead });
+    Approvals { members: names.map(dead).collect() }
 }

@@ -29,13 +29,13 @@ impl Inputs {
             return true;
         }
         was_created_for(live.metadata(), &self.etcd)
-            && self.difference_from_namesake().is_none()
+            && self.difference_from_earlier_etcd().is_none()
             && Safeguard::Adopt.is_on()
     }
 
     /// Names an immutable field in which the earlier Etcd differed. With this spec, the earlier
     /// members would get other names, or other volumes.
-    pub(crate) fn difference_from_namesake(&self) -> Option<String> {
+    pub(crate) fn difference_from_earlier_etcd(&self) -> Option<String> {
         if let Some(config) = self.config()
             && config.owner.member_name_prefix != self.etcd.spec.member_name_prefix
         {

@@ -1,5 +1,5 @@
-//! A person does one ordinary thing at the wrong moment of a move: an upgrade of etcd, a source for
-//! an Etcd with data of its own, or the first manifest after the end.
+//! A person does one ordinary thing at the wrong moment of a migration: an upgrade of etcd, a
+//! source for an Etcd with data of its own, or the first manifest after the end.
 
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ use crate::webhook::admission::Enforcement;
 
 /// Returns the violations of a run.
 fn violations(run: &Run) -> String {
-    conclude(run, "a mistaken move").err().unwrap_or_default()
+    conclude(run, "a mistimed change").err().unwrap_or_default()
 }
 
 fn set_image(world: &mut World, image: &str) -> bool {
@@ -32,8 +32,9 @@ fn create_again(run: &mut Run, spec: &Value) {
     }
 }
 
-/// Members of 3.6 have joined a source of 3.5, and the image becomes 3.7. The move ends afterwards.
-pub(super) fn upgrade_during_move(enforcement: Enforcement, without: &'static str) -> String {
+/// Members of 3.6 have joined a source of 3.5, and the image becomes 3.7. The migration ends
+/// afterwards.
+pub(super) fn upgrade_during_migration(enforcement: Enforcement, without: &'static str) -> String {
     let mut run = begin(&one(1, 3, None), without);
     {
         let world = &mut *run.world.borrow_mut();
@@ -51,7 +52,7 @@ pub(super) fn upgrade_during_move(enforcement: Enforcement, without: &'static st
     assert_eq!(is_admitted, enforcement == Enforcement::Warn);
 
     retire_source(&mut run.world.borrow_mut(), 0);
-    assert!(settle(&mut run), "the move doesn't end");
+    assert!(settle(&mut run), "the migration doesn't end");
     assert!(set_image(&mut run.world.borrow_mut(), "etcd:v3.7.0"));
     let is_upgraded =
         |world: &mut World| world.sites[0].etcd.status.cluster_version.as_deref() == Some("3.7");
@@ -60,9 +61,9 @@ pub(super) fn upgrade_during_move(enforcement: Enforcement, without: &'static st
 }
 
 #[test]
-fn upgrade_waits_for_the_end_of_the_move() {
+fn upgrade_waits_for_the_end_of_the_migration() {
     for enforcement in [Enforcement::Deny, Enforcement::Warn] {
-        assert_eq!(upgrade_during_move(enforcement, ""), "");
+        assert_eq!(upgrade_during_migration(enforcement, ""), "");
     }
 }
 
@@ -102,13 +103,13 @@ fn join_is_taken_back_without_a_trace() {
 }
 
 #[test]
-fn first_manifest_starts_the_moved_cluster() {
+fn first_manifest_starts_the_migrated_cluster() {
     let strangers = [None, Some(SOURCE), Some(ClusterId(0x5f))];
     for (replicas, stranger) in [1, 3].into_iter().flat_map(|size| strangers.map(|it| (size, it))) {
         let mut run = begin(&one(1, replicas, None), "");
         assert!(settle(&mut run), "no cluster is joined");
         retire_source(&mut run.world.borrow_mut(), 0);
-        assert!(settle(&mut run), "the move doesn't end");
+        assert!(settle(&mut run), "the migration doesn't end");
 
         let first = run.world.borrow().spec.clone();
         run.world.borrow_mut().foreign = stranger;

@@ -7,23 +7,22 @@ use super::kind::Kind;
 
 /// Something that failed, or can't be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Problem {
+pub(crate) struct SyncError {
     /// What failed.
-    pub code: ProblemCode,
+    pub code: SyncErrorCode,
     /// How it failed, with the remedy.
     pub message: String,
 }
 
-impl Problem {
-    /// Creates a problem.
-    pub(crate) fn new(code: ProblemCode, message: impl Into<String>) -> Self {
+impl SyncError {
+    pub(crate) fn new(code: SyncErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
 }
 
 /// What failed. `Display` gives the code in the status, such as `ERR_SYNC_STATEFULSET`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProblemCode {
+pub(crate) enum SyncErrorCode {
     /// The Etcd can't be read.
     Unreadable,
     /// The members' present configuration can't be read.
@@ -60,21 +59,21 @@ pub(crate) enum ProblemCode {
     CreateOpsTask,
 }
 
-impl ProblemCode {
-    /// Whether the problem needs no entry in `status.lastErrors`: a pod that can't be resized is
+impl SyncErrorCode {
+    /// Whether the error needs no entry in `status.lastErrors`: a pod that can't be resized is
     /// replaced, and a volume that can't grow shows in the condition `Supported`.
     pub(super) const fn is_shown_elsewhere(self) -> bool {
         matches!(self, Self::ResizeUnsupported | Self::GrowVolume(_))
     }
 
-    /// Whether the spec counts as not applied until the problem is solved.
+    /// Whether the spec counts as not applied until the error is gone.
     pub(super) const fn hinders_others(self) -> bool {
         !matches!(self, Self::ResizePod | Self::ForeignOptionalObject | Self::CreateOpsTask)
             && !self.is_shown_elsewhere()
     }
 }
 
-impl fmt::Display for ProblemCode {
+impl fmt::Display for SyncErrorCode {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let code = match self {
             Self::Unreadable => "ERR_UNREADABLE",

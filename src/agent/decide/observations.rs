@@ -4,7 +4,7 @@
 use super::entry::places;
 use super::facts::Facts;
 use super::peer::PeerMember;
-use super::source::mistake_in_source;
+use super::source::blocker_in_source;
 use crate::base::member::Report;
 use crate::etcd::{Minor, Release};
 
@@ -15,8 +15,8 @@ pub(crate) struct StoredCluster {
     pub(crate) version: Option<Release>,
 }
 
-/// Adds the findings to a report that describes the volume already.
-pub(crate) fn add_findings(report: &mut Report, facts: &Facts, stored: &StoredCluster) {
+/// Adds the observations to a report that describes the volume already.
+pub(crate) fn add_observations(report: &mut Report, facts: &Facts, stored: &StoredCluster) {
     let origin = facts.record.copied_from(&facts.config.owner.namespace);
     let is_foreign = is_foreign(facts);
 
@@ -27,7 +27,7 @@ pub(crate) fn add_findings(report: &mut Report, facts: &Facts, stored: &StoredCl
     report.stamp.cluster.cluster_version =
         cluster_version(facts, stored).map(|version| version.to_string());
     report.stamp.cluster.misnames_source = facts.identity().is_none()
-        && facts.live().is_some_and(|live| mistake_in_source(&facts.config, live).is_some());
+        && facts.live().is_some_and(|live| blocker_in_source(&facts.config, live).is_some());
 
     // A copy has the id of the original's member.
     if origin.is_some() || is_foreign {
@@ -48,8 +48,9 @@ fn is_foreign(facts: &Facts) -> bool {
     facts.holds_another_cluster() || is_unproved
 }
 
-/// Whether an earlier Etcd has completed the move that the configuration asks for. The member list
-/// alone can't prove that: a cluster that has never had a source lists only its own members too.
+/// Whether an earlier Etcd has completed the migration that the configuration asks for. The member
+/// list alone can't prove that: a cluster that has never had a source lists only its own members
+/// too.
 fn has_source_left(facts: &Facts, stored: &StoredCluster) -> bool {
     let Some(source) = &facts.config.source else { return false };
     let Some(record) = facts.own_record() else { return false };
@@ -114,7 +115,7 @@ mod tests {
 
         let mut report = Report::new("uid-1".to_owned(), String::new(), facts.name());
         describe_volume(&mut report, &facts.pod(), &facts.data, &facts.record, false);
-        add_findings(&mut report, facts, &stored);
+        add_observations(&mut report, facts, &stored);
         report
     }
 

@@ -3,7 +3,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::controller::problem::{Problem, ProblemCode};
+use crate::controller::sync_error::{SyncError, SyncErrorCode};
 
 /// How long a write is repeated before the first pause.
 const PATIENCE: SignedDuration = SignedDuration::from_secs(20);
@@ -12,21 +12,22 @@ pub(crate) const PAUSE: SignedDuration = SignedDuration::from_secs(30);
 /// A write that hasn't been tried for this long isn't wanted any more.
 const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_mins(2);
 
+/// The last error of the write, and when its attempts pause.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Setback {
-    problem: Problem,
+pub(crate) struct WriteBackoff {
+    error: SyncError,
     /// When the write first failed, or when the last pause began.
     since: Timestamp,
     has_paused: bool,
 }
 
-impl Setback {
-    /// Returns the setback after another failure.
-    pub(crate) fn after(before: Option<Self>, problem: Problem, now: Timestamp) -> Self {
-        match before.filter(|before| before.problem.code == problem.code && before.is_recent(now)) {
-            None => Self { problem, since: now, has_paused: false },
+impl WriteBackoff {
+    /// Returns the backoff after another failure.
+    pub(crate) fn after(before: Option<Self>, error: SyncError, now: Timestamp) -> Self {
+        match before.filter(|before| before.error.code == error.code && before.is_recent(now)) {
+            None => Self { error, since: now, has_paused: false },
             Some(before) if now.duration_since(before.since) < PATIENCE => before,
-            Some(_) => Self { problem, since: now, has_paused: true },
+            Some(_) => Self { error, since: now, has_paused: true },
         }
     }
 
@@ -34,12 +35,12 @@ impl Setback {
         now.duration_since(self.since) < FORGOTTEN_AFTER
     }
 
-    pub(crate) fn is_about(&self, code: Option<ProblemCode>) -> bool {
-        Some(self.problem.code) == code
+    pub(crate) fn is_about(&self, code: Option<SyncErrorCode>) -> bool {
+        Some(self.error.code) == code
     }
 
     pub(crate) fn error(&self) -> &str {
-        &self.problem.message
+        &self.error.message
     }
 
     pub(crate) fn is_pausing(&self, now: Timestamp) -> bool {
@@ -51,7 +52,7 @@ impl Setback {
         if !self.has_paused || !self.is_recent(now) {
             return None;
         }
-        let error = &self.problem.message;
+        let error = &self.error.message;
         Some(format!(
             "a write keeps failing, and evictions are allowed between its attempts: {error}"
         ))

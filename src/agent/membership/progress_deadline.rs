@@ -23,12 +23,12 @@ pub(crate) enum Stage {
 
 /// Remembers since when a join has made no progress.
 #[derive(Debug)]
-pub(crate) struct StallDetector {
+pub(crate) struct ProgressDeadline {
     patience: Duration,
     since: Option<(Stage, Instant)>,
 }
 
-impl StallDetector {
+impl ProgressDeadline {
     /// Creates a detector. `patience` is the time that a join may take without progress.
     pub(crate) const fn new(patience: Duration) -> Self {
         Self { patience, since: None }
@@ -60,7 +60,7 @@ mod tests {
     /// Observes these stages, half the patience apart. Returns whether the join has failed at the
     /// last one.
     fn fails_after(stages: &[Stage]) -> bool {
-        let (mut stall, start) = (StallDetector::new(PATIENCE), Instant::now());
+        let (mut stall, start) = (ProgressDeadline::new(PATIENCE), Instant::now());
         let steps =
             (0..).zip(stages).map(|(number, stage)| (start + PATIENCE / 2 * number, *stage));
         steps.map(|(now, stage)| stall.has_failed(stage, now)).last().unwrap()

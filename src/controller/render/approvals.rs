@@ -11,7 +11,7 @@ use crate::base::member::format::{decode, encode};
 
 /// Why a source voter may leave after its removal from the spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Clearance {
+pub(crate) enum ApprovalReason {
     /// A comparison has found the member equal to the voters that stay.
     Equal,
     /// A person has named the member in the annotation.
@@ -20,31 +20,31 @@ pub(crate) enum Clearance {
     Dead,
 }
 
-/// The last clearance of a source member.
+/// The last approval of a source member's removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Cleared {
-    /// `None` if an earlier release has cleared the member.
+pub(crate) struct Approval {
+    /// `None` if an earlier release has approved the removal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) id: Option<MemberId>,
-    pub(crate) why: Clearance,
+    pub(crate) why: ApprovalReason,
 }
 
-/// The last clearance of each source member, by its name in the spec.
+/// The last approval of each source member, by its name in the spec.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Clearances {
-    pub(crate) members: BTreeMap<String, Cleared>,
+pub(crate) struct Approvals {
+    pub(crate) members: BTreeMap<String, Approval>,
 }
 
-impl Clearances {
+impl Approvals {
     /// Key in the members' ConfigMap.
     pub(super) const KEY: &str = "source-clearances";
 
-    /// Reads the clearances from the members' ConfigMap, if it has any.
+    /// Reads the approvals from the members' ConfigMap, if it has any.
     pub(crate) fn read(config_map: &ConfigMap) -> Option<Self> {
         decode(config_map.data.as_ref()?.get(Self::KEY)?).ok()
     }
 
-    /// Returns the entry of the ConfigMap, or `None` if no member is cleared.
+    /// Returns the entry of the ConfigMap, or `None` if no removal is approved.
     pub(super) fn text(&self) -> Option<String> {
         (!self.members.is_empty()).then(|| encode(self))
     }
