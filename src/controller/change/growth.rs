@@ -1,6 +1,6 @@
 //! Expands volumes: one PVC at a time, and the leader's last, so that a failing driver harms only
 //! one member. A volume grows while its member serves, so the cluster needn't be healthy: a full
-//! disk may be the cause.
+//! disk may be why it is unhealthy.
 
 use jiff::SignedDuration;
 

@@ -69,7 +69,7 @@ pub(crate) fn former_clusters(observed: &Observed, next: &OwnedStatus) -> Vec<Fo
     let status = &inputs.etcd.status;
     let mut all = status.former_clusters.clone();
     if let Some(cluster) = observed.cluster() {
-        let ends = !observed.is_new
+        let ends = !observed.is_new_cluster
             && inputs.succession().and_then(Succession::cluster_to_record).is_some();
         if !ends {
             // An operation that fails between the two writes leaves this cluster in place.

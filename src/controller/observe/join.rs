@@ -32,10 +32,12 @@ impl MigrationStage {
         let status = &inputs.etcd.status;
 
         // A restore or a recovery leaves a cluster that has only this Etcd's members.
-        if inputs.is_joining() && (observed.is_new || has_migrated_volume(observed)) {
+        if inputs.is_joining() && (observed.is_new_cluster || has_migrated_volume(observed)) {
             return Self::JoinSkipped;
         }
-        if status.holds(ConditionType::SourcesLeft) || (inputs.is_joined() && observed.is_new) {
+        if status.holds(ConditionType::SourcesLeft)
+            || (inputs.is_joined() && observed.is_new_cluster)
+        {
             return Self::Complete;
         }
         if inputs.is_joining() {

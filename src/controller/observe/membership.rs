@@ -56,7 +56,7 @@ fn counts_as_voter(member: &OwnedMemberStatus, listed: Option<&[Listed]>) -> boo
 /// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no
 /// voter reports a member list.
 pub(crate) fn other_voters(observed: &Observed) -> Vec<String> {
-    if has_left_completely(&observed.inputs) || observed.is_new {
+    if has_left_completely(&observed.inputs) || observed.is_new_cluster {
         return Vec::new();
     }
     let Some(listed) = listed(observed) else { return last_known_voters(observed) };

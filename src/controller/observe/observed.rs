@@ -33,9 +33,9 @@ pub(crate) struct Observed {
     /// The recorded cluster. `None` before a cluster is recorded, and an error if the record can't
     /// be read.
     pub(crate) record: Option<Result<ClusterRecord, RecordError>>,
-    /// Whether a succeeding cluster has just been recorded, so that all knowledge about members is
-    /// obsolete.
-    pub(crate) is_new: bool,
+    /// Whether a succession has just recorded its new cluster, so that all knowledge about members
+    /// is obsolete.
+    pub(crate) is_new_cluster: bool,
     /// Whether a restore, recovery or revert is requested, so that another would be rejected.
     pub(crate) is_being_replaced: bool,
     /// Whether there are, or were, members of this Etcd.
@@ -125,14 +125,14 @@ impl Observed {
         }
 
         let record = read_record(&inputs);
-        let is_new = match &record {
+        let is_new_cluster = match &record {
             Some(Ok(record)) => {
                 inputs.succession().and_then(Succession::cluster_to_record) == Some(record.cluster)
             }
             _ => false,
         };
 
-        let starts = if is_new { Starts::default() } else { merge_starts(&inputs) };
+        let starts = if is_new_cluster { Starts::default() } else { merge_starts(&inputs) };
         let has_members = record.is_some()
             || inputs.succession().is_some()
             || starts.has_any()
@@ -159,7 +159,7 @@ impl Observed {
             inputs,
             is_being_replaced: false,
             record,
-            is_new,
+            is_new_cluster,
             has_members,
             unreadable_config,
             migration: MigrationStage::None,

@@ -52,7 +52,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     let etcd = &observed.inputs.etcd;
     let mut status = plan.status.clone();
     status.conditions = conditions::conditions(observed, plan);
-    status.members = if observed.is_new { Vec::new() } else { members::members(observed) };
+    status.members = if observed.is_new_cluster { Vec::new() } else { members::members(observed) };
     status.former_clusters = former_clusters(observed, &plan.status);
     status.other_voters = other_voters(observed);
     status.cluster_version = cluster_version(observed).map(|version| version.to_string());

@@ -50,7 +50,7 @@ fn told(world: &World) -> Told {
 }
 
 #[test]
-fn each_stage_has_its_condition_snapshot_and_orders() {
+fn each_stage_has_its_condition_record_and_orders() {
     fn learn(world: &mut World) {
         report_mut(&mut world.pods[2]).role = Some(Role::Learner);
     }

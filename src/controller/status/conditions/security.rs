@@ -19,8 +19,8 @@ use crate::etcd::Reason;
 use crate::etcd::desired::Port;
 use crate::etcd::operation::OpSource;
 
-/// Returns why a Secret can't be read, written or issued. Such an error is the cause of any error
-/// in the Secret's content.
+/// Returns why a Secret can't be read, written or issued. Such an error explains whatever is wrong
+/// with the Secret's content.
 fn secrets_error(plan: &Plan) -> Option<&str> {
     plan.progress(Mechanism::Secrets).stall().map(Stall::message)
 }

@@ -125,7 +125,7 @@ impl<S: Successor> OperationKind for S {
             .inputs
             .succession()
             .is_some_and(|succession| succession.operation.is_at(&[OpStage::Start, OpStage::Join]));
-        let state = if observed.is_new || has_started {
+        let state = if observed.is_new_cluster || has_started {
             "the new cluster is recorded, and its members keep trying"
         } else {
             "the cluster wasn't replaced"

@@ -29,7 +29,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
         set.as_set().and_then(current_revision).is_some() && set.replicas() == Some(0)
     };
     if observed.inputs.stateful_set().is_some_and(is_off) && observed.inputs.pods.is_empty() {
-        let stage = if observed.is_new {
+        let stage = if observed.is_new_cluster {
             StageEntry::new(OpStage::Start, None, format!("cluster {cluster} starts"))
         } else {
             StageEntry::new(OpStage::Switch, None, format!("cluster {cluster} is being recorded"))
