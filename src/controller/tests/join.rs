@@ -177,13 +177,13 @@ fn compaction_that_is_off_is_recalled_after_the_migration() {
 #[test]
 fn joined_at_never_changes() {
     let mut world = joined();
-    let snapshot = world.etcd.status.bootstrap_with_existing_cluster.clone();
+    let record = world.etcd.status.bootstrap_with_existing_cluster.clone();
     world.pass(3600);
     drop_source(&mut world);
     world.settle();
 
-    assert!(snapshot.is_some());
-    assert_eq!(world.etcd.status.bootstrap_with_existing_cluster, snapshot);
+    assert!(record.is_some());
+    assert_eq!(world.etcd.status.bootstrap_with_existing_cluster, record);
 }
 
 #[test]
