@@ -166,7 +166,7 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         && let Some(pod) = pods.iter().find(|pod| needs_new_pod_to_restore(observed, pod))
     {
         let wait = format!("{} is replaced first, for access to the backup", pod.name);
-        return withhold_permits(observed, Progress::Waits(wait));
+        return withhold_permits(&observed.inputs, Progress::Waits(wait));
     }
 
     let volumes: Vec<String> = pods.iter().filter_map(|pod| pod.claim_uid().cloned()).collect();

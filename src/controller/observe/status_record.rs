@@ -132,6 +132,7 @@ fn lasting_status(status: &OwnedStatus) -> OwnedStatus {
         phase: None,
         health: None,
         join: None,
+        restore_requested: None,
         binding: None,
         recommendations: Vec::new(),
     }
