@@ -2685,6 +2685,12 @@ spec:
                 description: Number of members that the StatefulSet should have.
                 format: int32
                 type: integer
+              restoreRequested:
+                description: >-
+                  Whether the annotation etcd-warden.dev/restore has been set while the Etcd
+                  waits for its cluster. It stays true if the annotation is removed before the restore
+                  ends.
+                type: boolean
               selector:
                 description: Labels of the pods, for /scale.
                 type: string

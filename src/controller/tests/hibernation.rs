@@ -40,7 +40,7 @@ fn hibernation_says_why_it_waits_until_it_is_allowed() {
     assert!(!hibernates(&mut world));
     let why = "the members keep running: the other 3 of 6 voters would be no quorum. Set \
                spec.replicas to 3 (change your manifest too): kubectl scale etcd main -n shop \
-               --replicas=3. Or let the cluster stop (change your manifest too): kubectl annotate \
+               --replicas=3. Or let the cluster stop: kubectl annotate \
                etcd main -n shop etcd-warden.dev/allow-quorum-loss=true";
     let expected = ConditionState {
         status: "False".to_owned(),
