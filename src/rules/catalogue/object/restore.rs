@@ -4,7 +4,7 @@ use crate::base::text::phrase::{phrase, plain, removal, string};
 use crate::etcd::annotations::{LATEST_OR_EMPTY, restored_moment};
 use crate::etcd::{Field, RESTORE, RESTORE_PREFIX};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required, unsupported};
-use crate::rules::input::{BOOTSTRAP, RESTORE_FIELD, STORE, STORE_PROVIDER, Settings, View};
+use crate::rules::input::{RESTORE_FIELD, STORE, STORE_PROVIDER, Settings, View};
 
 /// Checks that the backup is named, and in a store.
 pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -21,12 +21,8 @@ pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
     if view.bootstrap().is_some() {
         let draft = forbidden(RESTORE_FIELD)
             .because("a cluster that joins another one gets the data of that one");
-        // During a migration, dropping the source makes its members leave for good.
-        report.add(draft.fix(phrase!(
-            "{}; only if the source's members have left already, remove {} instead",
-            removal("remove the annotation"),
-            BOOTSTRAP
-        )));
+        // Removing the source is no fix: during a migration, its members would leave for good.
+        report.add(draft.fix(phrase!("{}", removal("remove the annotation"))));
     } else if view.backup().is_some_and(|backup| backup.store.is_absent()) {
         report.add(
             required(STORE)
