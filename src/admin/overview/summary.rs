@@ -14,7 +14,7 @@ use crate::controller::status::stall::{MEMBER_WAY_OUT, WAY_OUT};
 use crate::controller::{self, Etcd};
 use crate::etcd::{
     Autoscaled, ConditionType, DataOrigin, FormerCluster, LastError, Operation, OwnedCondition,
-    OwnedStatus, Reason, Recommendation, Upgrade,
+    OwnedStatus, RESTORE, Reason, Recommendation, Upgrade,
 };
 
 /// How many of the latest events are shown.
@@ -42,6 +42,9 @@ pub(crate) struct Summary {
     pub(crate) clusters: Vec<String>,
     /// Which data the cluster has begun with, if that is known.
     pub(crate) data_origin: Option<DataOrigin>,
+    /// The value of the annotation by which a new Etcd restores a backup.
+    #[serde(skip)]
+    pub(crate) requested_restore: Option<String>,
     /// Votes of the cluster; `None` if no pod reports the member list.
     pub(crate) votes: Option<Votes>,
     /// This Etcd's members, then the other members of the cluster.
@@ -108,6 +111,8 @@ impl Summary {
         let votes = if run_by_druid { None } else { members::votes(pods, &members) };
         let migration = if run_by_druid { None } else { Migration::find(&etcd, &members) };
         let status = etcd.status;
+        let is_requested = status.restore_requested == Some(true);
+        let requested_restore = etcd.annotations.get(RESTORE).filter(|_| is_requested).cloned();
 
         Self {
             namespace: etcd.namespace,
@@ -120,6 +125,7 @@ impl Summary {
             up_to_date: status.observed_generation == Some(etcd.generation),
             clusters: members::clusters(pods),
             data_origin: status.data_origin,
+            requested_restore,
             votes,
             members,
             problems: problems(&status.conditions).collect(),

@@ -11,6 +11,7 @@ use crate::base::util::table::aligned;
 use crate::controller::status::Phase;
 use crate::controller::status::explanations;
 use crate::controller::status::stall::WAY_OUT;
+use crate::etcd::annotations::LATEST_OR_EMPTY;
 use crate::etcd::conditions::explanation::Explanation;
 use crate::etcd::operation::OpState;
 use crate::etcd::{
@@ -153,8 +154,14 @@ fn data_origin(summary: &Summary) -> Option<Line> {
 
     let restoring = summary.members.iter().find(|member| {
         member.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::Restoring)
-    })?;
-    Some(line(Mark::Waiting, format!("data     {} is restoring it", clean(&restoring.name))))
+    });
+    let text = match (restoring, summary.requested_restore.as_deref()) {
+        (Some(member), _) => format!("{} is restoring it", clean(&member.name)),
+        (None, Some(LATEST_OR_EMPTY)) => "will be restored, if the store has a backup".to_owned(),
+        (None, Some(moment)) => format!("will be restored from the backup: {}", clean(moment)),
+        (None, None) => return None,
+    };
+    Some(line(Mark::Waiting, format!("data     {text}")))
 }
 
 /// Shows the last comparison. A difference is shown with the conditions.

@@ -54,7 +54,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     check_rivals(&named, &restore).await?;
 
     let until = timeline.and_then(Timeline::newest);
-    let newest = until.map_or_default(|until| format!(" (the newest backup is of {until:.0})"));
+    let newest = until.map_or_default(|until| format!(" (that timeline reaches {until:.0})"));
     let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails \
                   and changes nothing.\n";
     let warning = format!(

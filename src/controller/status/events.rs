@@ -108,9 +108,7 @@ fn bootstrap_started(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEv
     }
 
     let attempt = after.bootstrap_attempt?;
-    let text = format!(
-        "attempt {attempt} to bootstrap a cluster starts: every member is empty and waits for it"
-    );
+    let text = format!("attempt {attempt} to bootstrap a cluster starts, since no member has data");
     Some(EtcdEvent::new("BootstrapStarted", "Bootstrap", text))
 }
 

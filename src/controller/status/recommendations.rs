@@ -300,7 +300,7 @@ fn new_ca(facts: AdviceInputs<'_>) -> Option<Advice> {
     let backed_up = find_backup_before_ca(facts.observed, facts.status)?;
     let binding = OwnSecret::Binding.name(&facts.etcd.name);
     Some(Advice {
-        action: format!("give clients the new CA and certificate in the Secret {binding}"),
+        action: format!("give clients the new CA and credentials in the Secret {binding}"),
         evidence: format!(
             "the CA is newer than the restored backup of {backed_up:.0}, so TLS fails for clients \
              with copies from that time"

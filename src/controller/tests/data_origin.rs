@@ -204,6 +204,17 @@ fn restore_of_a_new_etcd_shows_progress_and_no_failure() {
 }
 
 #[test]
+fn restore_is_shown_before_a_member_begins_it() {
+    for (value, words) in [("latest", "from the backup: latest"), ("latest-or-empty", ", if the")] {
+        let mut world = World::new(&backed_up());
+        world.etcd.annotations.insert(RESTORE.to_owned(), value.to_owned());
+        world.etcd.status = world.reconcile().status;
+        let shown = shown(&world);
+        assert!(shown.contains("data     will be restored") && shown.contains(words), "{shown}");
+    }
+}
+
+#[test]
 fn cluster_that_has_just_started_has_no_failed_backup() {
     let mut world = started(&backed_up(), "latest");
     world.pods.iter_mut().for_each(refuse_connections);
