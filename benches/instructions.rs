@@ -46,7 +46,7 @@ async fn main() {
 
         println!("{}", program.display());
         for ((name, count), (_, reference)) in counts.iter().zip(first) {
-            println!("  {name:<16}{count:>12.0} × {:.3}", count / *reference);
+            println!("  {name:<18}{count:>12.0} × {:.3}", count / *reference);
         }
     }
 }

@@ -60,6 +60,10 @@ fn plain() -> Value {
 
 /// Returns one of the same size that uses much more of the spec, and gets three warnings.
 fn rich() -> Value {
+    with_managed_fields(rich_manifest(), 10_300)
+}
+
+fn rich_manifest() -> Value {
     let mut object = ten_members();
     let selector =
         json!({"matchExpressions": [{"key": "app", "operator": "In", "values": ["etcd"]}]});
@@ -119,7 +123,75 @@ fn rich() -> Value {
             },
         }),
     );
-    with_managed_fields(object, 10_300)
+    object
+}
+
+/// Returns the rich manifest with ten mistakes, two of them with characters beyond ASCII.
+fn mistaken_manifest() -> Value {
+    let mut object = rich_manifest();
+    let spec = &mut object["spec"];
+    spec["replicas"] = json!(-1);
+    spec["labels"]["site"] = json!("Zürich");
+    spec["backup"]["garbageCollectionPolicy"] = json!("exponential");
+
+    let etcd = &mut spec["etcd"];
+    etcd["metrics"] = json!("full");
+    etcd["quota"] = json!("8 GB");
+    etcd["defragmentationSchedule"] = json!("täglich");
+    etcd["etcdDefragTimeout"] = json!("8 min");
+
+    let source = &mut etcd["bootstrapWithExistingCluster"];
+    source["members"][3]["peerUrls"][0] = json!("https://h/path");
+    source["members"][5]["name"] = json!("source-4");
+    source["clientEndpoints"][2] = json!("source-2.source-peer.old.svc:2379");
+    object
+}
+
+/// Returns the object that the API server makes of a manifest from `kubectl apply`.
+fn applied(mut object: Value) -> Value {
+    object["metadata"]["annotations"] = json!({});
+    let last_applied = format!("{object}\n");
+    object["metadata"]["annotations"]["kubectl.kubernetes.io/last-applied-configuration"] =
+        json!(last_applied);
+
+    let owned = json!({
+        "f:metadata": {"f:annotations": list_owned_fields(&object["metadata"]["annotations"])},
+        "f:spec": list_owned_fields(&object["spec"]),
+    });
+    let metadata = &mut object["metadata"];
+    metadata["creationTimestamp"] = json!("2026-11-01T10:00:00Z");
+    metadata["generation"] = json!(1);
+    metadata["uid"] = json!("f0f210e5-8602-4637-be55-80bdf73d5377");
+    metadata["managedFields"] = json!([{
+        "manager": "kubectl-client-side-apply",
+        "operation": "Update",
+        "apiVersion": "druid.gardener.cloud/v1alpha1",
+        "time": "2026-11-01T10:00:00Z",
+        "fieldsType": "FieldsV1",
+        "fieldsV1": owned,
+    }]);
+    object
+}
+
+/// Returns the `fieldsV1` of a value. A list is owned as a whole.
+fn list_owned_fields(value: &Value) -> Value {
+    let Some(fields) = value.as_object() else { return json!({}) };
+    let owned = fields.iter().map(|(name, field)| (format!("f:{name}"), list_owned_fields(field)));
+    owned.chain([(".".to_owned(), json!({}))]).collect()
+}
+
+/// Adds what the review of `kubectl apply` has apart from the objects.
+fn from_kubectl(mut review: Value) -> Value {
+    let request = &mut review["request"];
+    request["requestKind"] = request["kind"].clone();
+    request["requestResource"] = request["resource"].clone();
+    request["options"] = json!({
+        "kind": if request["operation"] == "CREATE" { "CreateOptions" } else { "UpdateOptions" },
+        "apiVersion": "meta.k8s.io/v1",
+        "fieldManager": "kubectl-client-side-apply",
+        "fieldValidation": "Strict",
+    });
+    review
 }
 
 /// Returns a review with two violations.
@@ -138,10 +210,24 @@ fn update(mut old: Value) -> Value {
     reviews::update(&old, &new)
 }
 
-/// Returns the reviews of both manifests, with their names. A CREATE has 11 KB, and an UPDATE twice
-/// that.
+/// Returns the review of the same change by `kubectl apply`.
+fn applied_update(manifest: Value) -> Value {
+    let mut changed = manifest.clone();
+    changed["spec"]["etcd"]["metrics"] = json!("extensive");
+
+    let mut old = applied(manifest);
+    let mut new = applied(changed);
+    old["metadata"]["resourceVersion"] = json!("7");
+    new["metadata"]["resourceVersion"] = json!("7");
+    reviews::update(&old, &new)
+}
+
+/// Returns the usual reviews, with their names. A CREATE has 10 or 11 KB, and an UPDATE twice that.
 pub(crate) fn usual() -> Vec<(&'static str, String)> {
     let all = [
+        ("applied-create", from_kubectl(reviews::create(&applied(rich_manifest())))),
+        ("applied-update", from_kubectl(applied_update(rich_manifest()))),
+        ("applied-rejected", from_kubectl(reviews::create(&applied(mistaken_manifest())))),
         ("rich-create", reviews::create(&rich())),
         ("rich-update", update(rich())),
         ("rich-rejected", rejected(rich())),
