@@ -131,7 +131,6 @@ fn mistaken_manifest() -> Value {
     let mut object = rich_manifest();
     let spec = &mut object["spec"];
     spec["replicas"] = json!(-1);
-    spec["labels"]["site"] = json!("Zürich");
     spec["backup"]["garbageCollectionPolicy"] = json!("exponential");
 
     let etcd = &mut spec["etcd"];
@@ -143,6 +142,7 @@ fn mistaken_manifest() -> Value {
     let source = &mut etcd["bootstrapWithExistingCluster"];
     source["members"][3]["peerUrls"][0] = json!("https://h/path");
     source["members"][5]["name"] = json!("source-4");
+    source["members"][7]["name"] = json!("zürich-7");
     source["clientEndpoints"][2] = json!("source-2.source-peer.old.svc:2379");
     object
 }
