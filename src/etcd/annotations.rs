@@ -71,6 +71,9 @@ pub(crate) fn has_similar_domain(key: &str) -> bool {
 /// Annotation in which kubectl stores a second copy of the manifest.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
+/// The API server's limit for all annotations of an object, in bytes.
+pub(crate) const ANNOTATION_BYTES_MAX: usize = 256 * 1024;
+
 /// An annotation of an Etcd.
 #[derive(Clone, Copy, Debug)]
 pub struct Annotation {

@@ -78,10 +78,10 @@ impl<'a> ReviewContext<'a> {
 
         let context = Self {
             body: body.text,
-            parsed_text: &body.without_managed_fields,
+            parsed_text: &body.abridged,
             manifests: OnceCell::new(),
             stage,
-            call: Call::identify(stage, &body.without_managed_fields, is_reinvoked),
+            call: Call::identify(stage, &body.abridged, is_reinvoked),
             target: RequestTarget::from_request(&request),
             operation: request.operation.text().unwrap_or_default().to_owned(),
             subresource: first_text(&[&request.subresource]),

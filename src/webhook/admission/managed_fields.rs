@@ -71,11 +71,11 @@ impl SkippedList {
 
 /// Returns what follows a string. `json` begins after the opening quote.
 #[inline]
-fn skip_string(mut json: &[u8]) -> Option<&[u8]> {
+pub(super) fn skip_string(mut json: &[u8]) -> Option<&[u8]> {
     loop {
         json = match skip_plain_bytes(json) {
             [b'"', after @ ..] => return Some(after),
-            [b'\\', b'"' | b'\\', rest @ ..] => rest,
+            [b'\\', b'"' | b'\\' | b'n', rest @ ..] => rest,
             _ => return None,
         };
     }

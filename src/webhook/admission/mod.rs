@@ -43,6 +43,7 @@ mod context;
 mod hibernation;
 mod hint;
 pub(crate) mod json;
+mod last_applied;
 mod managed_fields;
 mod manifest;
 mod mutate;

@@ -10,6 +10,7 @@ use std::fmt;
 use super::shape::shape;
 use crate::base::text::phrase::{Mistake, phrase, plain};
 use crate::base::text::replace_ranges;
+use crate::etcd::annotations::ANNOTATION_BYTES_MAX;
 use crate::etcd::fields::{Walk, read};
 use crate::etcd::{Decode, Etcd, Field, Text};
 
@@ -25,6 +26,8 @@ pub(super) const DEPTH_MAX: usize = 128;
 /// Maximum number of values in a body. Each takes up to 340 bytes during validation, so 7 MiB of
 /// zeros would take 1.2 GB. An Etcd with its labels, managed fields and status has a few thousand.
 pub(crate) const VALUES_MAX: usize = 100_000;
+/// In a body of this length, no annotations reach their limit, even with those that `/mutate` adds.
+const FITTING_ANNOTATIONS_BYTES: usize = ANNOTATION_BYTES_MAX / 2;
 /// Maximum length of a uid that the response repeats, in bytes. The API server's own have 36.
 const UID_MAX: usize = 256;
 
@@ -231,8 +234,8 @@ pub(super) struct Body<'a> {
     /// The text that the client sent.
     pub(super) text: &'a str,
     /// The text to parse. Each `metadata.managedFields` that is known to be valid JSON is an empty
-    /// list here.
-    pub(super) without_managed_fields: Cow<'a, str>,
+    /// list here, and the last-applied annotation is usually an empty string.
+    pub(super) abridged: Cow<'a, str>,
 }
 
 impl<'a> Body<'a> {
@@ -254,7 +257,14 @@ impl<'a> Body<'a> {
             return Err(NoReview::Crowded);
         }
 
-        Ok(Self { text, without_managed_fields: replace_ranges(text, &shape.managed_fields, "") })
+        // The annotation's value counts for the size of all annotations, and where a review that a
+        // person has typed is searched for changes. Such a review has no managed fields.
+        let mut unread = shape.managed_fields;
+        if !unread.is_empty() && bytes.len() <= FITTING_ANNOTATIONS_BYTES {
+            unread.extend(shape.last_applied);
+            unread.sort_unstable_by_key(|range| range.start);
+        }
+        Ok(Self { text, abridged: replace_ranges(text, &unread, "") })
     }
 }
 
@@ -278,7 +288,7 @@ impl<'a> Request<'a> {
 
     /// Parses the request in a body.
     pub(super) fn read(body: &'a Body<'_>) -> Result<Self, NoReview> {
-        let parsed: Field<Review<'a>> = match serde_json::from_str(&body.without_managed_fields) {
+        let parsed: Field<Review<'a>> = match serde_json::from_str(&body.abridged) {
             Ok(parsed) => parsed,
             // An error's line and column must be those of the text that the client sent.
             Err(_) => serde_json::from_str(body.text)?,
@@ -324,6 +334,7 @@ pub(super) fn shown(field: &Field<Text<'_>>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::etcd::annotations::LAST_APPLIED;
 
     /// Reads a review with these managed fields. They are within four objects, and no rule reads
     /// them.
@@ -361,7 +372,26 @@ mod tests {
         };
         let text = review(r#"[{"manager":"kubectl"}]"#);
 
-        assert_eq!(Body::read(text.as_bytes()).unwrap().without_managed_fields, review("[]"));
+        assert_eq!(Body::read(text.as_bytes()).unwrap().abridged, review("[]"));
+    }
+
+    #[test]
+    fn last_applied_is_left_out_only_where_nothing_reads_it() {
+        let review = |applied: &str, managed: &str| {
+            let map = format!(r#"{{"{LAST_APPLIED}":"kept"}}"#);
+            let metadata = format!(
+                r#"{{"annotations":{{"a":"b","{LAST_APPLIED}":"{applied}"}},"labels":{map},"managedFields":{managed}}}"#
+            );
+            let object = format!(r#"{{"metadata":{metadata},"spec":{{"annotations":{map}}}}}"#);
+            format!(r#"{{"request":{{"object":{object},"oldObject":{object}}}}}"#)
+        };
+        let abridge = |text: String| Body::read(text.as_bytes()).unwrap().abridged.into_owned();
+        let usual = r#"{\"spec\":{}}\n"#;
+        let long = "a".repeat(ANNOTATION_BYTES_MAX);
+
+        assert_eq!(abridge(review(usual, "[{}]")), review("", "[]"));
+        assert_eq!(abridge(review(usual, "null")), review(usual, "null"));
+        assert!(abridge(review(&long, "[{}]")) == review(&long, "[]"));
     }
 
     #[test]

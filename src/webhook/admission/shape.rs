@@ -2,11 +2,14 @@
 
 use std::ops::Range;
 
+use super::last_applied::skip_quoted_json;
 use super::managed_fields::{skip_list, skip_plain_bytes};
+use crate::etcd::annotations::LAST_APPLIED;
 
 /// Nesting depth of an object's `metadata` in a review: within the review, `request` and the
 /// object.
 const METADATA_DEPTH: usize = 4;
+const ANNOTATIONS_DEPTH: usize = METADATA_DEPTH + 1;
 
 /// The properties that make a text expensive to parse.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -17,6 +20,8 @@ pub(super) struct ParseCost {
     pub(super) values: usize,
     /// For a review: the items of each `metadata.managedFields` that a parser needn't check again.
     pub(super) managed_fields: Vec<Range<usize>>,
+    /// The same for the text of each last-applied annotation.
+    pub(super) last_applied: Vec<Range<usize>>,
 }
 
 /// Measures a text, which needn't be valid JSON.
@@ -24,16 +29,25 @@ pub(super) fn shape(json: &[u8]) -> ParseCost {
     let mut shape = ParseCost::default();
     let mut depth = 0_usize;
     let mut is_in_metadata = false;
+    let mut is_in_annotations = false;
     let mut rest = json;
     while let Some((byte, after)) = rest.split_first() {
         let start = json.len() - rest.len();
         let (before, value) = json.split_at(start);
         rest = after;
         match byte {
+            b'"' if depth == ANNOTATIONS_DEPTH
+                && is_in_annotations
+                && ends_with_key(before, LAST_APPLIED)
+                && let Some(after) = skip_quoted_json(rest) =>
+            {
+                shape.last_applied.push(start + 1..json.len() - after.len() - 1);
+                rest = after;
+            }
             b'"' => rest = after_string(rest),
             b'[' if depth == METADATA_DEPTH
                 && is_in_metadata
-                && ends_with_key(before, br#""managedFields":"#)
+                && ends_with_key(before, "managedFields")
                 && let Some(list) = skip_list(value) =>
             {
                 shape.depth = shape.depth.max(depth + list.depth);
@@ -46,7 +60,9 @@ pub(super) fn shape(json: &[u8]) -> ParseCost {
                 shape.depth = shape.depth.max(depth);
                 shape.values += 1;
                 if depth == METADATA_DEPTH {
-                    is_in_metadata = ends_with_key(before, br#""metadata":"#);
+                    is_in_metadata = ends_with_key(before, "metadata");
+                } else if depth == ANNOTATIONS_DEPTH {
+                    is_in_annotations = is_in_metadata && ends_with_key(before, "annotations");
                 }
             }
             b'}' | b']' => depth = depth.saturating_sub(1),
@@ -60,8 +76,9 @@ pub(super) fn shape(json: &[u8]) -> ParseCost {
 
 /// Whether JSON ends with this key and its colon. A key that only ends alike has a backslash before
 /// the quote.
-fn ends_with_key(json: &[u8], key: &[u8]) -> bool {
-    matches!(json.strip_suffix(key), Some([.., b'{' | b',']))
+fn ends_with_key(json: &[u8], key: &str) -> bool {
+    let Some(json) = json.strip_suffix(b"\":") else { return false };
+    matches!(json.strip_suffix(key.as_bytes()), Some([.., b'{' | b',', b'"']))
 }
 
 /// Returns what follows a string, which needn't be valid. `json` begins after the opening quote.
@@ -89,7 +106,7 @@ mod tests {
             (r#"["\\\"[[", [1]]"#, 2, 3),
             (r#"["open [[,,"#, 1, 1),
         ] {
-            let expected = ParseCost { depth, values, managed_fields: Vec::new() };
+            let expected = ParseCost { depth, values, ..ParseCost::default() };
             assert_eq!(shape(json.as_bytes()), expected, "{json}");
         }
     }

@@ -2,12 +2,11 @@
 
 use crate::base::text::phrase::{phrase, string, value};
 use crate::etcd::Operator;
+use crate::etcd::annotations::ANNOTATION_BYTES_MAX;
 use crate::etcd::{Field, StringMap, is_label_value, is_qualified_name};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, required};
 use crate::rules::input::{Settings, View, items};
 
-/// The API server's limit for all annotations of an object, in bytes.
-const ANNOTATION_BYTES_MAX: usize = 256 * 1024;
 /// The limit for the annotations in a spec, to which the controller adds some of its own.
 const SPEC_ANNOTATION_BYTES_MAX: usize = ANNOTATION_BYTES_MAX - 16 * 1024;
 
