@@ -29,6 +29,11 @@ pub(crate) const ONLY_A_WARNING: &str = "only a warning here: ";
 
 /// Returns a value in quotes, escaped and cut to [`VALUE_MAX`] characters.
 pub(crate) fn quoted(value: &str) -> String {
+    // Nearly every value needs only the quotes.
+    if value.len() <= VALUE_MAX && is_plain(value) && !value.contains('"') {
+        return ["\"", value, "\""].concat();
+    }
+
     let shown = shortened(value, VALUE_MAX);
     format!("\"{}\"", escaped(&shown).replace('"', "\\\""))
 }
@@ -51,10 +56,24 @@ pub(crate) fn is_plain(text: &str) -> bool {
     text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'))
 }
 
+/// Whether a text has a character that [`escaped`] escapes. Decodes only the blocks that aren't
+/// plain.
+pub(crate) fn has_unsafe(mut text: &str) -> bool {
+    const BLOCK_BYTES: usize = 64;
+
+    while !text.is_empty() {
+        let (block, rest) = text.split_at(text.floor_char_boundary(BLOCK_BYTES));
+        if !is_plain(block) && block.contains(is_unsafe) {
+            return true;
+        }
+        text = rest;
+    }
+    false
+}
+
 /// Escapes control, bidirectional and line-breaking characters.
 pub(crate) fn escaped(text: &str) -> String {
-    // Nearly every text is plain.
-    if is_plain(text) {
+    if !has_unsafe(text) {
         return text.to_owned();
     }
 
@@ -73,7 +92,8 @@ pub(crate) fn escaped(text: &str) -> String {
 /// Escapes the characters in JSON that a terminal would interpret, and that JSON allows in strings.
 pub(crate) fn printable_json(json: &[u8]) -> Cow<'_, [u8]> {
     // Without an early exit, the compiler tests many bytes at once.
-    if json.iter().fold(0, |highest, byte| highest.max(*byte)) <= b'~' {
+    let is_ascii = json.iter().fold(0, |highest, byte| highest.max(*byte)) <= b'~';
+    if is_ascii || str::from_utf8(json).is_ok_and(|text| !has_unsafe(text)) {
         return Cow::Borrowed(json);
     }
 
@@ -115,6 +135,9 @@ pub(crate) fn replaced(text: &str) -> String {
 /// Whether a terminal, a log or an HTTP header would interpret a character as a command or as
 /// formatting.
 pub(crate) fn is_unsafe(character: char) -> bool {
+    if character.is_ascii() {
+        return character.is_ascii_control();
+    }
     character.is_control()
         || matches!(character,
             '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
@@ -241,6 +264,16 @@ mod tests {
     fn control_characters_are_escaped() {
         assert_eq!(escaped("a\u{1b}[31m\n\u{202e}b\0"), "a\\u{1b}[31m\\n\\u{202e}b\\u{0}");
         assert_eq!(quoted("say \"hi\""), "\"say \\\"hi\\\"\"");
+    }
+
+    #[test]
+    fn json_is_escaped_wherever_a_character_is_unsafe() {
+        for length in 0..200 {
+            let start = format!("\"ä{}", "a".repeat(length));
+            let json = format!("{start}\u{202e}\"");
+            assert_eq!(*printable_json(json.as_bytes()), *format!("{start}\\u202e\"").as_bytes());
+            assert!(matches!(printable_json(start.as_bytes()), Cow::Borrowed(_)));
+        }
     }
 
     #[test]

@@ -76,6 +76,8 @@ fn locate(text: &str) -> Option<Range<usize>> {
 }
 
 fn find_delimited(text: &str, open: &str, close: &str) -> Option<Range<usize>> {
+    // A search for one byte is much quicker, and nearly always fails.
+    memchr::memchr(open.bytes().next()?, text.as_bytes())?;
     let start = text.find(open)?;
     let length = text.get(start + open.len()..)?.find(close).filter(|length| *length > 0)?;
     Some(start..start + open.len() + length + close.len())

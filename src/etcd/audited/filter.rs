@@ -20,6 +20,7 @@ impl Content {
         let clean = match self {
             _ if text.is_empty() || is_mark(text) => return None,
             Self::Url if is_plain_url(text) || is_url_template(text) => return None,
+            Self::Any if is_plain_path(text) => return None,
             Self::Url => filter_text(text, /* is_url_field */ true, mark),
             Self::Any => filter_text(text, /* is_url_field */ false, mark),
             Self::Image => filter_image(text, mark),
@@ -129,7 +130,9 @@ fn is_version(text: &str) -> bool {
 /// the compiler tests many bytes at once.
 pub(crate) fn is_plain_path(text: &str) -> bool {
     text.bytes().fold(true, |all, byte| {
-        all & matches!(byte, b'-'..=b'9' | b'A'..=b'[' | b']' | b'_' | b'a'..=b'z')
+        let is_sign = (b'-'..=b'/').contains(&byte) | (byte == b'_');
+        let is_bracket = (byte == b'[') | (byte == b']');
+        all & (byte.is_ascii_alphanumeric() | is_sign | is_bracket)
     })
 }
 

@@ -56,7 +56,8 @@ fn take_step<'p>(layout: &'static Layout, path: &'p str) -> Option<(&'static Lay
         }
         Layout::Object(fields) => {
             let path = path.strip_prefix('.').unwrap_or(path);
-            let (name, rest) = path.split_at(path.find(['.', '[']).unwrap_or(path.len()));
+            let length = path.bytes().position(|byte| matches!(byte, b'.' | b'['));
+            let (name, rest) = path.split_at(length.unwrap_or(path.len()));
             let (_, field) = fields.iter().find(|(known, _)| *known == name)?;
             Some((field, rest))
         }

@@ -30,24 +30,22 @@ pub(super) use store::{container, endpoint_override, provider};
 use super::json::field::Field;
 use super::json::scalar::{Int, Int32};
 use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, removal, value};
-use serde::Deserialize as _;
 use std::borrow::Cow;
 use validator::ValidationError;
 
 /// The parameter of a [`ValidationError`] that holds the cause type.
 pub(crate) const CAUSE: &str = "cause";
 
-/// The parameter that holds problem and fix as data.
-const MISTAKE: &str = "mistake";
-
 /// The result of a check.
 type CheckResult = Result<(), ValidationError>;
 
 /// Creates the error for a value that violates a rule. The mistake doesn't repeat the value.
+///
+/// The error's message is the mistake as JSON, which is much cheaper than a parameter's tree.
 fn reject(rule: &'static str, cause: &'static str, mistake: &Mistake) -> ValidationError {
-    let mut error = ValidationError::new(rule).with_message(mistake.to_string().into());
+    let mut error = ValidationError::new(rule);
+    error.message = serde_json::to_string(mistake).ok().map(Cow::Owned);
     error.params.insert(Cow::Borrowed(CAUSE), cause.into());
-    error.add_param(Cow::Borrowed(MISTAKE), mistake);
     error
 }
 
@@ -61,7 +59,7 @@ fn invalid(
 
 /// Returns problem and fix of an error that one of these checks has created.
 pub(crate) fn mistake_of(error: &ValidationError) -> Mistake {
-    let mistake = error.params.get(MISTAKE).and_then(|mistake| Mistake::deserialize(mistake).ok());
+    let mistake = error.message.as_ref().and_then(|json| serde_json::from_str(json).ok());
     mistake.unwrap_or_else(|| Mistake::new("", plain(error)))
 }
 

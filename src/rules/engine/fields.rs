@@ -21,7 +21,7 @@ fn report_errors(path: &str, errors: &ValidationErrors, report: &mut Report) {
     for (name, kind) in errors.errors() {
         let path = match path {
             "" => json_name(name).to_owned(),
-            path => format!("{path}.{}", json_name(name)),
+            path => [path, json_name(name)].join("."),
         };
         match kind {
             ValidationErrorsKind::Struct(nested) => report_errors(&path, nested, report),

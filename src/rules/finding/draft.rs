@@ -1,11 +1,14 @@
 //! Builds a finding, which is complete only with a fix.
 
-use std::fmt::{Debug, Display};
+use std::fmt::{Debug, Display, Write as _};
 
 use super::filter::filter_field;
 use super::identity::{ViolationKey, fingerprint};
 use super::{Cause, Finding, FindingOrigin, RuleLevel};
 use crate::base::text::phrase::{Mistake, Phrase, bare, plain, quote};
+
+/// Room for nearly any field path, in bytes.
+const USUAL_PATH_BYTES: usize = 80;
 
 /// A finding that still lacks its fix. A report doesn't accept a draft.
 #[must_use]
@@ -19,7 +22,11 @@ impl FindingDraft {
         shown: Phrase,
         compared: impl Display,
     ) -> Self {
-        let (field, written_field) = filter_field(field.to_string());
+        let mut path = String::with_capacity(USUAL_PATH_BYTES);
+        // Writing to a string can't fail.
+        let _ = write!(path, "{field}");
+
+        let (field, written_field) = filter_field(path);
         Self(Finding {
             id: "",
             origin: FindingOrigin::Rule,

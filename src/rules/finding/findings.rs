@@ -95,16 +95,42 @@ impl Findings {
     /// order.
     pub(crate) fn sort(&mut self) {
         self.all.sort_by(|one, other| match one.class().cmp(&other.class()) {
-            Ordering::Equal if one.class() != FindingClass::Warning => path_segments(&one.field)
-                .cmp(path_segments(&other.field))
-                .then(one.id.cmp(other.id)),
+            Ordering::Equal if one.class() != FindingClass::Warning => {
+                compare_paths(&one.field, &other.field).then(one.id.cmp(other.id))
+            }
             order => order,
         });
     }
+}
+
+/// Compares two field paths. Skips the names that both begin with.
+fn compare_paths(one: &str, other: &str) -> Ordering {
+    let difference = one.bytes().zip(other.bytes()).position(|(one, other)| one != other);
+    let mut shared = one.bytes().take(difference.unwrap_or(other.len()));
+    let start = shared.rposition(|byte| matches!(byte, b'.' | b'[')).map_or(0, |end| end + 1);
+
+    let segments = |field| path_segments(str::get(field, start..).unwrap_or_default());
+    segments(one).cmp(segments(other))
 }
 
 /// Splits a field path so that list indices compare as numbers: `members[2]` before `members[10]`.
 fn path_segments(field: &str) -> impl Iterator<Item = (u64, &str)> {
     let path_segments = field.split_inclusive(['.', '[', ']']);
     path_segments.map(|segment| (segment.trim_end_matches(']').parse().unwrap_or(0), segment))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_compare_as_their_segments_do() {
+        let paths = ["", "a", "a.b", "a.bc", "a[2]", "a[2].b", "a[10]", "a[19]", "a[100]", "a[ä]"];
+        for one in paths {
+            for other in paths {
+                let expected = path_segments(one).cmp(path_segments(other));
+                assert_eq!(compare_paths(one, other), expected, "{one} {other}");
+            }
+        }
+    }
 }

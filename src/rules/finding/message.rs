@@ -2,7 +2,7 @@
 
 use super::sentences::{split_fix, split_problem};
 use super::{Cause, Finding, FindingOrigin, RuleLevel};
-use crate::base::text::{escaped, is_plain, shortened};
+use crate::base::text::{escaped, has_unsafe, is_plain, shortened};
 
 /// Maximum length of a violation's message without its id, in characters.
 pub(super) const MESSAGE_MAX: usize = 700;
@@ -25,7 +25,7 @@ const RAISED_SUFFIX: &str = " (the administrator has made this warning an error)
 impl Finding {
     /// Returns what is wrong, without the fix and the id.
     pub(crate) fn describe_problem(&self) -> String {
-        printable(self.append_problem(String::new()))
+        printable(self.append_problem(String::with_capacity(WARNING_MAX)))
     }
 
     /// Returns what to do, or `None` for a warning that only announces an effect.
@@ -178,7 +178,7 @@ fn fit_message(start: &str, problem: &str, fix: &str) -> String {
 
 /// Returns a text escaped, and shortened to the length of a message.
 pub(super) fn printable(text: String) -> String {
-    if text.len() <= MESSAGE_MAX && is_plain(&text) {
+    if text.len() <= MESSAGE_MAX && !has_unsafe(&text) {
         return text;
     }
     shortened(&escaped(&text), MESSAGE_MAX)

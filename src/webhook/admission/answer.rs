@@ -261,7 +261,7 @@ const ENTRY_OVERHEAD: usize = 80;
 /// Returns the length of a text in JSON. Quotes and backslashes take two bytes. All other special
 /// characters are already escaped.
 fn json_length(text: &str) -> usize {
-    text.len() + text.bytes().filter(|byte| matches!(byte, b'"' | b'\\')).count()
+    text.len() + memchr::memchr2_iter(b'"', b'\\', text.as_bytes()).count()
 }
 
 /// Returns the message that lists all causes.

@@ -185,7 +185,7 @@ fn record_warning_details(PrefixedFinding { finding, .. }: &PrefixedFinding<'_>)
 }
 
 fn record_violations(violations: Vec<PrintedViolation<'_>>) -> Vec<audit::Finding> {
-    let mut recorded = Vec::new();
+    let mut recorded = Vec::with_capacity(violations.len().min(RECORDED_MAX));
     let mut text_bytes = 0;
     for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
         let violation = record_violation(finding, message);
