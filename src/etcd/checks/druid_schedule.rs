@@ -144,10 +144,13 @@ pub(crate) fn schedule_pattern() -> String {
 }
 
 pub(super) fn split_fields(text: &str) -> Result<[&str; 5], Phrase> {
-    let parts: Vec<&str> = text.split_ascii_whitespace().collect();
-    parts.try_into().map_err(|parts: Vec<_>| {
-        phrase!("a schedule has five fields, this one has {}", parts.len())
-    })
+    let mut parts = text.split_ascii_whitespace();
+    let fields = std::array::from_fn(|_| parts.next().unwrap_or_default());
+    if fields.contains(&"") || parts.next().is_some() {
+        let count = text.split_ascii_whitespace().count();
+        return Err(phrase!("a schedule has five fields, this one has {}", count));
+    }
+    Ok(fields)
 }
 
 fn parse_within(text: &str, range: &RangeInclusive<u64>) -> Option<u64> {

@@ -35,11 +35,14 @@ impl CronField {
     /// Returns the numbers in one item of a list, one bit for each. A range that runs backwards has
     /// no numbers.
     fn read_item(&self, item: &str) -> Option<u64> {
-        let (range, step) =
-            item.split_once('/').map_or((item, None), |(range, step)| (range, Some(step)));
-
         // Day 7 is another name for Sunday, so a range without an end stops before it.
         let last = if self.names == WEEKDAYS { 6 } else { self.most };
+        if item == "*" {
+            return Some(all_between(self.least, last));
+        }
+
+        let (range, step) =
+            item.split_once('/').map_or((item, None), |(range, step)| (range, Some(step)));
         let (from, to) = match range.split_once('-') {
             Some((from, to)) => (self.read_number(from)?, self.read_number(to)?),
             None if matches!(range, "*" | "?") => (self.least, last),
@@ -53,7 +56,7 @@ impl CronField {
         let to = if to == 0 && from > 0 && self.names == WEEKDAYS { 7 } else { to };
         let step = step.map_or(Some(1), |step| step.parse().ok().filter(|step| *step > 0))?;
         if step == 1 {
-            return Some(u64::MAX << from & u64::MAX >> (63 - to));
+            return Some(all_between(from, to));
         }
         Some((from..=to).step_by(step).fold(0, |numbers, number| numbers | 1 << number))
     }
@@ -68,6 +71,11 @@ impl CronField {
             (self.least..).zip(self.names).find(|(_, name)| name.eq_ignore_ascii_case(text))?;
         Some(number)
     }
+}
+
+/// Returns one bit for each number from `from` to `to`.
+const fn all_between(from: u32, to: u32) -> u64 {
+    u64::MAX << from & u64::MAX >> (63 - to)
 }
 
 const CRON_MACROS: [(&str, &str); 7] = [

@@ -5,6 +5,7 @@
 //! changes compare addresses, not spelling.
 
 use std::borrow::Cow;
+use std::collections::hash_map::Entry;
 use std::fmt::Display;
 
 use super::url_syntax::{UrlForm, explain_syntax, guess_address};
@@ -215,9 +216,12 @@ pub(crate) fn check_unique<P: Display>(
     let mut seen: HashMap<Place<'_>, &UrlAt<'_, P>> = map_with_capacity(urls.len());
     for url in urls {
         let Some(address) = url.address() else { continue };
-        let Some(first) = seen.get(&address.place()) else {
-            seen.insert(address.place(), url);
-            continue;
+        let first = match seen.entry(address.place()) {
+            Entry::Occupied(first) => *first.get(),
+            Entry::Vacant(place) => {
+                place.insert(url);
+                continue;
+            }
         };
 
         let fix = match kind {

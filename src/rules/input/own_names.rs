@@ -31,6 +31,10 @@ impl OwnNames<'_> {
     /// Whether a host name is one of the Etcd's own if it ends in this Kubernetes cluster's domain,
     /// which isn't known. `clusterset.local` is reserved for Services across clusters.
     pub(crate) fn may_contain(&self, host: &str) -> bool {
+        if !host.contains(self.name) {
+            return false;
+        }
+
         let Some((service, domain)) = host.split_once(".svc.") else { return false };
         !matches!(domain, "cluster.local" | "clusterset.local")
             && self.contains(&format!("{service}.svc"))

@@ -9,7 +9,7 @@ use crate::etcd::{
     Store, StoreType, Text, is_rfc1123_label,
 };
 use std::fmt;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
 /// Field path of the block that names the existing cluster.
 pub(crate) const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
@@ -46,6 +46,8 @@ pub struct View<'a> {
     /// Number of source members that belong to a hibernated Etcd, if the caller has looked for such
     /// Etcds.
     pub(crate) hibernated_sources: usize,
+    /// Whether all values of Kubernetes' own types fit their schemas, once a rule has checked that.
+    pub(crate) fits_schemas: OnceLock<bool>,
 }
 
 /// A stored Etcd that names members of another Etcd as its source.
@@ -148,6 +150,7 @@ impl<'a> View<'a> {
             is_orphaning: false,
             joiners: Vec::new(),
             hibernated_sources: 0,
+            fits_schemas: OnceLock::new(),
         };
 
         if let Some(bootstrap) = view.bootstrap() {
@@ -171,17 +174,10 @@ impl<'a> View<'a> {
 
     fn read_bootstrap(&mut self, bootstrap: &'a Bootstrap<'a>) {
         self.members = items(&bootstrap.members).collect();
-        self.peer_urls = self
-            .members
-            .iter()
-            .flat_map(|&(member, source)| {
-                parse_urls(
-                    &source.peer_urls,
-                    move |url| UrlPlace::Peer(member, url),
-                    parse_source_peer_url,
-                )
-            })
-            .collect();
+        for &(member, source) in &self.members {
+            let place = |url| UrlPlace::Peer(member, url);
+            self.peer_urls.extend(parse_urls(&source.peer_urls, place, parse_source_peer_url));
+        }
         self.client_endpoints =
             parse_urls(&bootstrap.client_endpoints, UrlPlace::Client, parse_client_endpoint)
                 .collect();

@@ -9,7 +9,7 @@ use crate::rules::common::url_syntax::explain_template;
 use crate::rules::finding::{
     Report, WarningCollector, duplicate, fingerprint, forbidden, invalid, required, warning,
 };
-use crate::rules::input::hash::HashMap;
+use crate::rules::input::hash::map_with_capacity;
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{
     ADDITIONAL_URLS, ADVERTISED, BOOTSTRAP, MEMBER_NAME_PREFIX, NAME, Settings, View, items,
@@ -88,7 +88,7 @@ pub(super) fn bootstrap_member_name_unique(
     settings: &Settings,
     report: &mut Report,
 ) {
-    let mut seen = HashMap::default();
+    let mut seen = map_with_capacity(view.members.len());
     for (index, name) in source_names(view).filter(|(_, name)| !name.is_empty()) {
         let first = *seen.entry(name).or_insert(index);
         if first != index {

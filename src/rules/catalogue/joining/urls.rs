@@ -10,6 +10,7 @@ use crate::rules::common::urls::{
     UrlKind, check_host, check_scheme, check_syntax, check_unique, with_addresses,
 };
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid, warning};
+use crate::rules::input::hash::HashSet;
 use crate::rules::input::own_names::OwnNames;
 use crate::rules::input::{Settings, UrlAt, View, by_address};
 
@@ -53,10 +54,14 @@ fn check_advertised(
     }
 
     let advertised = by_address(own);
-    for url in urls.iter().filter(|url| !has_own_name(view, url)) {
+    for url in urls {
         let Some(own) = url.address().and_then(|address| advertised.get(&address.place())) else {
             continue;
         };
+        if has_own_name(view, url) {
+            continue;
+        }
+
         let problem =
             phrase!("{} advertises this address for a member of this Etcd", plain(&own.place));
         let fix = "write an address of the existing cluster here, or correct that field";
@@ -166,6 +171,13 @@ pub(super) fn own_name_in_other_domain(view: &View<'_>, warnings: &mut WarningCo
 }
 
 pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollector) {
+    // Nearly always, the ports alone tell peers from clients.
+    let port = |url: &UrlAt<'_>| url.address()?.port;
+    let peer_ports: HashSet<_> = view.peer_urls.iter().map(port).collect();
+    if !view.client_endpoints.iter().any(|url| peer_ports.contains(&port(url))) {
+        return;
+    }
+
     let peers = by_address(&view.peer_urls);
     for endpoint in &view.client_endpoints {
         let Some(peer) = endpoint.address().and_then(|address| peers.get(&address.place())) else {

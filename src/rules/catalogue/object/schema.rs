@@ -82,11 +82,20 @@ fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) 
             .collect()
     });
 
+    if view.fits_schemas.get() == Some(&true) {
+        return;
+    }
+
+    let mut fits = true;
     for ((path, find), shape) in &*SHAPES {
         // A value that can't be parsed is `null` here. Such a value has a number that no API server
         // sends.
         if let Some(value) = find(view).map(Field::value).filter(|value| !value.is_null()) {
-            shape.find_misfits(value, &Path::Field(&Path::Root, path), visit);
+            shape.find_misfits(value, &Path::Field(&Path::Root, path), &mut |path, misfit| {
+                fits = false;
+                visit(path, misfit);
+            });
         }
     }
+    view.fits_schemas.get_or_init(|| fits);
 }
