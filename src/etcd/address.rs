@@ -162,6 +162,12 @@ pub(crate) fn canonical(text: &str) -> Option<String> {
     Address::read(bare).ok().map(|address| address.to_string())
 }
 
+/// Whether [`canonical`] surely has no other spelling for a text. That is much quicker to tell.
+pub(crate) fn has_usual_spelling(text: &str) -> bool {
+    let is_usual = |byte: u8| byte.is_ascii_lowercase() || (b'-'..=b':').contains(&byte);
+    text.bytes().all(is_usual) && !text.ends_with('/')
+}
+
 impl Address {
     fn comparable(&self) -> (bool, Place<'_>) {
         (self.https, self.place())
@@ -409,6 +415,18 @@ fn is_host_name(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn usual_spelling_is_canonical_or_invalid() {
+        let hosts = ["a", "a.", "A", "a/", "1.2.3.4", "1.2.3.04", "1.2.3.4.", "[0::1]", "0::1"];
+        for host in hosts {
+            for end in ["", ":", ":1", ":01", ":1/", ":1 ", ":1/a"] {
+                let url = format!("http://{host}{end}");
+                let is_respelled = canonical(&url).is_some_and(|spelling| spelling != url);
+                assert!(!(is_respelled && has_usual_spelling(&url)), "{url}");
+            }
+        }
+    }
 
     proptest::proptest! {
         #[test]

@@ -58,7 +58,7 @@ pub use resource::status::{Condition, MemberStatus, Snapshot, Status};
 pub use resource::tuning::{Autoscaling, Compute, ComputeBounds, HealthCheck, StorageBounds};
 pub use resource::window::Window;
 
-pub(crate) use address::{Address, MemberUrl, Place, canonical, is_local_url};
+pub(crate) use address::{Address, MemberUrl, Place, canonical, has_usual_spelling, is_local_url};
 pub(crate) use annotations::{ANNOTATIONS, Annotation};
 pub(crate) use backup_place::BackupPlace;
 pub(crate) use backup_places::BackupPlaces;

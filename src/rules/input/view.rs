@@ -139,7 +139,19 @@ impl fmt::Display for UrlPlace {
 impl<'a> View<'a> {
     /// Prepares an object for the rules.
     pub fn new(etcd: &'a Etcd<'a>, namespace: &'a str) -> Self {
-        let mut view = Self {
+        let mut view = Self::without_urls(etcd, namespace);
+        if let Some(bootstrap) = view.bootstrap() {
+            view.read_bootstrap(bootstrap);
+        }
+
+        view.read_advertised();
+        view
+    }
+
+    /// Prepares an object for questions about its metadata, its status and its size. The lists of
+    /// source members and of URLs stay empty, since parsing those is most of the cost.
+    pub(crate) fn without_urls(etcd: &'a Etcd<'a>, namespace: &'a str) -> Self {
+        Self {
             etcd,
             namespace,
             members: Vec::new(),
@@ -151,14 +163,7 @@ impl<'a> View<'a> {
             joiners: Vec::new(),
             hibernated_sources: 0,
             fits_schemas: OnceLock::new(),
-        };
-
-        if let Some(bootstrap) = view.bootstrap() {
-            view.read_bootstrap(bootstrap);
         }
-
-        view.read_advertised();
-        view
     }
 
     /// Prepares a variant of the same object, and keeps what the caller has looked up.

@@ -18,7 +18,7 @@ enum Note {
 /// Writes or removes the annotation of an updated object, and returns the operation that does the
 /// same.
 pub(super) fn note_size(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<PatchOperation> {
-    match choose_note(&View::new(new, ""), &View::new(old, ""))? {
+    match choose_note(&View::without_urls(new, ""), &View::without_urls(old, ""))? {
         Note::Keep => None,
         Note::Write(size) => annotate(new, HIBERNATED_REPLICAS, Some(size.to_string())),
         Note::Remove => annotate(new, HIBERNATED_REPLICAS, None),

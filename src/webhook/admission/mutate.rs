@@ -13,7 +13,9 @@ use super::protection::keep_protection;
 use super::stored_urls::{PortRule, StoredList, StoredLists, StoredUrls, Texts};
 use crate::base::text::phrase::{phrase, quote};
 use crate::base::text::shortened;
-use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, UrlsOfMembers, canonical};
+use crate::etcd::{
+    Address, Bootstrap, Etcd, EtcdConfig, Field, Text, UrlsOfMembers, canonical, has_usual_spelling,
+};
 use crate::rules::{CANONICAL_URL, EffectiveLevels, Finding, RuleLevel, warning};
 use json_patch::{PatchOperation, RemoveOperation, ReplaceOperation};
 use jsonptr::{Pointer, PointerBuf, Token};
@@ -127,7 +129,7 @@ impl Rewrite {
         }
 
         let endpoints = stored.and_then(|stored| stored.client_endpoints.get());
-        let stored = StoredUrls::new(endpoints, endpoints, PortRule::Optional);
+        let stored = StoredUrls { urls: endpoints, in_place: endpoints, port: PortRule::Optional };
         let tokens = [BLOCK.into(), "clientEndpoints".into()];
         let list = UrlList { tokens: &tokens, is_set: true };
         self.respelled_endpoints = self.mutate_list(list, &mut bootstrap.client_endpoints, &stored);
@@ -200,12 +202,14 @@ impl Rewrite {
             return respelled;
         };
 
+        let stored_texts: HashSet<&str> = stored.texts().collect();
         let by_address = stored.by_address();
         let mut kept: HashSet<String> = HashSet::new();
         let mut dropped = Vec::new();
         for (index, url) in urls.iter_mut().enumerate() {
             let Some(text) = url.text() else { continue };
-            let written = rewrite_url(text, stored, &by_address);
+            let written =
+                if stored_texts.contains(text) { None } else { rewrite_url(text, &by_address) };
             if let Some(written) = &written {
                 self.warn(text, written, &list.path(index));
                 respelled.insert(text.to_owned(), written.clone());
@@ -259,13 +263,9 @@ impl UrlList<'_> {
     }
 }
 
-/// Returns the new spelling of a URL, or `None` if the spelling doesn't change.
-fn rewrite_url(
-    text: &str,
-    stored: &StoredUrls<'_>,
-    by_address: &HashMap<&Address, &str>,
-) -> Option<String> {
-    if stored.texts.contains(text) {
+/// Returns the new spelling of a URL that isn't stored, or `None` if the spelling doesn't change.
+fn rewrite_url(text: &str, by_address: &HashMap<Address, &str>) -> Option<String> {
+    if by_address.is_empty() && has_usual_spelling(text) {
         return None;
     }
 

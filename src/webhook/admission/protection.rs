@@ -16,7 +16,7 @@ pub(super) fn keep_protection(
     new: &mut Etcd<'_>,
     old: &Etcd<'_>,
 ) -> Option<(PatchOperation, Finding)> {
-    let stored = View::new(old, "").annotation(DELETION_PROTECTION)?;
+    let stored = View::without_urls(old, "").annotation(DELETION_PROTECTION)?;
     if stored == "false" {
         return None;
     }

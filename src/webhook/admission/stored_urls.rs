@@ -1,6 +1,6 @@
 //! The URLs of the stored object, whose spelling an update keeps.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use crate::etcd::{Address, Field, Text};
 
@@ -54,47 +54,38 @@ impl<'s, 'a> StoredLists<'s, 'a> {
             Some(list) if list.member == name => list.urls,
             _ => None,
         };
-        StoredUrls::new(urls, in_place, PortRule::Required)
+        StoredUrls { urls, in_place, port: PortRule::Required }
     }
 }
 
 /// The stored URLs that one list is compared with.
 pub(super) struct StoredUrls<'s> {
+    pub(super) urls: Option<&'s Texts<'s>>,
     /// The stored list at the same index, if that list's member has the same name or also has none.
-    in_place: Option<&'s Texts<'s>>,
-    pub(super) texts: HashSet<&'s str>,
-    addresses: Vec<(Address, &'s str)>,
+    pub(super) in_place: Option<&'s Texts<'s>>,
+    pub(super) port: PortRule,
 }
 
 impl<'s> StoredUrls<'s> {
-    pub(super) fn new(
-        urls: Option<&'s Texts<'s>>,
-        in_place: Option<&'s Texts<'s>>,
-        port: PortRule,
-    ) -> Self {
-        let texts: Vec<&str> = urls.into_iter().flatten().filter_map(Field::text).collect();
-        let mut addresses = Vec::new();
-        for text in &texts {
-            let Ok(address) = Address::read(text) else { continue };
-            if port == PortRule::Optional || address.port.is_some() {
-                addresses.push((address, *text));
-            }
-        }
-
-        Self { in_place, texts: texts.into_iter().collect(), addresses }
-    }
-
     /// Whether a list equals the stored list, so that no URL is new.
     pub(super) fn equals(&self, urls: &Texts<'_>) -> bool {
         self.in_place.is_some_and(|stored| stored == urls)
     }
 
+    /// Lists the stored URLs as they are written.
+    pub(super) fn texts(&self) -> impl Iterator<Item = &'s str> {
+        self.urls.into_iter().flatten().filter_map(Field::text)
+    }
+
     /// Returns the stored URLs by scheme and address. If a URL has several spellings, the first one
     /// counts.
-    pub(super) fn by_address(&self) -> HashMap<&Address, &'s str> {
-        let mut texts = HashMap::with_capacity(self.addresses.len());
-        for (address, text) in &self.addresses {
-            texts.entry(address).or_insert(*text);
+    pub(super) fn by_address(&self) -> HashMap<Address, &'s str> {
+        let mut texts = HashMap::new();
+        for text in self.texts() {
+            let Ok(address) = Address::read(text) else { continue };
+            if self.port == PortRule::Optional || address.port.is_some() {
+                texts.entry(address).or_insert(text);
+            }
         }
         texts
     }
