@@ -81,7 +81,7 @@ fn compare(bed: &Bed) {
         let label = format!("server-{}", running.len());
         let configurations =
             configurations.named(&label).calling(server.https, &authority).with_each(|webhook| {
-                webhook["objectSelector"] = json!({"matchLabels": {LABEL: label}})
+                webhook["objectSelector"] = json!({"matchLabels": {LABEL: label}});
             });
         bed.apply(&configurations.to_list());
 

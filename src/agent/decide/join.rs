@@ -73,8 +73,8 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     };
 
     let message = format!(
-        "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if \
-         most volumes are lost, {remedy}",
+        "{}; {} is empty, where member {} was: it joins again once the others have a quorum. If \
+         they have one, check the network; if most volumes are lost, {remedy}",
         error.message,
         describe_pvc(facts),
         lost.member

@@ -91,9 +91,7 @@ fn decider(mechanism: Mechanism) -> Decider {
         Mechanism::Objects => {
             BeforeGate(|observed, draft| objects::next(observed, &mut draft.plan))
         }
-        Mechanism::Template => {
-            BeforeGate(|observed, draft| template::next(observed, &mut draft.plan))
-        }
+        Mechanism::Template => BeforeGate(|observed, draft| template::next(observed, &draft.plan)),
         Mechanism::Bootstrap => {
             BeforeGate(|observed, draft| bootstrap::next(observed, &mut draft.plan))
         }

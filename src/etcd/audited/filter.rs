@@ -128,6 +128,7 @@ fn is_version(text: &str) -> bool {
 
 /// Whether a text has only the characters of valid keys and of field paths. Without an early exit,
 /// the compiler tests many bytes at once.
+#[expect(clippy::needless_bitwise_bool, reason = "a lazy operator would be an early exit")]
 pub(crate) fn is_plain_path(text: &str) -> bool {
     text.bytes().fold(true, |all, byte| {
         let is_sign = (b'-'..=b'/').contains(&byte) | (byte == b'_');

@@ -21,6 +21,7 @@ pub(super) fn skip_quoted_json(mut json: &[u8]) -> Option<&[u8]> {
 
 /// Whether each quote in a block follows a backslash, and it has no other escape and no control
 /// character. Without an early exit, the compiler tests many bytes at once.
+#[expect(clippy::needless_bitwise_bool, reason = "a lazy operator would be an early exit")]
 fn has_only_escaped_quotes(block: &[u8; BLOCK_BYTES + 1]) -> bool {
     let [first, following @ ..] = block;
     block.iter().zip(following).fold(*first != b'"', |all, (byte, next)| {

@@ -391,7 +391,7 @@ mod tests {
 
         assert_eq!(abridge(review(usual, "[{}]")), review("", "[]"));
         assert_eq!(abridge(review(usual, "null")), review(usual, "null"));
-        assert!(abridge(review(&long, "[{}]")) == review(&long, "[]"));
+        assert_eq!(abridge(review(&long, "[{}]")), review(&long, "[]"));
     }
 
     #[test]

@@ -55,7 +55,7 @@ impl Case {
         let folder = file.parent()?;
         let review: Value = serde_json::from_str(&fs::read_to_string(file).ok()?).ok()?;
         Some(Self {
-            folder: folder.file_name().unwrap().to_str().unwrap().to_owned(),
+            folder: folder.file_name()?.to_str()?.to_owned(),
             name: name.to_owned(),
             accepted: name.starts_with("accepted"),
             flags: flags(folder),

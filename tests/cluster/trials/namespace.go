@@ -88,6 +88,8 @@ func (t *trial) copyNamespace(random *rand.Rand) error {
 	}
 	duplicate := newTrial(t.report, t.namespace+"-copy")
 	duplicate.ledger = t.ledger.clone()
+	// The copy may restore the original's later keys from the backup, and must not overwrite them.
+	duplicate.ledger.number += 500_000
 	duplicate.awake = maps.Clone(t.awake)
 	duplicate.undos = slices.Clone(t.undos)
 	duplicate.excuses = t.excuses.clone()

@@ -149,7 +149,7 @@ impl MemberFiles {
                 }
                 Ok(reach) => check.add_wal_evidence(reach, file, self.is_wal_elsewhere)?,
                 Err(WalError::NoFile(_)) => {
-                    check.findings.push(DataFinding::NoWal(directory.clone()))
+                    check.findings.push(DataFinding::NoWal(directory.clone()));
                 }
                 Err(error) => check.findings.push(DataFinding::Unreadable(error.to_string())),
             }

@@ -178,9 +178,9 @@ impl UndoCommand<'_> {
         }
 
         let lacks_values = matches!(finding, Some(UndoFinding::Values(_)));
-        let writes = !args.dry_run && !lacks_values && planned.contains(&KeyVerdict::Write);
+        let will_write = !args.dry_run && !lacks_values && planned.contains(&KeyVerdict::Write);
         let mut write_error = None;
-        if writes {
+        if will_write {
             let writer = self.confirm_writes(&plan, &live.keys).await?;
             write_error = writer.write(&mut plan, &show_stage).await.err();
             end_progress();
@@ -189,7 +189,7 @@ impl UndoCommand<'_> {
         // Also after an error, the output says which keys were written.
         if !args.prints_text() {
             print_plan_json(args.common.output, &plan, &planned, interval)?;
-        } else if writes {
+        } else if will_write {
             print_result(&plan, &planned)?;
         }
 
