@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::changes::from;
+use super::changes::{self, from};
 use super::etcd::Consent;
 use super::obstacles::Obstacle;
 use super::pairs::{conclude, settle, until, until_quiet};
@@ -13,6 +13,7 @@ use super::searches::one;
 use super::surroundings::begin;
 use super::world::{SOURCE, World};
 use crate::controller::way_out::{Action, Cause, Command, Edit, ObjectChange};
+use crate::etcd::operation::OpStage;
 use crate::etcd::{RESTORE, RESTORE_PREFIX};
 
 /// Forms a cluster with so many source members and own members, and lets something happen.
@@ -236,6 +237,24 @@ fn reverted_restore_is_noticed_and_can_be_repeated() {
         run
     };
     assert_eq!(take_each(prepare, World::is_complete).len(), 2);
+}
+
+#[test]
+fn restore_that_loses_its_new_data_is_repeated() {
+    let lose_founder = |run: &mut Run| {
+        changes::RESTORE.happen(&mut run.world.borrow_mut(), 0);
+        let find_founder = |world: &World| {
+            let etcd = &world.sites[0].etcd;
+            let restore = etcd.status.operations.iter().find(|it| it.is_at(&[OpStage::Stop]))?;
+            etcd.ordinal(&restore.results_of(OpStage::Prepare).next()?.member)
+        };
+        assert!(until(run, |world| find_founder(world).is_some()));
+
+        let world = &mut *run.world.borrow_mut();
+        world.lose_disk(0, find_founder(world).unwrap());
+    };
+    let taken = take_each(|| after(0, 3, lose_founder), World::is_complete);
+    assert_eq!(taken, [Action::Run(Command::Restore)]);
 }
 
 #[test]

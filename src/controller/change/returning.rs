@@ -260,9 +260,11 @@ fn advise(observed: &Observed, remedy: Remedy<'_>) -> WayOut {
 /// empty.
 fn needs_backup(observed: &Observed) -> bool {
     let inputs = &observed.inputs;
+    // A succession that has lost its new data can't end, and gives way to another.
+    let is_free = inputs.succession().is_none() || !observed.is_being_replaced;
     (0..observed.target.pods).all(|ordinal| inputs.pod(ordinal).is_some_and(has_emptied_volume))
         && inputs.etcd.status.other_voters.is_empty()
-        && inputs.succession().is_none()
+        && is_free
         && backup_store(&inputs.etcd).is_ok()
 }
 
