@@ -143,7 +143,9 @@ pub(crate) fn check_scheme(
             continue;
         }
 
-        let problem = if has_tls {
+        let problem = if has_tls && tls.field() == ISSUED {
+            phrase!("{} is set, so the controller makes etcd connect with TLS", ISSUED)
+        } else if has_tls {
             phrase!("{} is set, so etcd connects with TLS", tls.field())
         } else {
             phrase!("{} is not set, so etcd connects without TLS", tls.field())
