@@ -241,19 +241,22 @@ fn reverted_restore_is_noticed_and_can_be_repeated() {
 
 #[test]
 fn restore_that_loses_its_new_data_is_repeated() {
-    let lose_founder = |run: &mut Run| {
+    let lose_founder = || {
+        let mut run = apply_next_to_backups("aws", &[(RESTORE, "latest")]);
+        assert!(settle(&mut run), "no cluster is formed");
         changes::RESTORE.happen(&mut run.world.borrow_mut(), 0);
         let find_founder = |world: &World| {
             let etcd = &world.sites[0].etcd;
             let restore = etcd.status.operations.iter().find(|it| it.is_at(&[OpStage::Stop]))?;
             etcd.ordinal(&restore.results_of(OpStage::Prepare).next()?.member)
         };
-        assert!(until(run, |world| find_founder(world).is_some()));
+        assert!(until(&mut run, |world| find_founder(world).is_some()));
 
-        let world = &mut *run.world.borrow_mut();
-        world.lose_disk(0, find_founder(world).unwrap());
+        let founder = find_founder(&run.world.borrow()).unwrap();
+        run.world.borrow_mut().lose_disk(0, founder);
+        run
     };
-    let taken = take_each(|| after(0, 3, lose_founder), World::is_complete);
+    let taken = take_each(lose_founder, World::is_complete);
     assert_eq!(taken, [Action::Run(Command::Restore)]);
 }
 
