@@ -9,6 +9,7 @@ use crate::admin::audit::query::{Entry, Recorded};
 use crate::base::util::credentials::{REMOVED, REMOVED_OLD};
 use crate::base::util::tree::Tree;
 use crate::etcd::Operator;
+use crate::etcd::annotations::LAST_APPLIED;
 use crate::etcd::raw::at;
 use crate::rules::{
     BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, ORPHAN_DELETE, RULES, RuleLevel, SHARED_CLUSTER,
@@ -149,13 +150,13 @@ pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Repla
     let changed = then.symmetric_difference(&now).filter(|violated| !at_keys.contains(*violated));
     for violated @ &(rule, field) in changed {
         let is_undecided = if rule == BARE_KEY {
-            // A record lacks the last-applied annotation, which is where kubectl keeps a key
-            // without a value.
+            // kubectl keeps a key without a value only in the last-applied annotation.
             let level = levels.of_safe_default(rule).unwrap_or_else(|| levels.of_warning(rule));
             level == RuleLevel::Reject && then.contains(violated)
         } else {
             let is_removed = objects.iter().any(|object| is_removed_within(object, field));
-            may_reject(rule) && (is_removed || *lacks_invalid_value)
+            let is_left_out = then.contains(violated) && covers_last_applied(field);
+            may_reject(rule) && (is_removed || is_left_out || *lacks_invalid_value)
         };
         if is_undecided {
             return Err(ValueRemoved);
@@ -184,6 +185,11 @@ pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Repla
         return Ok(Replayed::Accepted);
     }
     Ok(Replayed::Rejected(rules.into_iter().map(str::to_owned).collect()))
+}
+
+/// Whether a field is or contains the last-applied annotation, which no record has.
+fn covers_last_applied(field: &str) -> bool {
+    field == "metadata.annotations" || field.contains(LAST_APPLIED)
 }
 
 /// Gives valid values to the labels, selectors and tolerations that have lost theirs. A mark is an

@@ -190,3 +190,18 @@ async fn rule_that_was_off_gives_no_verdict_on_a_removed_value() {
     let run = log.audit(&["replay", "--with-controller", "--output=json", "audit.log"]);
     assert_eq!(summary(&run.out)["notValidated"], json!({"valueRemoved": 1}));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mistake_in_the_last_applied_annotation_is_skipped() {
+    let too_large = json!("x".repeat(300_000));
+    let reviews = [too_large, json!(["{}"])].map(|applied| {
+        let mut object = etcd();
+        object["metadata"]["annotations"] =
+            json!({"kubectl.kubernetes.io/last-applied-configuration": applied});
+        ("/validate", create(&object).to_string().into_bytes())
+    });
+    let log = Logged::new(&[], &reviews).await;
+
+    let summary = assert_is_replayed_as_before(&log, &[]);
+    assert_eq!(summary["notValidated"], json!({"valueRemoved": 2}));
+}
