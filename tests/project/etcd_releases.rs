@@ -9,7 +9,7 @@ use strum::IntoEnumIterator as _;
 use walkdir::WalkDir;
 
 const COMPATIBILITY: &str = "docs/compatibility.md";
-/// The section of that page which says with which releases a person once tried a migration.
+/// The section of that page which says which releases the manual tests of a migration used.
 const PAST_TRIALS: &str = "## Migrations";
 
 fn path(file: &str) -> PathBuf {

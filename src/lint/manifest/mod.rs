@@ -6,7 +6,7 @@
 //!
 //! kubectl reads manifests with `k8s.io/apimachinery/pkg/util/yaml` and `sigs.k8s.io/yaml`, which
 //! is based on go-yaml v2. A table in the tests contains these libraries' results for unusual
-//! texts. `docs/lint-reference.md` lists the differences.
+//! texts, and another lists the differences.
 //!
 //! As in kubectl, `<<: *anchor` wins over an earlier key that the anchor has too, and only a
 //! comment may follow `---` on its line.

@@ -8,7 +8,7 @@ use std::fmt::Write;
 /// its documents, and its error. Documents that consist only of comments are omitted.
 const KUBECTL: &str = include_str!("../../../tests/snapshots/kubectl.jsonl");
 
-/// Texts that are read differently here, and how. `docs/lint-reference.md` describes each kind.
+/// Texts that are read differently here, and how.
 const OTHERWISE: &[(&str, &str)] = &[
     (".inf: v", "a key that is no JSON number is rejected"),
     ("9223372036854775808: v", "a key beyond 63 bits is a text"),
