@@ -90,6 +90,11 @@ fn log_of_0_7_0_is_printed_as_that_release_printed_it() {
 }
 
 #[test]
+fn log_of_0_8_0_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("0.8.0");
+}
+
+#[test]
 fn harmless_record_of_a_release_is_listed_unchanged() {
     let text = include_str!("../../compat/0.6.0/audit.log");
     let mut record: Value = serde_json::from_str(text.lines().next().unwrap()).unwrap();
