@@ -43,13 +43,17 @@ impl Agent {
         let client = mounted.adopt(&TlsFiles::CLIENT, running, &[config.host(ordinal)]);
 
         let rejected = match (&peer, &client) {
-            (Some(Adoption::Rejected(flaw)), _) => Some(format!("the Secret for peers {flaw}")),
+            (Some(Adoption::Rejected(finding)), _) => {
+                Some(format!("the Secret for peers {finding}"))
+            }
             (Some(Adoption::OfAnotherCa), _) => Some(
                 "the Secret for peers has a certificate of a CA that the members don't trust yet. \
                  Put back the former one, and add the new CA first"
                     .to_owned(),
             ),
-            (_, Some(Adoption::Rejected(flaw))) => Some(format!("a Secret for clients {flaw}")),
+            (_, Some(Adoption::Rejected(finding))) => {
+                Some(format!("a Secret for clients {finding}"))
+            }
             _ => None,
         };
 

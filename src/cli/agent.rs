@@ -25,7 +25,7 @@ use crate::base::telemetry::{self, Format};
 use crate::base::util::signals::Signals;
 use crate::etcd_client::EtcdUser;
 
-use super::{Failure, failed, run_until_done};
+use super::{CommandError, failed, run_until_done};
 
 /// The flags of `agent`.
 #[derive(Debug, clap::Args)]
@@ -152,19 +152,20 @@ const MEMBER: &str = "Member";
 const POD: &str = "Pod and cluster";
 const LOGS: &str = "Logs";
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     if let Some(path) = &args.copy_to {
         return copy_to(path).map_err(|error| {
             failed(format!("can't copy this program to {}: {error}", path.display()))
         });
     }
 
-    telemetry::init(args.log_format, &args.log_level)
-        .map_err(|error| Failure::Usage(format!("--log-level {:?}: {error}", args.log_level)))?;
+    telemetry::init(args.log_format, &args.log_level).map_err(|error| {
+        CommandError::Usage(format!("--log-level {:?}: {error}", args.log_level))
+    })?;
     run_until_done(run_agent(args))
 }
 
-async fn run_agent(args: Args) -> Result<(), Failure> {
+async fn run_agent(args: Args) -> Result<(), CommandError> {
     let signals =
         Signals::listen().map_err(|error| failed(format!("can't listen for signals: {error}")))?;
     let Some(cluster) = Cluster::connect(args.kubeconfig.as_deref()).await.map_err(failed)? else {
@@ -187,7 +188,7 @@ async fn run_agent(args: Args) -> Result<(), Failure> {
 
     let done = tokio::select! {
         done = work => done,
-        number = signals.end(|| stop.cancel()) => return Err(Failure::Signal(number)),
+        number = signals.end(|| stop.cancel()) => return Err(CommandError::Signal(number)),
         ended = probes => Err(io::Error::other(format!("the probes ended: {ended:?}"))),
         ended = reaper => Err(io::Error::other(format!("reaping ended: {ended:?}"))),
     };

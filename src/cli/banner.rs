@@ -9,7 +9,7 @@ use crate::etcd::Operator;
 use crate::webhook::server::Addresses;
 
 /// A review of an Etcd with several mistakes.
-const FAULTY_REVIEW: &str = r#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","request":{"uid":"try-it","kind":{"group":"druid.gardener.cloud","version":"v1alpha1","kind":"Etcd"},"resource":{"group":"druid.gardener.cloud","version":"v1alpha1","resource":"etcds"},"namespace":"default","name":"main","operation":"CREATE","userInfo":{"username":"me"},"object":{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd","metadata":{"name":"main","namespace":"default"},"spec":{"labels":{"app":"etcd"},"selector":{"matchLabels":{"app":"etcd"}},"etcd":{},"backup":{},"replicas":-1}}}}"#;
+const INVALID_REVIEW: &str = r#"{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","request":{"uid":"try-it","kind":{"group":"druid.gardener.cloud","version":"v1alpha1","kind":"Etcd"},"resource":{"group":"druid.gardener.cloud","version":"v1alpha1","resource":"etcds"},"namespace":"default","name":"main","operation":"CREATE","userInfo":{"username":"me"},"object":{"apiVersion":"druid.gardener.cloud/v1alpha1","kind":"Etcd","metadata":{"name":"main","namespace":"default"},"spec":{"labels":{"app":"etcd"},"selector":{"matchLabels":{"app":"etcd"}},"etcd":{},"backup":{},"replicas":-1}}}}"#;
 
 /// Prints how to try a server that makes its own certificates.
 pub(super) fn print(addresses: Addresses, files: &Files, done: Done, operator: Operator) {
@@ -43,7 +43,7 @@ fn format_banner(
 
 fn curl_command(https: SocketAddr, ca: &Path) -> String {
     let ca = quote(&ca.to_string_lossy());
-    let review = quote(FAULTY_REVIEW);
+    let review = quote(INVALID_REVIEW);
     let target = curl_target(https);
     format!(
         "curl --cacert {ca} -H 'Content-Type: application/json' -d {review} \
@@ -89,6 +89,6 @@ mod tests {
     #[test]
     fn quoted_path_is_one_shell_word() {
         assert_eq!(quote("it's here"), r"'it'\''s here'");
-        assert!(serde_json::from_str::<serde_json::Value>(FAULTY_REVIEW).is_ok());
+        assert!(serde_json::from_str::<serde_json::Value>(INVALID_REVIEW).is_ok());
     }
 }

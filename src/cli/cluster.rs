@@ -277,7 +277,7 @@ fn namespace(text: &str) -> Result<String, &'static str> {
 
 /// Flags that contradict each other. Every message explains what to do.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Contradiction {
+pub(super) enum ClusterFlagsError {
     #[error(
         "--certificates self-managed needs a cluster: run in a pod whose service account token is \
          mounted, or give --kubeconfig"
@@ -334,12 +334,12 @@ impl ControllerArgs {
     }
 
     /// Checks that a controller can run with these flags.
-    pub(super) fn check(&self, cluster: &ClusterArgs) -> Result<(), Contradiction> {
+    pub(super) fn check(&self, cluster: &ClusterArgs) -> Result<(), ClusterFlagsError> {
         if !cluster.is_available() {
-            return Err(Contradiction::ControllerWithoutCluster);
+            return Err(ClusterFlagsError::ControllerWithoutCluster);
         }
         if self.agent_image.is_none() {
-            return Err(Contradiction::ControllerWithoutAgent);
+            return Err(ClusterFlagsError::ControllerWithoutAgent);
         }
         Ok(())
     }
@@ -347,7 +347,7 @@ impl ControllerArgs {
 
 impl CertificateArgs {
     /// Checks that certificates can be managed with these flags.
-    pub(super) fn check(&self, cluster: &ClusterArgs) -> Result<(), Contradiction> {
+    pub(super) fn check(&self, cluster: &ClusterArgs) -> Result<(), ClusterFlagsError> {
         let leaf = self.leaf_lifetime;
         let ca = self.ca_lifetime;
         let settle = self.ca_settle_time;
@@ -356,18 +356,18 @@ impl CertificateArgs {
             [("--leaf-lifetime", "24h", leaf), ("--ca-lifetime", "8760h", ca)]
         {
             if time < Duration::from_secs(1) {
-                return Err(Contradiction::NoTime { flag, example });
+                return Err(ClusterFlagsError::NoTime { flag, example });
             }
         }
 
         if leaf > ca {
-            return Err(Contradiction::LeafOutlivesCa { leaf, ca });
+            return Err(ClusterFlagsError::LeafOutlivesCa { leaf, ca });
         }
         if settle >= ca / 3 {
-            return Err(Contradiction::SettlesTooLong { settle, ca });
+            return Err(ClusterFlagsError::SettlesTooLong { settle, ca });
         }
         if !cluster.is_available() {
-            return Err(Contradiction::NoCluster);
+            return Err(ClusterFlagsError::NoCluster);
         }
 
         Ok(())

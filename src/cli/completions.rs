@@ -3,7 +3,7 @@
 use clap_complete::Shell;
 
 use super::output::print_as_is;
-use super::{Failure, NAME, command};
+use super::{CommandError, NAME, command};
 
 /// The arguments of `completions`.
 #[derive(Debug, clap::Args)]
@@ -22,7 +22,7 @@ pub(super) struct Args {
 }
 
 /// Prints the script on standard output.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     print_as_is(&script(args.shell))
 }
 

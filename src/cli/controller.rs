@@ -7,7 +7,7 @@ use crate::webhook::server::ProbeServer;
 use super::cluster::{BackgroundTasks, ClusterArgs, ControllerArgs};
 use super::logs::LogArgs;
 use super::values::address;
-use super::{Failure, NAME, environment, failed, run_until_done, usage};
+use super::{CommandError, NAME, environment, failed, run_until_done, usage};
 use crate::base::util::signals::Signals;
 
 /// The flags of `controller`.
@@ -39,14 +39,14 @@ pub(super) struct Args {
 }
 
 /// Runs the controller until a shutdown signal.
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     args.controller.check(&args.cluster).map_err(usage)?;
     args.logs.start()?;
     environment::warn_of_unknown(&<Args as clap::Args>::augment_args(clap::Command::new(NAME)));
     run_until_done(control(args))
 }
 
-async fn control(args: Args) -> Result<(), Failure> {
+async fn control(args: Args) -> Result<(), CommandError> {
     let signals = Signals::listen_as_daemon().map_err(failed)?;
     let background =
         BackgroundTasks::controlling(&args.cluster, &args.controller).await.map_err(failed)?;
@@ -59,6 +59,6 @@ async fn control(args: Args) -> Result<(), Failure> {
     tracing::info!(probes = %server.address(), version = env!("CARGO_PKG_VERSION"), "listening");
     tokio::select! {
         ended = server.run() => ended.map_err(failed),
-        number = signals.end(|| shutdown.drain()) => Err(Failure::Signal(number)),
+        number = signals.end(|| shutdown.drain()) => Err(CommandError::Signal(number)),
     }
 }

@@ -1,7 +1,7 @@
 //! `crd`: prints the CRD.
 
 use super::output::print_as_is;
-use super::{Failure, failed};
+use super::{CommandError, failed};
 use crate::etcd::crd::{self, Strength};
 use clap::ValueEnum;
 
@@ -33,7 +33,7 @@ enum Validation {
 }
 
 /// Prints the CRD as YAML, or the JSON Schema, on standard output.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     if args.json_schema {
         let schema = crd::json_schema().map_err(failed)?;
         return print_as_is(format!("{schema:#}\n").as_bytes());
@@ -41,7 +41,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     print_as_is(yaml(args)?.as_bytes())
 }
 
-fn yaml(args: &Args) -> Result<String, Failure> {
+fn yaml(args: &Args) -> Result<String, CommandError> {
     let strength = match args.validation {
         Validation::Full => Strength::Full,
         Validation::Structural => Strength::Structural,

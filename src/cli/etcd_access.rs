@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::values::duration;
-use super::{Failure, usage};
+use super::{CommandError, usage};
 use crate::admin::import::{Dialler, discover_endpoints};
 use crate::base::text::file::FileText;
 use crate::base::text::pem::{self, PemError};
@@ -76,7 +76,7 @@ impl EtcdAccess {
     }
 
     /// Returns the URLs, each with its scheme.
-    pub(super) async fn urls(&self) -> Result<Vec<String>, Failure> {
+    pub(super) async fn urls(&self) -> Result<Vec<String>, CommandError> {
         let given = self
             .endpoints
             .iter()
@@ -96,7 +96,7 @@ impl EtcdAccess {
             }
             Some(domain) => discover_endpoints(domain, self.discovery_srv_name.as_deref())
                 .await
-                .map_err(|error| Failure::Failed(error.to_string()))?,
+                .map_err(|error| CommandError::Failed(error.to_string()))?,
             None => {
                 if given.is_empty() {
                     given.push("127.0.0.1:2379");
@@ -108,7 +108,7 @@ impl EtcdAccess {
 
         match urls.iter().find(|url| url.starts_with("https:")) {
             Some(url) if self.cacert.is_none() && !self.insecure_skip_tls_verify => {
-                Err(Failure::Usage(format!(
+                Err(CommandError::Usage(format!(
                     "{url} needs --cacert, or --insecure-skip-tls-verify for etcd's automatic TLS"
                 )))
             }
@@ -116,7 +116,7 @@ impl EtcdAccess {
         }
     }
 
-    pub(super) fn dialler(&self) -> Result<Dialler, Failure> {
+    pub(super) fn dialler(&self) -> Result<Dialler, CommandError> {
         let user = match (&self.user, &self.password) {
             (None, _) => None,
             (Some(name), Some(password)) => Some((name.as_str(), password.as_str())),
@@ -148,9 +148,10 @@ pub(super) fn with_default_scheme(url: &str, scheme: &str) -> String {
 fn read_pem<T>(
     path: Option<&PathBuf>,
     check: impl Fn(&[u8]) -> Result<T, PemError>,
-) -> Result<Vec<u8>, Failure> {
+) -> Result<Vec<u8>, CommandError> {
     let Some(path) = path else { return Ok(Vec::new()) };
-    let unreadable = |why| Failure::Unreadable(format!("can't read {}: {why}", path.display()));
+    let unreadable =
+        |why| CommandError::Unreadable(format!("can't read {}: {why}", path.display()));
     let text = FileText::read_pem(path).map_err(|error| unreadable(error.to_string()))?;
     check(&text).map_err(|error| unreadable(error.to_string()))?;
     Ok(text)

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::which::EtcdArgs;
-use super::{Failure, failed, run_until_done, usage};
+use super::{CommandError, failed, run_until_done, usage};
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::report::api::{ApiServer, Identity};
 use crate::base::kubernetes::Cluster;
@@ -43,7 +43,7 @@ pub(super) struct Args {
     arguments: Vec<OsString>,
 }
 
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     run_until_done(async {
         let (mut command, remedy) = match &args.in_pod {
             Some(password) => (
@@ -53,14 +53,14 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             None => (kubectl_exec_command(args).await?, "install it"),
         };
         let error = command.args(&args.arguments).exec();
-        Err(Failure::Failed(format!(
+        Err(CommandError::Failed(format!(
             "can't run {}: {error}; {remedy}",
             command.get_program().display()
         )))
     })
 }
 
-async fn kubectl_exec_command(args: &Args) -> Result<Command, Failure> {
+async fn kubectl_exec_command(args: &Args) -> Result<Command, CommandError> {
     let named = args.etcd.connect().await?;
     let etcd = named.etcd().await?;
     let pod = etcd.pod_name(ordinal(&etcd, args.member.as_deref())?);
@@ -102,16 +102,19 @@ pub(super) fn count_members(etcd: &Etcd) -> u32 {
 
 /// Chooses a member. Without a quorum no member is ready, but each member can still show its
 /// status.
-pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure> {
+pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, CommandError> {
     let members = count_members(etcd);
     if members == 0 {
-        return Err(Failure::Failed(format!("{} is hibernated: set its spec.replicas", etcd.name)));
+        return Err(CommandError::Failed(format!(
+            "{} is hibernated: set its spec.replicas",
+            etcd.name
+        )));
     }
     let Some(member) = member else { return Ok(ready_ordinals(etcd).next().unwrap_or_default()) };
 
     etcd.ordinal(member).filter(|ordinal| *ordinal < members).ok_or_else(|| {
         let all: Vec<String> = (0..members).map(|ordinal| etcd.member(ordinal)).collect();
-        Failure::Usage(escaped(&format!("{member:?} is no member: {}", all.join(", "))))
+        CommandError::Usage(escaped(&format!("{member:?} is no member: {}", all.join(", "))))
     })
 }
 
@@ -136,7 +139,7 @@ fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -
 
 /// Returns an etcdctl command for this pod's etcd. The settings are environment variables, since
 /// other processes can read arguments.
-async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Failure> {
+async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, CommandError> {
     let variable =
         |name| std::env::var(name).map_err(|_| usage("--in-pod only works in a member's pod"));
     let identity = Identity {
@@ -149,7 +152,7 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Fail
     let file = std::fs::read("/var/etcd/data/etcd.conf.yaml").unwrap_or_default();
     let url = find_own_url(&file, &identity).ok_or_else(|| {
         let Identity { pod, namespace, .. } = &identity;
-        Failure::Failed(format!(
+        CommandError::Failed(format!(
             "etcd hasn't started in {pod}: see etcd-warden status {etcd} -n {namespace}"
         ))
     })?;
@@ -187,7 +190,7 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Fail
         let password = ApiServer::new(cluster.client, identity)
             .read_password(&PasswordRef::new(secret, key))
             .await
-            .map_err(|error| Failure::Failed(error.to_string()))?;
+            .map_err(|error| CommandError::Failed(error.to_string()))?;
 
         // Without a password, etcd takes the user from the client certificate.
         if !has_certificate || !is_root_passwordless(&mounted, &url, &password).await {

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 
-use super::Failure;
+use super::CommandError;
 use crate::base::text::{is_unsafe, printable_json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -14,7 +14,10 @@ pub(super) enum Output {
 
 impl Output {
     /// Returns a value for programs, or `None` if the output is text.
-    pub(super) fn document(self, value: &impl serde::Serialize) -> Result<Option<String>, Failure> {
+    pub(super) fn document(
+        self,
+        value: &impl serde::Serialize,
+    ) -> Result<Option<String>, CommandError> {
         match self {
             Self::Text => Ok(None),
             Self::Json => pretty_json(value).map(Some),
@@ -24,9 +27,9 @@ impl Output {
 }
 
 /// Returns a document as indented JSON.
-pub(super) fn pretty_json(value: &impl serde::Serialize) -> Result<String, Failure> {
+pub(super) fn pretty_json(value: &impl serde::Serialize) -> Result<String, CommandError> {
     let json = serde_json::to_vec_pretty(value);
-    let json = json.map_err(|error| Failure::Failed(format!("can't write JSON: {error}")))?;
+    let json = json.map_err(|error| CommandError::Failed(format!("can't write JSON: {error}")))?;
     Ok(json_line(&json))
 }
 
@@ -36,21 +39,21 @@ pub(super) fn json_line(json: &[u8]) -> String {
 }
 
 /// Returns a record or a document as YAML.
-pub(super) fn yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
+pub(super) fn yaml(value: &impl serde::Serialize) -> Result<String, CommandError> {
     serde_saphyr::to_string(value)
-        .map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))
+        .map_err(|error| CommandError::Failed(format!("can't write YAML: {error}")))
 }
 
 /// Returns a document as YAML for a terminal. A document with characters that a terminal would
 /// interpret is returned as JSON, which is YAML too, and can escape these characters.
-pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, Failure> {
+pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, CommandError> {
     let text = yaml(value)?;
     let is_hidden = |character| character != '\n' && is_unsafe(character);
     if text.contains(is_hidden) { pretty_json(value) } else { Ok(text) }
 }
 
 /// Returns one item of a YAML list, so that a list can be printed item by item.
-pub(super) fn yaml_item(value: &impl serde::Serialize) -> Result<String, Failure> {
+pub(super) fn yaml_item(value: &impl serde::Serialize) -> Result<String, CommandError> {
     let text = printable_yaml(value)?;
     Ok(format!("- {}\n", text.strip_suffix('\n').unwrap_or(&text).replace('\n', "\n  ")))
 }

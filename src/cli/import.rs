@@ -11,7 +11,7 @@ use super::etcd_access::EtcdAccess;
 use super::format::yaml;
 use super::output::print_as_is;
 use super::progress::{end_progress, show_items};
-use super::{Failure, run_until_done};
+use super::{CommandError, run_until_done};
 use crate::admin::import::{Import, Survey, Wish, has_automatic_tls, plan};
 use crate::agent::membership::comparison::ComparisonOptions;
 use crate::base::member::comparison::Verdict;
@@ -74,12 +74,13 @@ fn parse_patch(text: &str) -> Result<Value, &'static str> {
     Ok(value)
 }
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     run_until_done(async {
         let dialler = args.access.dialler()?;
         let urls = args.access.urls().await?;
         let endpoints: Result<Vec<_>, _> = urls.iter().map(|url| dialler.dial(url)).collect();
-        let endpoints = endpoints.map_err(|fault| Failure::Usage(escaped(&fault.to_string())))?;
+        let endpoints =
+            endpoints.map_err(|error| CommandError::Usage(escaped(&error.to_string())))?;
 
         let reported = Mutex::new(Instant::now());
         let progress = |done, all| show_comparison(done, all, &reported);
@@ -88,7 +89,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let survey = Survey::collect(&endpoints, Some((&dialler, options))).await;
         end_progress();
 
-        let survey = survey.map_err(|error| Failure::Failed(escaped(&error.to_string())))?;
+        let survey = survey.map_err(|error| CommandError::Failed(escaped(&error.to_string())))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
         let wish = Wish {
             peer_auto_tls: if args.peer_auto_tls {
@@ -131,8 +132,8 @@ async fn detect_automatic_tls(urls: impl Iterator<Item = &String>) -> Option<boo
 
 fn print_import(
     survey: &Survey,
-    Import { manifest, faults, notes }: &Import,
-) -> Result<(), Failure> {
+    Import { manifest, blockers, notes }: &Import,
+) -> Result<(), CommandError> {
     let releases: Vec<String> = survey.releases().iter().map(ToString::to_string).collect();
     let agreed =
         survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::Equal);
@@ -145,13 +146,13 @@ fn print_import(
         size(survey.size())
     );
 
-    let (title, lines) = if faults.is_empty() { ("note", notes) } else { ("error", faults) };
+    let (title, lines) = if blockers.is_empty() { ("note", notes) } else { ("error", blockers) };
     for line in [found].into_iter().chain(lines.iter().map(|line| format!("{title}: {line}"))) {
         telemetry::write(format!("{}\n", escaped(&line)).as_bytes());
     }
 
-    if !faults.is_empty() {
-        return Err(Failure::Reported(1));
+    if !blockers.is_empty() {
+        return Err(CommandError::Reported(1));
     }
     print_as_is(yaml(manifest)?.as_bytes())
 }

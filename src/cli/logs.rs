@@ -2,7 +2,7 @@
 
 use crate::base::telemetry::{self, Format};
 
-use super::Failure;
+use super::CommandError;
 
 const LOGS: &str = "Logs";
 
@@ -37,10 +37,10 @@ impl LogArgs {
     }
 
     /// Installs the logger.
-    pub(super) fn start(&self) -> Result<(), Failure> {
+    pub(super) fn start(&self) -> Result<(), CommandError> {
         let started = telemetry::init(self.log_format, &self.log_level);
         started.map_err(|_| {
-            Failure::Usage(format!(
+            CommandError::Usage(format!(
                 "--log-level {:?} is no filter: write error, warn, info or debug, or such as \
                  info,etcd_warden::webhook::server=debug",
                 self.log_level

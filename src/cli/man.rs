@@ -8,7 +8,7 @@ use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
 
 use super::output::print_as_is;
-use super::{Failure, command};
+use super::{CommandError, command};
 
 /// The flags of `man`.
 #[derive(Debug, clap::Args)]
@@ -23,12 +23,15 @@ pub(super) struct Args {
 }
 
 /// Prints the program's page, or writes the pages of all commands to a directory.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let pages =
-        pages().map_err(|error| Failure::Failed(format!("can't make manual pages: {error}")))?;
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
+    let pages = pages()
+        .map_err(|error| CommandError::Failed(format!("can't make manual pages: {error}")))?;
     match (&args.dir, pages.first()) {
         (Some(directory), _) => write_pages(directory, &pages).map_err(|error| {
-            Failure::Failed(format!("can't write manual pages to {}: {error}", directory.display()))
+            CommandError::Failed(format!(
+                "can't write manual pages to {}: {error}",
+                directory.display()
+            ))
         }),
         (None, Some((_, page))) => print_as_is(page),
         (None, None) => Ok(()),

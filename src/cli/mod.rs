@@ -142,7 +142,7 @@ enum Command {
 
 /// Why a command failed, or ended early.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+enum CommandError {
     /// The flags are invalid: exit status 2.
     #[error("{0}")]
     Usage(String),
@@ -163,7 +163,7 @@ enum Failure {
     Signal(u8),
 }
 
-impl Failure {
+impl CommandError {
     fn status(&self) -> u8 {
         match self {
             Self::Usage(_) | Self::Unreadable(_) => 2,
@@ -175,14 +175,14 @@ impl Failure {
     }
 }
 
-/// Returns the failure of a command, with this error or message.
-fn failed(why: impl Display) -> Failure {
-    Failure::Failed(why.to_string())
+/// Returns the error of a command that has failed for this cause.
+fn failed(why: impl Display) -> CommandError {
+    CommandError::Failed(why.to_string())
 }
 
-/// Returns the failure for invalid flags, with this error or message.
-fn usage(why: impl Display) -> Failure {
-    Failure::Usage(why.to_string())
+/// Returns the error for flags that are invalid for this cause.
+fn usage(why: impl Display) -> CommandError {
+    CommandError::Usage(why.to_string())
 }
 
 /// Runs the command that the arguments name, and returns the exit status. The first argument is the
@@ -205,18 +205,18 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 
     let status = match done {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            if !matches!(failure, Failure::Reported(_) | Failure::ReaderGone) {
-                telemetry::write(format!("error: {failure}\n").as_bytes());
+        Err(error) => {
+            if !matches!(error, CommandError::Reported(_) | CommandError::ReaderGone) {
+                telemetry::write(format!("error: {error}\n").as_bytes());
             }
-            ExitCode::from(failure.status())
+            ExitCode::from(error.status())
         }
     };
     telemetry::finish();
     status
 }
 
-fn run_command(command: Command) -> Result<(), Failure> {
+fn run_command(command: Command) -> Result<(), CommandError> {
     match command {
         Command::Serve(args) => serve::run(*args),
         Command::Controller(args) => controller::run(*args),
@@ -247,16 +247,18 @@ fn run_command(command: Command) -> Result<(), Failure> {
 
 /// Runs a long-running command. Afterwards the process can exit even if a task is still blocked on
 /// a disk.
-fn run_until_done(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+fn run_until_done(
+    work: impl Future<Output = Result<(), CommandError>>,
+) -> Result<(), CommandError> {
     run_boxed(Box::pin(work))
 }
 
 /// Runs boxed work. This function isn't generic, so that the runtime is compiled once for all
 /// commands.
-fn run_boxed(work: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failure> {
+fn run_boxed(work: LocalBoxFuture<'_, Result<(), CommandError>>) -> Result<(), CommandError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime =
-        runtime.map_err(|error| Failure::Failed(format!("can't start threads: {error}")))?;
+        runtime.map_err(|error| CommandError::Failed(format!("can't start threads: {error}")))?;
     let done = runtime.block_on(work);
     runtime.shutdown_background();
     done

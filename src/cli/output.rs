@@ -6,7 +6,7 @@ use anstream::{AutoStream, ColorChoice};
 use clap::ValueEnum;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use super::{Failure, HELP_WIDTH, failed, usage};
+use super::{CommandError, HELP_WIDTH, failed, usage};
 use crate::lint::diagnostics::text::Style;
 
 /// The flag of every command that prints in colours.
@@ -51,20 +51,20 @@ impl From<ColorArgs> for Style {
 
 /// Prints text on standard output. Removes the colours unless the flag or the terminal asks for
 /// colours.
-pub(super) fn print(text: &str, color: ColorArgs) -> Result<(), Failure> {
+pub(super) fn print(text: &str, color: ColorArgs) -> Result<(), CommandError> {
     let choice = if color.on_stdout() { ColorChoice::Always } else { ColorChoice::Never };
     let mut out = AutoStream::new(io::stdout().lock(), choice);
     ignore_closed_output(written(out.write_all(text.as_bytes()).and_then(|()| out.flush())))
 }
 
 /// Prints bytes on standard output unchanged.
-pub(super) fn print_as_is(bytes: &[u8]) -> Result<(), Failure> {
+pub(super) fn print_as_is(bytes: &[u8]) -> Result<(), CommandError> {
     let mut out = io::stdout().lock();
     ignore_closed_output(written(out.write_all(bytes).and_then(|()| out.flush())))
 }
 
 /// Asks the person to type a word.
-pub(super) fn confirm(name: &str) -> Result<(), Failure> {
+pub(super) fn confirm(name: &str) -> Result<(), CommandError> {
     if !io::stdin().is_terminal() {
         return Err(usage("there is no terminal to ask at: add --yes to continue"));
     }
@@ -72,22 +72,22 @@ pub(super) fn confirm(name: &str) -> Result<(), Failure> {
     print_as_is(format!("Type {name} to continue: ").as_bytes())?;
     let mut answer = String::new();
     let read = io::stdin().read_line(&mut answer);
-    read.map_err(|error| Failure::Failed(format!("can't read the answer: {error}")))?;
+    read.map_err(|error| CommandError::Failed(format!("can't read the answer: {error}")))?;
     if answer.trim() == name { Ok(()) } else { Err(failed("nothing was changed")) }
 }
 
-/// Converts the result of a write on standard output. A closed pipe becomes `Failure::ReaderGone`.
-pub(super) fn written<T>(result: io::Result<T>) -> Result<T, Failure> {
+/// Converts the result of a write on standard output. A closed pipe becomes `CommandError::ReaderGone`.
+pub(super) fn written<T>(result: io::Result<T>) -> Result<T, CommandError> {
     result.map_err(|error| match error.kind() {
-        io::ErrorKind::BrokenPipe => Failure::ReaderGone,
-        _ => Failure::Failed(format!("can't write to standard output: {error}")),
+        io::ErrorKind::BrokenPipe => CommandError::ReaderGone,
+        _ => CommandError::Failed(format!("can't write to standard output: {error}")),
     })
 }
 
 /// Ignores a closed output: the reader (a pager, `head`) has read enough, and no work is left.
-pub(super) fn ignore_closed_output(done: Result<(), Failure>) -> Result<(), Failure> {
+pub(super) fn ignore_closed_output(done: Result<(), CommandError>) -> Result<(), CommandError> {
     match done {
-        Err(Failure::ReaderGone) => Ok(()),
+        Err(CommandError::ReaderGone) => Ok(()),
         done => done,
     }
 }

@@ -61,10 +61,10 @@ pub(super) fn delivery(
 /// Reports a replica that can't take part in a leader election.
 pub(super) fn lease_access(
     name: &'static str,
-    fault: watch::Receiver<Option<String>>,
+    error: watch::Receiver<Option<String>>,
     answers_reviews: bool,
 ) -> impl Condition {
-    Check(name, move || match fault.borrow().clone() {
+    Check(name, move || match error.borrow().clone() {
         None => State::Good,
         // An admission server stays ready, because no Etcd could be changed without an admission
         // server.

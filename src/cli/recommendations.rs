@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::format::Output;
 use super::output::print_as_is;
 use super::which::Selection;
-use super::{Failure, run_until_done};
+use super::{CommandError, run_until_done};
 use crate::admin::overview::sentence;
 use crate::base::text::escaped;
 use crate::controller::Etcd;
@@ -42,7 +42,7 @@ fn describe(Item { namespace, name, recommendation }: &Item) -> String {
     format!("{namespace}/{name}: {sentence} [{kind}]\n    {command}\n")
 }
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     run_until_done(async move {
         let named = args.which.connect().await?;
         let objects = args.which.read(&named).await?;
@@ -78,7 +78,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         if unreadable.is_empty() {
             Ok(())
         } else {
-            Err(Failure::Failed(escaped(&unreadable.join("; "))))
+            Err(CommandError::Failed(escaped(&unreadable.join("; "))))
         }
     })
 }

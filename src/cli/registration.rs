@@ -11,7 +11,7 @@ use super::format::yaml;
 use super::output::print_as_is;
 use super::values::duration;
 use super::which::ClusterAccess;
-use super::{Failure, failed, run_until_done};
+use super::{CommandError, failed, run_until_done};
 use crate::admin::registration::{Address, Checker, Registration};
 use crate::base::pki::{self, Files};
 use crate::base::telemetry::warn;
@@ -116,7 +116,7 @@ enum CaError {
     OtherHost { path: String, host: String },
 }
 
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut registration = Registration::shipped().map_err(failed)?;
     if args.check {
         return run_until_done(check(args, registration));
@@ -128,7 +128,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         (None, None) => None,
     };
     if let Some(ca) = ca {
-        registration.set_ca_bundle(&ca.map_err(|error| Failure::Unreadable(error.to_string()))?);
+        registration
+            .set_ca_bundle(&ca.map_err(|error| CommandError::Unreadable(error.to_string()))?);
     }
     if let Some(address) = args.url.clone().map(Address::Url).or_else(|| args.service.clone()) {
         registration.set_address(&address);
@@ -144,7 +145,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     print_as_is(text.as_bytes())
 }
 
-async fn check(args: &Args, shipped: Registration) -> Result<(), Failure> {
+async fn check(args: &Args, shipped: Registration) -> Result<(), CommandError> {
     let named = args.cluster.connect("").await?;
     let mut checker =
         Checker::new(named.cluster.client, named.namespace, args.patch.clone(), shipped);
@@ -154,7 +155,7 @@ async fn check(args: &Args, shipped: Registration) -> Result<(), Failure> {
         let is_over = start.elapsed() >= args.wait.unwrap_or_default();
         if report.is_complete() || report.is_final || is_over {
             print_as_is(report.to_string().as_bytes())?;
-            return if report.is_complete() { Ok(()) } else { Err(Failure::Reported(1)) };
+            return if report.is_complete() { Ok(()) } else { Err(CommandError::Reported(1)) };
         }
 
         sleep(PAUSE).await;

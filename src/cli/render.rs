@@ -27,7 +27,7 @@ use super::lint::namespace;
 use super::output::{ColorArgs, print_as_is};
 use super::review::read;
 use super::rules::LevelArgs;
-use super::{Failure, failed, run_until_done, usage};
+use super::{CommandError, failed, run_until_done, usage};
 use crate::base::member::stamp::VALID;
 use crate::base::member::{MEMBER_REPORT, Report as MemberReport};
 use crate::base::telemetry;
@@ -97,7 +97,7 @@ enum Format {
     Json,
 }
 
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     if args.files.iter().filter(|file| *file == Path::new(STDIN)).count() > 1 {
         return Err(usage("standard input can be read once: write - only once"));
     }
@@ -110,7 +110,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     lint.namespace.clone_from(&args.namespace);
 
     let objects = Objects::read(&sources, args.name.as_deref(), lint)
-        .map_err(|error| Failure::Unreadable(error.to_string()))?;
+        .map_err(|error| CommandError::Unreadable(error.to_string()))?;
     print_findings(&objects.report, args.color)?;
     for assumption in &objects.notes {
         note(&assumption.to_string());
@@ -170,7 +170,7 @@ fn note(text: &str) {
 }
 
 /// Prints the findings on standard error, and fails if a finding rejects the Etcd.
-fn print_findings(report: &Report, color: ColorArgs) -> Result<(), Failure> {
+fn print_findings(report: &Report, color: ColorArgs) -> Result<(), CommandError> {
     for finding in &report.findings {
         telemetry::write((text::render(&report.source, finding, color.into()) + "\n\n").as_bytes());
     }

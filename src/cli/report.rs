@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::output::print_as_is;
 use super::which::EtcdArgs;
-use super::{Failure, VERSION};
+use super::{CommandError, VERSION};
 use crate::admin::remote::report::Report;
 use crate::backup::replay::create_private;
 use crate::base::telemetry::warn;
@@ -32,7 +32,7 @@ pub(super) struct Args {
     controller_namespace: String,
 }
 
-pub(super) async fn report(args: Args) -> Result<(), Failure> {
+pub(super) async fn report(args: Args) -> Result<(), CommandError> {
     let named = args.etcd.connect().await?;
     let report = Report::collect(&named, &args.controller_namespace, VERSION).await?;
 
@@ -44,7 +44,10 @@ pub(super) async fn report(args: Args) -> Result<(), Failure> {
     );
     let path = args.file.unwrap_or_else(|| format!("{title}.zip").into());
     let failed = |why: &dyn std::fmt::Display| {
-        Failure::Failed(format!("can't write {}: {why}; choose another --file", path.display()))
+        CommandError::Failed(format!(
+            "can't write {}: {why}; choose another --file",
+            path.display()
+        ))
     };
 
     let file = create_private(&path).map_err(|error| {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::format::pretty_json;
 use super::lint::namespace;
 use super::output::print_as_is;
-use super::{Failure, usage};
+use super::{CommandError, usage};
 use crate::base::telemetry;
 use crate::base::text::escaped;
 use crate::lint::diagnostics::Source;
@@ -46,7 +46,7 @@ pub(super) struct Args {
     user: String,
 }
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     if args.file == Path::new(STDIN) && args.old.as_ref() == Some(&args.file) {
         return Err(usage("standard input can be read once: give a file as --old or as FILE"));
     }
@@ -67,18 +67,19 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         user: &args.user,
     };
 
-    let review =
-        request.to_review(&manifest).map_err(|error| Failure::Unreadable(error.to_string()))?;
+    let review = request
+        .to_review(&manifest)
+        .map_err(|error| CommandError::Unreadable(error.to_string()))?;
     if let Some(note) = review.note {
         telemetry::write(format!("note: {note}\n").as_bytes());
     }
     print_as_is(pretty_json(&review.body)?.as_bytes())
 }
 
-pub(super) fn read(file: &Path) -> Result<Source, Failure> {
+pub(super) fn read(file: &Path) -> Result<Source, CommandError> {
     let input = Input::from_path(file);
     let text = input
         .read_text()
-        .map_err(|why| Failure::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
+        .map_err(|why| CommandError::Unreadable(format!("{}: {why}", escaped(&input.name))))?;
     Ok(Source::new(input.name, text))
 }

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use clap::ValueEnum;
 use clap::builder::BoolishValueParser;
 
-use super::Failure;
+use super::CommandError;
 use super::cluster::AllowanceArgs;
 use super::file_content::FileContent;
 use super::values::website;
@@ -136,10 +136,10 @@ fn parse_entries(text: &str) -> Result<Entries, String> {
 impl LevelArgs {
     /// Returns the default policy with today's levels and these allowances, unless two entries
     /// contradict each other.
-    pub(super) fn policy(&self, allowed: &AllowanceArgs) -> Result<Policy, Failure> {
+    pub(super) fn policy(&self, allowed: &AllowanceArgs) -> Result<Policy, CommandError> {
         let settings = self.rule_levels.iter().flat_map(|entries| entries.0.clone()).collect();
         let levels = Levels::new(settings)
-            .map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))?
+            .map_err(|error| CommandError::Usage(format!("--rule-levels: {error}")))?
             .at(SystemTime::now());
         Ok(Policy { allowances: allowed.allowances(), levels, ..Policy::default() })
     }
@@ -157,13 +157,13 @@ pub(super) fn warn_of_ended_levels(levels: &Levels) {
 #[error(
     "{0} names nothing, which would let everything in: give what it should name, or leave it out"
 )]
-pub(super) struct NamesNothing(pub(super) &'static str);
+pub(super) struct EmptyFlagError(pub(super) &'static str);
 
 impl RulesArgs {
     /// Checks that the flags make sense.
-    pub(super) fn check(&self) -> Result<(), NamesNothing> {
+    pub(super) fn check(&self) -> Result<(), EmptyFlagError> {
         if names_nothing(&self.allowed_images) {
-            Err(NamesNothing("--allowed-images"))
+            Err(EmptyFlagError("--allowed-images"))
         } else {
             Ok(())
         }

@@ -8,9 +8,9 @@ use clap::builder::BoolishValueParser;
 use super::cluster::AllowanceArgs;
 use super::format::Output;
 use super::output::print_as_is;
-use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing, warn_of_ended_levels};
+use super::rules::{EmptyFlagError, LevelArgs, RULES, given, names_nothing, warn_of_ended_levels};
 use super::which::{ClusterAccess, WHICH};
-use super::{Failure, run_until_done, usage};
+use super::{CommandError, run_until_done, usage};
 use crate::admin::remote::RemoteError;
 use crate::base::kubernetes::CallError;
 use crate::base::telemetry::warn;
@@ -63,27 +63,27 @@ pub(super) struct Args {
     output: Output,
 }
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     if names_nothing(&args.allowed_images) {
-        return Err(usage(NamesNothing("--allowed-images")));
+        return Err(usage(EmptyFlagError("--allowed-images")));
     }
 
     let settings = args.levels.policy(&args.allowed)?;
     warn_of_ended_levels(&settings.levels);
     run_until_done(async move {
         let unreadable =
-            |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
+            |error: CallError| CommandError::Unreadable(RemoteError::from(error).to_string());
         let named = args
             .cluster
             .connect("")
             .await
-            .map_err(|error| Failure::Unreadable(error.to_string()))?;
+            .map_err(|error| CommandError::Unreadable(error.to_string()))?;
         let etcds =
             list(&named.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
         if etcds.is_empty()
             && let Some(namespace) = args.cluster.namespace()
         {
-            return Err(Failure::Unreadable(format!(
+            return Err(CommandError::Unreadable(format!(
                 "the namespace {} has no Etcd: check its name",
                 quoted(namespace)
             )));
@@ -111,8 +111,8 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
         match (scan.unchecked.len(), scan.rejected) {
             (0, 0) => Ok(()),
-            (0, _) => Err(Failure::Reported(1)),
-            _ => Err(Failure::Reported(2)),
+            (0, _) => Err(CommandError::Reported(1)),
+            _ => Err(CommandError::Reported(2)),
         }
     })
 }

@@ -26,9 +26,9 @@ use super::cluster::{
     self, BackgroundTasks, CLUSTER, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs,
 };
 use super::logs::LogArgs;
-use super::rules::{EnforcementArgs, NamesNothing, RulesArgs, given, names_nothing};
+use super::rules::{EmptyFlagError, EnforcementArgs, RulesArgs, given, names_nothing};
 use super::values::{address, at_least_one, bytes, duration, host};
-use super::{Failure, NAME, banner, environment, failed, run_until_done, stored, usage};
+use super::{CommandError, NAME, banner, environment, failed, run_until_done, stored, usage};
 use crate::base::telemetry;
 use crate::base::util::signals::Signals;
 
@@ -279,7 +279,7 @@ enum AuditScope {
 
 /// Flags that contradict each other. Every message explains what to do.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-enum FlagConflict {
+enum ServeFlagsError {
     #[error(
         "--tls-cert needs --tls-key, and the other way round: give both, or neither to have a \
          certificate made in --certs-dir"
@@ -295,7 +295,7 @@ enum FlagConflict {
     #[error("--certs-hosts is for the certificate that the server makes in --certs-dir: remove it")]
     HostsNotUsed,
     #[error(transparent)]
-    Cluster(#[from] cluster::Contradiction),
+    Cluster(#[from] cluster::ClusterFlagsError),
     #[error(
         "--stored-etcds is for a server without a cluster, and this one watches the Etcds of its \
          own: leave it out"
@@ -321,7 +321,7 @@ enum FlagConflict {
     )]
     SamePort(SocketAddr),
     #[error(transparent)]
-    NamesNothing(#[from] NamesNothing),
+    EmptyFlag(#[from] EmptyFlagError),
 }
 
 /// Default of `--drain-time` if other machines can connect: other machines take some seconds to
@@ -350,7 +350,7 @@ impl StdoutUse {
 }
 
 /// Runs the server until a shutdown signal.
-pub(super) fn run(mut args: Args) -> Result<(), Failure> {
+pub(super) fn run(mut args: Args) -> Result<(), CommandError> {
     check_flags(&args).map_err(usage)?;
     if args.prints_audit_log() && StdoutUse::from_args(&args) == StdoutUse::Terminal {
         args.logs.omit("etcd_warden::webhook::server::log");
@@ -361,7 +361,7 @@ pub(super) fn run(mut args: Args) -> Result<(), Failure> {
     run_until_done(serve(args))
 }
 
-async fn serve(args: Args) -> Result<(), Failure> {
+async fn serve(args: Args) -> Result<(), CommandError> {
     let signals = Signals::listen_as_daemon().map_err(failed)?;
     let managed = (args.source() == CertificateMode::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
@@ -409,14 +409,14 @@ async fn serve(args: Args) -> Result<(), Failure> {
     };
     tokio::select! {
         (ended, _) = join(serving, recipients) => ended.map_err(failed),
-        number = signals.end(|| shutdown.drain()) => Err(Failure::Signal(number)),
+        number = signals.end(|| shutdown.drain()) => Err(CommandError::Signal(number)),
     }
 }
 
 impl Args {
     /// Returns the policy for reviews, without the settings that depend on a controller in this
     /// process.
-    fn policy(&self) -> Result<Policy, Failure> {
+    fn policy(&self) -> Result<Policy, CommandError> {
         Ok(Policy {
             audited: match self.auditing.audit {
                 AuditScope::Rejections => Audited::Rejections,
@@ -471,44 +471,44 @@ impl Args {
     }
 }
 
-fn check_flags(args: &Args) -> Result<(), FlagConflict> {
+fn check_flags(args: &Args) -> Result<(), ServeFlagsError> {
     let Args { listening, tls, auditing, .. } = args;
     let source = args.source();
     let files = tls.tls_cert.is_some();
     let to_stdout = auditing.audit_log.as_os_str() == "-";
     let contradictions = [
-        (tls.tls_cert.is_some() != tls.tls_key.is_some(), FlagConflict::HalfAPair),
-        (source == CertificateMode::Files && !files, FlagConflict::FilesWithoutFiles),
-        (source != CertificateMode::Files && files, FlagConflict::FilesNotUsed),
+        (tls.tls_cert.is_some() != tls.tls_key.is_some(), ServeFlagsError::HalfAPair),
+        (source == CertificateMode::Files && !files, ServeFlagsError::FilesWithoutFiles),
+        (source != CertificateMode::Files && files, ServeFlagsError::FilesNotUsed),
         (
             source != CertificateMode::Directory && !tls.certs_hosts.is_empty(),
-            FlagConflict::HostsNotUsed,
+            ServeFlagsError::HostsNotUsed,
         ),
-        (!tls.client_names.is_empty() && tls.client_ca.is_none(), FlagConflict::NamesWithoutCa),
+        (!tls.client_names.is_empty() && tls.client_ca.is_none(), ServeFlagsError::NamesWithoutCa),
         (
             auditing.audit_required && (to_stdout || auditing.audit == AuditScope::Off),
-            FlagConflict::RequiredWithoutFile,
+            ServeFlagsError::RequiredWithoutFile,
         ),
         (
             args.stored_etcds.is_some() && args.cluster.is_available(),
-            FlagConflict::StoredWithCluster,
+            ServeFlagsError::StoredWithCluster,
         ),
         (
             args.keeps_records_in_cluster() && !args.cluster.is_available(),
-            FlagConflict::NoCluster("--audit-in-cluster"),
+            ServeFlagsError::NoCluster("--audit-in-cluster"),
         ),
         (
             auditing.rejection_events && !args.cluster.is_available(),
-            FlagConflict::NoCluster("--rejection-events"),
+            ServeFlagsError::NoCluster("--rejection-events"),
         ),
         (
             auditing.rejection_events && auditing.audit == AuditScope::Off,
-            FlagConflict::EventsWithoutRecords,
+            ServeFlagsError::EventsWithoutRecords,
         ),
-        (names_nothing(&tls.client_names), NamesNothing("--client-names").into()),
+        (names_nothing(&tls.client_names), EmptyFlagError("--client-names").into()),
         (
             share_a_port(listening.listen, listening.probes_listen),
-            FlagConflict::SamePort(listening.listen),
+            ServeFlagsError::SamePort(listening.listen),
         ),
     ];
 

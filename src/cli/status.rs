@@ -11,7 +11,7 @@ use super::format::Output;
 use super::output::{ColorArgs, print_as_is, reader_is_gone};
 use super::values::duration;
 use super::which::Selection;
-use super::{Failure, run_until_done};
+use super::{CommandError, run_until_done};
 use crate::admin::overview::row::{Row, ranked, table};
 use crate::admin::overview::{Ages, Line, Mark};
 use crate::admin::remote::{ControllerLease, Named};
@@ -50,13 +50,13 @@ pub(super) struct Args {
 }
 
 /// Shows the status once or, with `--watch`, until the Etcd is deleted.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     run_until_done(show(args))
 }
 
-async fn show(args: &Args) -> Result<(), Failure> {
+async fn show(args: &Args) -> Result<(), CommandError> {
     if args.interval < Duration::from_millis(100) {
-        return Err(Failure::Usage(format!(
+        return Err(CommandError::Usage(format!(
             "--interval {:?} would do nothing but ask: give 100ms or more, such as 2s",
             args.interval
         )));
@@ -74,7 +74,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
 }
 
 /// Shows a row for each Etcd, the unhealthy Etcds first.
-async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), Failure> {
+async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), CommandError> {
     let mut found = Ok(args.which.read(any).await?);
     loop {
         match found {
@@ -105,7 +105,7 @@ async fn follow(
     etcd: &Named,
     uid: &str,
     screen: &mut Screen<'_>,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     loop {
         tokio::time::sleep(args.interval).await;
         if reader_is_gone() {
@@ -139,7 +139,7 @@ impl<'a> Screen<'a> {
         &mut self,
         value: &impl serde::Serialize,
         lines: impl Fn(Ages) -> Vec<Line>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         let now = Ages::At(Timestamp::now());
         let text = match self.args.output.document(value)? {
             Some(document) if !self.args.watch => document,
@@ -176,7 +176,7 @@ impl<'a> Screen<'a> {
     }
 
     /// Prints a line for a person, with the time.
-    fn note(&self, text: &str) -> Result<(), Failure> {
+    fn note(&self, text: &str) -> Result<(), CommandError> {
         match self.args.output {
             Output::Json | Output::Yaml => Ok(()),
             Output::Text => print_as_is(format!("\n{} {text}\n", current_time()).as_bytes()),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::Failure;
+use super::CommandError;
 use crate::etcd::KIND;
 use crate::etcd::raw::{at, items_of};
 use crate::lint::discovery::files::Input;
@@ -12,9 +12,9 @@ use crate::lint::manifest;
 use crate::webhook::stored_etcds::WatchedEtcd;
 
 /// Reads Etcds that are YAML documents, items of a `List`, or items of an array.
-pub(super) fn read(file: &Path) -> Result<Vec<WatchedEtcd>, Failure> {
+pub(super) fn read(file: &Path) -> Result<Vec<WatchedEtcd>, CommandError> {
     let unreadable =
-        |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
+        |why: &str| CommandError::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
     let text = Input::from_path(file).read_text().map_err(|why| unreadable(&why.to_string()))?;
     let read = manifest::read(&text);
     if let Some(error) = read.errors.first() {

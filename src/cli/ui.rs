@@ -11,7 +11,7 @@ use super::audit::cluster::FromCluster;
 use super::backup::{StoreAccess, StoreName};
 use super::output::print_as_is;
 use super::which::ClusterAccess;
-use super::{Failure, failed, run_until_done, usage};
+use super::{CommandError, failed, run_until_done, usage};
 use crate::admin::audit::query::{Follow, Reader, Selector};
 use crate::admin::ui::{Backups, Fleet, Rejected, Sources, serve};
 use crate::base::telemetry::warn;
@@ -51,14 +51,14 @@ pub(super) struct Args {
     access: StoreAccess,
 }
 
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     run_until_done(async {
         let sources = args.open().await?;
         let mut signals = Signals::listen().map_err(failed)?;
 
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await;
         let listener = listener.map_err(|error| {
-            Failure::Failed(format!(
+            CommandError::Failed(format!(
                 "can't listen on port {}: {error}; give another --port, or none",
                 args.port
             ))
@@ -76,14 +76,14 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 }
 
 impl Args {
-    async fn open(&self) -> Result<Sources, Failure> {
+    async fn open(&self) -> Result<Sources, CommandError> {
         let store = match &self.store {
             Some(StoreName::At(location)) => {
                 let store = self.access.open(location).map_err(failed)?;
                 Some((store, [vec![location.to_string()], self.access.flags()].concat()))
             }
             Some(StoreName::Of(name)) => {
-                return Err(Failure::Usage(format!(
+                return Err(CommandError::Usage(format!(
                     "--store {name}: give a URL, or a path with a slash. An Etcd's backups are on \
                      its own page"
                 )));

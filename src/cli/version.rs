@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::format::Output;
 use super::output::print_as_is;
-use super::{Failure, NAME, VERSION};
+use super::{CommandError, NAME, VERSION};
 
 /// The flags of `version`.
 #[derive(Debug, clap::Args)]
@@ -15,7 +15,7 @@ pub(super) struct Args {
     output: Output,
 }
 
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let commit = VERSION.split(['(', ')']).nth(1);
     let document =
         args.output.document(&json!({"version": env!("CARGO_PKG_VERSION"), "commit": commit}))?;

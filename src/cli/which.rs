@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::{Failure, failed};
+use super::{CommandError, failed};
 use crate::admin::remote::{Named, RemoteError};
 use crate::base::kubernetes::{CallError, Cluster};
 use crate::base::text::escaped;
@@ -36,7 +36,7 @@ pub(super) struct Selection {
 }
 
 impl Selection {
-    pub(super) async fn connect(&self) -> Result<Named, Failure> {
+    pub(super) async fn connect(&self) -> Result<Named, CommandError> {
         self.cluster.connect(self.name.as_deref().unwrap_or_default()).await
     }
 
@@ -96,7 +96,7 @@ pub(super) struct ClusterAccess {
 
 impl EtcdArgs {
     /// Connects to the Etcd's Kubernetes cluster, with the user's kubeconfig.
-    pub(super) async fn connect(&self) -> Result<Named, Failure> {
+    pub(super) async fn connect(&self) -> Result<Named, CommandError> {
         self.cluster.connect(&self.name).await
     }
 }
@@ -123,7 +123,7 @@ impl ClusterAccess {
     }
 
     /// Connects with the user's kubeconfig, for the Etcd of this name.
-    pub(super) async fn connect(&self, name: &str) -> Result<Named, Failure> {
+    pub(super) async fn connect(&self, name: &str) -> Result<Named, CommandError> {
         let cluster = Cluster::of_person(self.kubeconfig.as_deref(), self.context.as_deref()).await;
         let cluster = cluster.map_err(failed)?;
         let namespace = self.namespace.clone().unwrap_or_else(|| cluster.namespace.clone());
@@ -131,13 +131,13 @@ impl ClusterAccess {
     }
 }
 
-impl From<CallError> for Failure {
+impl From<CallError> for CommandError {
     fn from(error: CallError) -> Self {
         RemoteError::from(error).into()
     }
 }
 
-impl From<CollectError> for Failure {
+impl From<CollectError> for CommandError {
     fn from(error: CollectError) -> Self {
         match error {
             CollectError::Call(error) => error.into(),
@@ -146,7 +146,7 @@ impl From<CollectError> for Failure {
     }
 }
 
-impl From<RemoteError> for Failure {
+impl From<RemoteError> for CommandError {
     fn from(error: RemoteError) -> Self {
         Self::Failed(error.to_string())
     }

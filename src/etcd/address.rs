@@ -15,8 +15,8 @@
 //! `Host::parse` repairs hosts in the same way, so only the type comes from `url`. `std::net`
 //! parses IP addresses.
 
-use super::fault::{Fault, URL_MAX};
 use super::names::{LABEL_MAX, is_rfc1123_subdomain};
+use super::url_error::{URL_MAX, UrlError};
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -37,7 +37,7 @@ pub(crate) struct Address {
 
 impl Address {
     /// Parses a URL. The port is optional here; [`Self::with_port`] requires a port.
-    pub(crate) fn read(text: &str) -> Result<Self, Fault> {
+    pub(crate) fn read(text: &str) -> Result<Self, UrlError> {
         match Self::read_usual(text) {
             Some(address) => Ok(address),
             None => Self::read_any(text),
@@ -45,7 +45,7 @@ impl Address {
     }
 
     /// The fast path for a valid URL with a port, which nearly every URL is. A valid host and port
-    /// leave no room for any other fault.
+    /// leave no room for any other error.
     fn read_usual(text: &str) -> Option<Self> {
         let secure = text.strip_prefix("https://");
         let authority = secure.or_else(|| text.strip_prefix("http://"))?;
@@ -59,16 +59,16 @@ impl Address {
         })
     }
 
-    fn read_any(text: &str) -> Result<Self, Fault> {
+    fn read_any(text: &str) -> Result<Self, UrlError> {
         check_characters(text)?;
-        let (scheme, rest) = text.split_once("://").ok_or(Fault::NoScheme)?;
+        let (scheme, rest) = text.split_once("://").ok_or(UrlError::NoScheme)?;
         let https = read_scheme(scheme)?;
         let (authority, tail) =
             rest.split_at(rest.find(['/', '?', '#', '\\']).unwrap_or(rest.len()));
         check_tail(tail)?;
 
         if authority.contains('@') {
-            return Err(Fault::UserInfo);
+            return Err(UrlError::UserInfo);
         }
 
         let (host, port) = split_port(authority)?;
@@ -76,10 +76,10 @@ impl Address {
     }
 
     /// Parses a URL that must have a port.
-    pub(crate) fn with_port(text: &str) -> Result<Self, Fault> {
+    pub(crate) fn with_port(text: &str) -> Result<Self, UrlError> {
         let address = Self::read(text)?;
         if address.port.is_none() {
-            return Err(Fault::NoPort(crate::base::text::shortened(
+            return Err(UrlError::NoPort(crate::base::text::shortened(
                 text,
                 crate::base::text::VALUE_MAX,
             )));
@@ -91,13 +91,13 @@ impl Address {
     /// creates such names.
     pub(crate) fn with_underscores(
         text: &str,
-        read: fn(&str) -> Result<Self, Fault>,
-    ) -> Result<Self, Fault> {
-        let fault = match read(text) {
-            Err(fault @ Fault::NotName(_)) => fault,
+        read: fn(&str) -> Result<Self, UrlError>,
+    ) -> Result<Self, UrlError> {
+        let error = match read(text) {
+            Err(error @ UrlError::NotName(_)) => error,
             other => return other,
         };
-        let address = read(&text.replace('_', "z")).map_err(|_| fault)?;
+        let address = read(&text.replace('_', "z")).map_err(|_| error)?;
         let host = text.split(':').nth(1).unwrap_or_default().trim_start_matches('/');
         Ok(Self { host: Host::Domain(host.to_ascii_lowercase()), ..address })
     }
@@ -301,45 +301,45 @@ fn is_local_name(name: &str) -> bool {
         || name.ends_with(".localhost")
 }
 
-fn check_characters(text: &str) -> Result<(), Fault> {
+fn check_characters(text: &str) -> Result<(), UrlError> {
     if text.len() <= URL_MAX && text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',') {
         return Ok(());
     }
 
     let length = text.chars().count();
     if length > URL_MAX {
-        return Err(Fault::Long(length));
+        return Err(UrlError::Long(length));
     }
 
     match text.chars().find(|c| !c.is_ascii_graphic() || *c == ',') {
-        Some(',') => Err(Fault::Comma),
-        Some(c) if c.is_whitespace() || c.is_control() => Err(Fault::Blank),
-        Some(c) => Err(Fault::NotAscii(c)),
+        Some(',') => Err(UrlError::Comma),
+        Some(c) if c.is_whitespace() || c.is_control() => Err(UrlError::Blank),
+        Some(c) => Err(UrlError::NotAscii(c)),
         None => Ok(()),
     }
 }
 
-fn read_scheme(scheme: &str) -> Result<bool, Fault> {
+fn read_scheme(scheme: &str) -> Result<bool, UrlError> {
     if scheme.eq_ignore_ascii_case("https") {
         Ok(true)
     } else if scheme.eq_ignore_ascii_case("http") {
         Ok(false)
     } else {
-        Err(Fault::Scheme(crate::base::text::shortened(scheme, 32)))
+        Err(UrlError::Scheme(crate::base::text::shortened(scheme, 32)))
     }
 }
 
-fn check_tail(tail: &str) -> Result<(), Fault> {
+fn check_tail(tail: &str) -> Result<(), UrlError> {
     match tail.chars().next() {
         None => Ok(()),
-        Some('?') => Err(Fault::Query),
-        Some('#') => Err(Fault::Fragment),
-        Some(_) => Err(Fault::Path(crate::base::text::shortened(tail, 64))),
+        Some('?') => Err(UrlError::Query),
+        Some('#') => Err(UrlError::Fragment),
+        Some(_) => Err(UrlError::Path(crate::base::text::shortened(tail, 64))),
     }
 }
 
 /// Splits an authority into host and port. The port isn't checked yet.
-fn split_port(authority: &str) -> Result<(&str, Option<&str>), Fault> {
+fn split_port(authority: &str) -> Result<(&str, Option<&str>), UrlError> {
     if let Some(end) = authority.rfind(']') {
         let (host, port) = authority.split_at(end + 1);
         return match port {
@@ -355,7 +355,7 @@ fn split_port(authority: &str) -> Result<(&str, Option<&str>), Fault> {
     }
 
     match authority.split_once(':') {
-        Some((_, port)) if port.contains(':') && is_bare_ipv6(authority) => Err(Fault::Bare6),
+        Some((_, port)) if port.contains(':') && is_bare_ipv6(authority) => Err(UrlError::Bare6),
         Some((host, port)) => Ok((host, Some(port))),
         None => Ok((authority, None)),
     }
@@ -367,35 +367,35 @@ fn is_bare_ipv6(authority: &str) -> bool {
     is_ipv6(authority) || authority.rsplit_once(':').is_some_and(|(host, _)| is_ipv6(host))
 }
 
-fn not_ipv6(host: &str) -> Fault {
-    Fault::NotIpv6(crate::base::text::shortened(host, 64))
+fn not_ipv6(host: &str) -> UrlError {
+    UrlError::NotIpv6(crate::base::text::shortened(host, 64))
 }
 
-fn read_port(text: &str) -> Result<u16, Fault> {
+fn read_port(text: &str) -> Result<u16, UrlError> {
     let is_canonical = !text.starts_with('0') && text.bytes().all(|b| b.is_ascii_digit());
     match text.parse() {
         Ok(port) if is_canonical => Ok(port),
-        _ => Err(Fault::Port(crate::base::text::shortened(text, 32))),
+        _ => Err(UrlError::Port(crate::base::text::shortened(text, 32))),
     }
 }
 
 /// Parses a host: an IPv6 address in brackets, an IPv4 address of four numbers, or a DNS name,
 /// which is converted to lower case.
-fn read_host(text: &str) -> Result<Host<String>, Fault> {
+fn read_host(text: &str) -> Result<Host<String>, UrlError> {
     let shown = || crate::base::text::shortened(text, 64);
     if text.is_empty() {
-        return Err(Fault::NoHost);
+        return Err(UrlError::NoHost);
     }
     if text.starts_with('[') {
         let inside = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
         return inside.and_then(|ip| ip.parse().ok()).map(Host::Ipv6).ok_or_else(|| not_ipv6(text));
     }
     if ends_in_a_number(text) {
-        return text.parse().map(Host::Ipv4).map_err(|_| Fault::NotIpv4(shown()));
+        return text.parse().map(Host::Ipv4).map_err(|_| UrlError::NotIpv4(shown()));
     }
 
     let name = text.to_ascii_lowercase();
-    if is_host_name(&name) { Ok(Host::Domain(name)) } else { Err(Fault::NotName(shown())) }
+    if is_host_name(&name) { Ok(Host::Domain(name)) } else { Err(UrlError::NotName(shown())) }
 }
 
 /// Whether resolvers and the URL standard read a host as an IPv4 address, complete or not.
@@ -556,11 +556,11 @@ mod tests {
             (&long, "characters"),
             (&label, "DNS name"),
         ] {
-            let fault = Address::read(text).expect_err(text).to_string();
-            assert!(fault.contains(part), "{text}: {fault}");
+            let error = Address::read(text).expect_err(text).to_string();
+            assert!(error.contains(part), "{text}: {error}");
         }
 
-        assert!(matches!(Address::with_port("http://h"), Err(Fault::NoPort(_))));
+        assert!(matches!(Address::with_port("http://h"), Err(UrlError::NoPort(_))));
     }
 
     #[test]

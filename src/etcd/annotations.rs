@@ -9,7 +9,7 @@ use super::{
     is_key,
 };
 use crate::base::text::typos::is_similar;
-use crate::base::util::moment::{Moment, NoMoment};
+use crate::base::util::moment::{Moment, ParseMomentError};
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";
@@ -279,6 +279,6 @@ pub const ANNOTATIONS: &[Annotation] = &[
 ];
 
 /// Returns the moment that a value of [`RESTORE`] asks for, if there is a backup.
-pub(crate) fn restored_moment(value: &str) -> Result<Moment, NoMoment> {
+pub(crate) fn restored_moment(value: &str) -> Result<Moment, ParseMomentError> {
     if value == LATEST_OR_EMPTY { "latest" } else { value }.parse()
 }

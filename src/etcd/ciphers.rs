@@ -1,6 +1,6 @@
 //! The cipher suites that etcd knows: the suites of Go's `crypto/tls`.
 
-use crate::base::text::phrase::{Mistake, phrase, quote};
+use crate::base::text::phrase::{InputFinding, phrase, quote};
 use crate::base::text::typos::count_typos;
 
 /// HTTP/2 requires one of these suites. Without one, etcd serves no client over TLS.
@@ -38,7 +38,7 @@ pub(crate) const SUITES: &[&str] = &[
 ];
 
 /// Names the first unknown suite in a list with commas, and the suite that was probably meant.
-pub(super) fn explain_unknown(list: &str) -> Option<Mistake> {
+pub(super) fn explain_unknown(list: &str) -> Option<InputFinding> {
     let unknown =
         crate::base::text::shortened(list.split(',').find(|name| !SUITES.contains(name))?, 80);
     // OpenSSL has other names for the same suites.
@@ -49,5 +49,5 @@ pub(super) fn explain_unknown(list: &str) -> Option<Mistake> {
         count_typos(&spelt, &known)
     })?;
     let problem = phrase!("etcd knows no cipher suite {}", quote(&unknown));
-    Some(Mistake::new(problem, phrase!("write {}, if that is meant", *nearest)))
+    Some(InputFinding::new(problem, phrase!("write {}, if that is meant", *nearest)))
 }

@@ -30,7 +30,6 @@ pub(crate) mod desired;
 pub(crate) mod druid;
 pub(crate) mod effects;
 pub(crate) mod extras;
-mod fault;
 pub(crate) mod image;
 pub(crate) mod json;
 mod names;
@@ -42,6 +41,7 @@ pub(crate) mod settings;
 pub(crate) mod source_names;
 pub(crate) mod space;
 mod store_type;
+mod url_error;
 pub(crate) mod users;
 
 pub use json::field::{Field, Wrong};
@@ -65,7 +65,6 @@ pub(crate) use backup_places::BackupPlaces;
 pub(crate) use conditions::{ConditionStatus, ConditionType, MemberReadiness, Reason};
 pub(crate) use druid::FINALIZER as DRUID_FINALIZER;
 pub(crate) use druid::defaults::BACKUP_PORT;
-pub(crate) use fault::Fault;
 pub(crate) use json::declaration::Effect;
 pub(crate) use json::field::Decode;
 pub(crate) use json::path::Path;
@@ -100,6 +99,7 @@ pub(crate) use resource::tuning::{
 };
 pub(crate) use space::DEFAULT_CAPACITY;
 pub(crate) use store_type::StoreType;
+pub(crate) use url_error::UrlError;
 
 /// API group of the resource.
 pub const GROUP: &str = "druid.gardener.cloud";

@@ -184,7 +184,7 @@ pub struct Release {
 /// The error for a text that isn't a release.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is no release such as 3.6.16")]
-pub struct NoRelease(String);
+pub struct ParseReleaseError(String);
 
 impl Release {
     /// What members report as the version of their cluster until the members have agreed on a
@@ -242,16 +242,16 @@ impl Release {
 }
 
 impl FromStr for Release {
-    type Err = NoRelease;
+    type Err = ParseReleaseError;
 
-    fn from_str(text: &str) -> Result<Self, NoRelease> {
+    fn from_str(text: &str) -> Result<Self, ParseReleaseError> {
         // The suffix names a build, and says nothing about compatibility: `3.6.0-rc.1`,
         // `3.5.9+distro`.
         let numbers = text.split(['-', '+']).next().unwrap_or_default();
         let parsed: Result<Vec<u64>, _> = numbers.split('.').map(str::parse).collect();
         match parsed.as_deref() {
             Ok([major, minor, patch]) => Ok(Self::new(*major, *minor, *patch)),
-            _ => Err(NoRelease(text.to_owned())),
+            _ => Err(ParseReleaseError(text.to_owned())),
         }
     }
 }

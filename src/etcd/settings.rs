@@ -11,7 +11,9 @@ use super::json::audit::content::{PLAIN_WORDS, is_word};
 use super::json::audit::{Content, Layout};
 use super::json::schema::Schema;
 use super::release::{EtcdFix, Minor, Release};
-use crate::base::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
+use crate::base::text::phrase::{
+    InputFinding, Phrase, choice, choices, key, phrase, plain, removal,
+};
 use crate::base::text::typos::has_typos_at_most;
 use crate::base::util::credentials::has_only_words;
 
@@ -250,7 +252,7 @@ fn read_setting(
     name: &str,
     value: &Value,
     minor: Option<Minor>,
-) -> Result<(Value, Spelling), Mistake> {
+) -> Result<(Value, Spelling), InputFinding> {
     let Some((_, values, spelling)) = SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name)
     else {
         return Err(explain_unknown_setting(name));
@@ -261,7 +263,7 @@ fn read_setting(
     {
         let fix =
             phrase!("{}, or write an image of {} or newer", removal("remove it"), plain(V3_6));
-        return Err(Mistake::new(phrase!("etcd {} doesn't have it", plain(minor)), fix));
+        return Err(InputFinding::new(phrase!("etcd {} doesn't have it", plain(minor)), fix));
     }
 
     let converted =
@@ -269,12 +271,12 @@ fn read_setting(
     Ok((converted, *spelling))
 }
 
-fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> Mistake {
+fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> InputFinding {
     if name == CIPHERS
         && let Some(suites) = text(value).filter(|suites| !suites.is_empty())
-        && let Some(mistake) = ciphers::explain_unknown(&suites)
+        && let Some(why) = ciphers::explain_unknown(&suites)
     {
-        return mistake;
+        return why;
     }
 
     let unit = match name {
@@ -282,10 +284,10 @@ fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> M
         REQUEST_BYTES => ", in bytes",
         _ => "",
     };
-    Mistake::new("", phrase!("write {}{}", allowed.describe(), unit))
+    InputFinding::new("", phrase!("write {}{}", allowed.describe(), unit))
 }
 
-fn explain_unknown_setting(name: &str) -> Mistake {
+fn explain_unknown_setting(name: &str) -> InputFinding {
     let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
     let typed = letters(bare);
@@ -294,17 +296,17 @@ fn explain_unknown_setting(name: &str) -> Mistake {
     let owned = AGENT_SETTINGS.iter().find(|(prefix, _)| bare.starts_with(prefix));
 
     match (owned, similar) {
-        (Some((_, Some(field))), _) => Mistake::new(
+        (Some((_, Some(field))), _) => InputFinding::new(
             "the agent sets it",
             phrase!("{}, and write {} instead", removal("remove it"), *field),
         ),
         (Some((_, None)), _) => {
-            Mistake::new("the agent owns it, to keep the cluster whole", removal("remove it"))
+            InputFinding::new("the agent owns it, to keep the cluster whole", removal("remove it"))
         }
         (None, Some((known, ..))) => {
-            Mistake::new("isn't a supported setting", phrase!("write {}", key(*known)))
+            InputFinding::new("isn't a supported setting", phrase!("write {}", key(*known)))
         }
-        (None, None) => Mistake::new(
+        (None, None) => InputFinding::new(
             "isn't a supported setting",
             phrase!(
                 "{}, or write one that etcd-warden explain etcd-settings lists",
@@ -331,9 +333,12 @@ pub(crate) fn read_number(settings: &Settings, name: &str) -> Option<u64> {
 
 /// Lists the settings that can't be used, each with the reason. Without a minor, the settings of
 /// every minor are accepted.
-pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mistake)> {
+pub(crate) fn check_settings(
+    settings: &Settings,
+    minor: Option<Minor>,
+) -> Vec<(&str, InputFinding)> {
     let set = || settings.iter().filter(|(_, value)| !value.is_null());
-    let mut found: Vec<(&str, Mistake)> = set()
+    let mut found: Vec<(&str, InputFinding)> = set()
         .filter_map(|(name, value)| Some((name.as_str(), read_setting(name, value, minor).err()?)))
         .collect();
 
@@ -349,7 +354,7 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
             HEARTBEAT,
             heartbeat
         );
-        let why = Mistake::new(problem, "write a longer timeout or a shorter interval");
+        let why = InputFinding::new(problem, "write a longer timeout or a shorter interval");
         found.push((
             if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT },
             why,
@@ -360,7 +365,7 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mi
         && settings.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3")
     {
         let fix = phrase!("{} or {}", removal(phrase!("remove {}", CIPHERS)), TLS_MINIMUM);
-        found.push((CIPHERS, Mistake::new("those of TLS 1.3 can't be chosen", fix)));
+        found.push((CIPHERS, InputFinding::new("those of TLS 1.3 can't be chosen", fix)));
     }
     found
 }

@@ -7,7 +7,7 @@ use super::checks::Duration;
 use super::json::raw::items_of;
 use super::names::is_rfc1123_label;
 pub(crate) use super::resource::security::OwnedUser;
-use crate::base::text::phrase::{Mistake, phrase, value};
+use crate::base::text::phrase::{InputFinding, phrase, value};
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
 /// The default lifetime of a token. The lifetime is short, since only a change of a user revokes a
@@ -31,40 +31,40 @@ pub(crate) fn read(list: &Value) -> Vec<OwnedUser> {
     items_of(list).iter().map(|user| OwnedUser::deserialize(user).unwrap_or_default()).collect()
 }
 
-/// Whether a list has no fault. Only such a list is compared, at a cost that grows with the square
-/// of its size.
+/// Whether a list has no finding. Only such a list is compared, at a cost that grows with the
+/// square of its size.
 pub(crate) fn are_valid(users: &[OwnedUser]) -> bool {
-    faults(users).is_empty()
+    check_users(users).is_empty()
 }
 
 /// A value that keeps the users from being created.
-pub(crate) struct UserFault {
+pub(crate) struct UserFinding {
     /// The index of the user in the list.
     pub(crate) entry: usize,
     pub(crate) field: String,
     pub(crate) value: String,
-    pub(crate) why: Mistake,
+    pub(crate) why: InputFinding,
 }
 
-impl UserFault {
-    /// Creates a fault of the user at index `entry`. `field` is the path within that entry.
-    fn new(entry: usize, field: &str, value: &str, why: Mistake) -> Self {
+impl UserFinding {
+    /// Creates a finding about the user at index `entry`. `field` is the path within that entry.
+    fn new(entry: usize, field: &str, value: &str, why: InputFinding) -> Self {
         Self { entry, field: format!("{USERS}[{entry}]{field}"), value: value.to_owned(), why }
     }
 }
 
-pub(crate) fn faults(users: &[OwnedUser]) -> Vec<UserFault> {
-    let mut faults = Vec::new();
+pub(crate) fn check_users(users: &[OwnedUser]) -> Vec<UserFinding> {
+    let mut findings = Vec::new();
     for (index, user) in users.iter().enumerate().take(USERS_MAX + 1) {
         let name = user.name.as_str();
         if index == USERS_MAX {
-            let why = Mistake::new(
+            let why = InputFinding::new(
                 phrase!("an Etcd can declare {} users", USERS_MAX),
                 "remove this entry, and create further ones with etcdctl",
             );
-            faults.push(UserFault::new(index, "", name, why));
-        } else if let Some(why) = name_fault(name, users.iter().take(index)) {
-            faults.push(UserFault::new(index, ".name", name, why));
+            findings.push(UserFinding::new(index, "", name, why));
+        } else if let Some(why) = check_name(name, users.iter().take(index)) {
+            findings.push(UserFinding::new(index, ".name", name, why));
         }
 
         if !(1..=PREFIXES_MAX).contains(&user.prefixes().count()) {
@@ -74,51 +74,51 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<UserFault> {
                 PREFIXES_MAX,
                 example
             );
-            faults.push(UserFault::new(index, "", name, Mistake::new("", fix)));
+            findings.push(UserFinding::new(index, "", name, InputFinding::new("", fix)));
         }
 
         for (list, prefixes) in [("read", &user.read), ("readWrite", &user.read_write)] {
             for (at, prefix) in prefixes.iter().enumerate().take(PREFIXES_MAX) {
-                if let Some(why) = prefix_fault(prefix) {
-                    faults.push(UserFault::new(index, &format!(".{list}[{at}]"), prefix, why));
+                if let Some(why) = check_prefix(prefix) {
+                    findings.push(UserFinding::new(index, &format!(".{list}[{at}]"), prefix, why));
                 }
             }
         }
     }
 
-    faults
+    findings
 }
 
-fn name_fault<'u>(
+fn check_name<'u>(
     name: &str,
     mut earlier_users: impl Iterator<Item = &'u OwnedUser>,
-) -> Option<Mistake> {
+) -> Option<InputFinding> {
     if !is_rfc1123_label(name) {
-        Some(Mistake::new(
+        Some(InputFinding::new(
             "is a part of a Secret's name",
             "write 1 to 63 of a-z, 0-9 and -, without - at either end",
         ))
     } else if name == "root" || name.starts_with("etcd-warden") {
-        Some(Mistake::new(
+        Some(InputFinding::new(
             "root and names that begin with etcd-warden are reserved",
             "write another",
         ))
     } else if earlier_users.any(|earlier| earlier.name == name) {
-        Some(Mistake::new("an earlier entry has this name", "merge the two"))
+        Some(InputFinding::new("an earlier entry has this name", "merge the two"))
     } else {
         None
     }
 }
 
-fn prefix_fault(prefix: &str) -> Option<Mistake> {
+fn check_prefix(prefix: &str) -> Option<InputFinding> {
     if prefix.is_empty() {
         let fix = phrase!(
             "write a prefix such as {}, or use the Secret <name>-binding",
             value("/orders/")
         );
-        Some(Mistake::new("would grant all keys", fix))
+        Some(InputFinding::new("would grant all keys", fix))
     } else if prefix.ends_with('*') {
-        Some(Mistake::new(
+        Some(InputFinding::new(
             "etcd has no wildcards, and a prefix covers all keys that begin with it",
             "remove the *",
         ))
@@ -127,7 +127,7 @@ fn prefix_fault(prefix: &str) -> Option<Mistake> {
             "write at most {} bytes, without line breaks and other control characters",
             PREFIX_BYTES_MAX
         );
-        Some(Mistake::new("", fix))
+        Some(InputFinding::new("", fix))
     } else {
         None
     }

@@ -2,7 +2,7 @@
 //! before calling a webhook.
 
 use crate::etcd::Path;
-use crate::etcd::shape::{Misfit, Shape};
+use crate::etcd::shape::{Shape, ShapeFinding};
 use crate::lint::manifest::Part;
 use crate::rules::{Finding, TYPE, wrong_type};
 
@@ -14,8 +14,8 @@ pub(super) fn find_wrong_types(etcd: Part<'_>) -> Vec<Finding> {
     let shape = Shape::List(Shape::Map(Shape::Any.into()).into());
     let field = Path::Field(&Path::Root, "metadata.ownerReferences");
     let mut found = Vec::new();
-    shape.find_misfits(&owners.value(), &field, &mut |path, misfit| {
-        if let Misfit::Type(wrong) = misfit {
+    shape.check_value(&owners.value(), &field, &mut |path, finding| {
+        if let ShapeFinding::Type(wrong) = finding {
             found.push(wrong_type(path, &wrong).with_id(TYPE));
         }
     });

@@ -30,7 +30,7 @@ struct EtcdInFile {
 
 /// The Etcds with one name that files have lost or gained.
 #[derive(Default)]
-struct Namesakes {
+struct SameName {
     gone: Vec<EtcdInFile>,
     new: Vec<EtcdInFile>,
     /// Each former Etcd with the present version.
@@ -39,7 +39,7 @@ struct Namesakes {
 
 /// Collects the changes of files.
 #[derive(Default)]
-pub(crate) struct Moves(HashMap<String, Namesakes>);
+pub(crate) struct Moves(HashMap<String, SameName>);
 
 /// What has become of the Etcds that files have lost.
 pub(crate) struct Moved {
@@ -81,14 +81,14 @@ impl Moves {
     /// Adds a file with the file's former and present Etcds.
     pub(crate) fn add(&mut self, file: &Path, former: &Stored, present: &Stored) {
         for etcd in only_in(file, former, present) {
-            self.namesakes_of(&etcd.key).gone.push(etcd);
+            self.with_name_of(&etcd.key).gone.push(etcd);
         }
         for etcd in only_in(file, present, former) {
-            self.namesakes_of(&etcd.key).new.push(etcd);
+            self.with_name_of(&etcd.key).new.push(etcd);
         }
     }
 
-    fn namesakes_of(&mut self, (_, name): &EtcdKey) -> &mut Namesakes {
+    fn with_name_of(&mut self, (_, name): &EtcdKey) -> &mut SameName {
         self.0.entry(name.clone()).or_default()
     }
 
@@ -97,9 +97,9 @@ impl Moves {
         let mut found: HashMap<PathBuf, Stored> = HashMap::new();
         let mut removed: BTreeMap<PathBuf, Removed> = BTreeMap::new();
         let mut moves = Vec::new();
-        for mut namesakes in self.0.into_values() {
-            namesakes.pair();
-            let Namesakes { mut gone, new, pairs } = namesakes;
+        for mut same_name in self.0.into_values() {
+            same_name.pair();
+            let SameName { mut gone, new, pairs } = same_name;
             for (former, present) in pairs {
                 moves.push(Move { key: former.key, from: former.file, to: present.file.clone() });
                 found.entry(present.file).or_default().objects.insert(present.key, former.object);
@@ -134,7 +134,7 @@ impl Moves {
     }
 }
 
-impl Namesakes {
+impl SameName {
     /// Forms pairs, by the strongest evidence first.
     fn pair(&mut self) {
         for depth in (2..=PATH_DEPTH_MAX).rev() {

@@ -15,9 +15,9 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::apply::{as_sent, with_unattributed_fields};
-use super::request::{NoEtcd, unreadable};
+use super::request::{NoEtcdError, unreadable};
 use super::select::{self, Subject};
-use super::status::{MistypedField, find_mistyped_field};
+use super::status::{StatusFinding, find_mistyped_field};
 use super::stored::{EtcdKey, format_key, own_key};
 use super::{Lint, Stored, own};
 use crate::base::text::{escaped, shortened};
@@ -67,7 +67,7 @@ pub(crate) enum InputNote {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ObjectsError {
     #[error(transparent)]
-    Unreadable(#[from] NoEtcd),
+    Unreadable(#[from] NoEtcdError),
     #[error(
         "the files have no Etcd: give a manifest with apiVersion {GROUP}/{VERSION} and kind {KIND}"
     )]
@@ -102,7 +102,7 @@ impl FileObject<'_> {
     }
 
     /// Rejects an object that the controller can't parse. No message quotes a Secret.
-    fn check_types(&self) -> Result<(), NoEtcd> {
+    fn check_types(&self) -> Result<(), NoEtcdError> {
         let value = &self.value;
         if ObjectMeta::deserialize(at(value, "metadata")).is_err() {
             return Err(self.fail(
@@ -116,7 +116,7 @@ impl FileObject<'_> {
 
         let [version, kind] =
             ["apiVersion", "kind"].map(|it| at(value, it).as_str().unwrap_or_default());
-        let fault = match (version, kind) {
+        let error = match (version, kind) {
             ("v1", "Pod") => Pod::deserialize(value).err(),
             ("v1", "PersistentVolumeClaim") => PersistentVolumeClaim::deserialize(value).err(),
             ("v1", "ConfigMap") => ConfigMap::deserialize(value).err(),
@@ -137,22 +137,22 @@ impl FileObject<'_> {
             }
             _ => None,
         };
-        let Some(fault) = fault else { return Ok(()) };
+        let Some(error) = error else { return Ok(()) };
 
-        let fault = escaped(&shortened(&fault.to_string(), 200));
+        let error = escaped(&shortened(&error.to_string(), 200));
         Err(self.fail(&format!(
-            "this {kind} has a value of a wrong type ({fault}): write it as kubectl get prints it"
+            "this {kind} has a value of a wrong type ({error}): write it as kubectl get prints it"
         )))
     }
 
-    fn fail(&self, message: &str) -> NoEtcd {
+    fn fail(&self, message: &str) -> NoEtcdError {
         fail_at(self.source, self.span, message)
     }
 }
 
-fn fail_at(source: &Source, span: Span, message: &str) -> NoEtcd {
+fn fail_at(source: &Source, span: Span, message: &str) -> NoEtcdError {
     let line = source.position(span.start).line;
-    NoEtcd::Unreadable { file: escaped(&source.name), line, message: message.to_owned() }
+    NoEtcdError::Unreadable { file: escaped(&source.name), line, message: message.to_owned() }
 }
 
 impl Objects {
@@ -245,7 +245,7 @@ struct ObjectCollector<'s> {
 }
 
 impl<'s> ObjectCollector<'s> {
-    fn add(&mut self, source: &'s Source) -> Result<(), NoEtcd> {
+    fn add(&mut self, source: &'s Source) -> Result<(), NoEtcdError> {
         let file = manifest::read(source.text());
         if let Some(error) = file.errors.first() {
             // The parser's message could quote a password.
@@ -284,7 +284,7 @@ impl<'s> ObjectCollector<'s> {
         Ok(())
     }
 
-    fn add_document(&mut self, source: &'s Source, root: Part<'_>) -> Result<(), NoEtcd> {
+    fn add_document(&mut self, source: &'s Source, root: Part<'_>) -> Result<(), NoEtcdError> {
         let Some(rendered) = select::rendered_objects(root) else {
             return self.add_part(source, root);
         };
@@ -298,7 +298,7 @@ impl<'s> ObjectCollector<'s> {
         Ok(())
     }
 
-    fn add_part(&mut self, source: &'s Source, part: Part<'_>) -> Result<(), NoEtcd> {
+    fn add_part(&mut self, source: &'s Source, part: Part<'_>) -> Result<(), NoEtcdError> {
         if part.is_null() {
             return Ok(());
         }
@@ -347,7 +347,7 @@ fn locate_mistyped_status(part: Part<'_>) -> Option<(Span, String)> {
     if part.text_of("kind") != Some(KIND) {
         return None;
     }
-    let MistypedField { field, fix } = find_mistyped_field(&part.field("status")?.value())?;
+    let StatusFinding { field, fix } = find_mistyped_field(&part.field("status")?.value())?;
     let message = format!("{} has a wrong type: {fix}", escaped(&field));
     Some((part.at_field(&field).span, message))
 }
@@ -416,7 +416,7 @@ fn mark_stored_by_status(objects: &mut [FileObject<'_>]) {
 }
 
 /// Drops repeated objects. Only an Etcd may occur twice: as a manifest and as a stored object.
-fn deduplicate(objects: Vec<FileObject<'_>>) -> Result<Vec<FileObject<'_>>, NoEtcd> {
+fn deduplicate(objects: Vec<FileObject<'_>>) -> Result<Vec<FileObject<'_>>, NoEtcdError> {
     let mut unique: BTreeMap<_, FileObject<'_>> = BTreeMap::new();
     for object in objects {
         let kind = ["apiVersion", "kind"].map(|field| at(&object.value, field).to_string());

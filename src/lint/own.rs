@@ -1,7 +1,7 @@
 //! Findings that only `lint` has, about problems that never reach a server.
 
 use super::select::{Foreign, describe_etcd, to_half_width};
-use crate::base::text::phrase::{Mistake, phrase, plain};
+use crate::base::text::phrase::{InputFinding, phrase, plain};
 use crate::base::text::placeholder;
 use crate::base::text::typos::similarity;
 use crate::base::text::{counted, escaped, quoted, shortened};
@@ -188,17 +188,17 @@ pub(super) const ENCRYPTED: &str = "SOPS has encrypted values of this file: they
 const PLACEHOLDER_MAX: usize = 60;
 
 /// Returns the message about a file that SOPS has encrypted.
-pub(super) fn encrypted() -> Mistake {
-    Mistake::new(ENCRYPTED, "lint the output of `sops -d`")
+pub(super) fn encrypted() -> InputFinding {
+    InputFinding::new(ENCRYPTED, "lint the output of `sops -d`")
 }
 
 /// Returns the message about a value with a placeholder.
-pub(super) fn not_replaced(placeholder: &str) -> Mistake {
+pub(super) fn not_replaced(placeholder: &str) -> InputFinding {
     explain_placeholder(placeholder, "isn't replaced yet: this value isn't validated")
 }
 
 /// Returns the message about a value whose former version has a placeholder.
-pub(super) fn was_not_replaced(placeholder: &str) -> Mistake {
+pub(super) fn was_not_replaced(placeholder: &str) -> InputFinding {
     explain_placeholder(
         placeholder,
         "isn't replaced in the former value: this change isn't validated",
@@ -206,14 +206,14 @@ pub(super) fn was_not_replaced(placeholder: &str) -> Mistake {
 }
 
 /// Returns the message about an Etcd that can't be told from another one.
-pub(super) fn may_be_renamed(placeholder: &str) -> Mistake {
+pub(super) fn may_be_renamed(placeholder: &str) -> InputFinding {
     explain_placeholder(
         placeholder,
         "isn't replaced yet: this Etcd may be renamed or removed, and its change isn't validated",
     )
 }
 
-fn explain_placeholder(placeholder: &str, what: &'static str) -> Mistake {
+fn explain_placeholder(placeholder: &str, what: &'static str) -> InputFinding {
     if placeholder::is_encrypted(placeholder) {
         return encrypted();
     }
@@ -222,16 +222,16 @@ fn explain_placeholder(placeholder: &str, what: &'static str) -> Mistake {
     } else {
         "a variable".to_owned()
     };
-    Mistake::new(phrase!("{} {}", plain(shown), what), REPLACE_VARIABLES)
+    InputFinding::new(phrase!("{} {}", plain(shown), what), REPLACE_VARIABLES)
 }
 
 /// Reports a message about a placeholder or an encrypted value, at a span.
-pub(super) fn variable(span: Span, why: &Mistake) -> Finding {
+pub(super) fn variable(span: Span, why: &InputFinding) -> Finding {
     at(Level::Warning, VARIABLE, span, why.problem.to_string(), Some(why.fix.to_string()))
 }
 
 /// Reports a message about a placeholder or an encrypted value, at a field.
-pub(super) fn variable_at(field: &str, why: Mistake) -> rules::Finding {
+pub(super) fn variable_at(field: &str, why: InputFinding) -> rules::Finding {
     rules::warning(field, "").explain(why).with_id(VARIABLE)
 }
 
@@ -368,7 +368,7 @@ fn describe_non_string(part: Part<'_>, field: &str, object: &str) -> String {
 
 /// Why the object that a manifest replaces is ambiguous.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Ambiguous<'s> {
+pub(super) enum AmbiguityError<'s> {
     /// The manifest has no namespace, and several stored objects have the same name. Contains the
     /// sorted namespaces.
     Namespaces(Vec<&'s str>),
@@ -377,9 +377,9 @@ pub(super) enum Ambiguous<'s> {
 }
 
 /// Reports that a manifest may replace one of several stored objects.
-pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
-    let (message, help) = match ambiguous {
-        Ambiguous::Namespaces(namespaces) => {
+pub(super) fn ambiguous(part: Part<'_>, error: &AmbiguityError<'_>) -> Finding {
+    let (message, help) = match error {
+        AmbiguityError::Namespaces(namespaces) => {
             let message = format!(
                 "this Etcd names no namespace, and what is stored has its name in the namespaces \
                  {}: it isn't validated",
@@ -387,7 +387,7 @@ pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
             );
             (message, "say with --namespace which it replaces, or write metadata.namespace")
         }
-        Ambiguous::Files(files) => {
+        AmbiguityError::Files(files) => {
             let message = format!(
                 "several Etcds with this name have moved or are new, and it isn't clear which of \
                  them was in {}: it isn't validated",

@@ -7,7 +7,7 @@ use super::locate::locate;
 use super::select::{self, Subject, describe_etcd};
 use super::stored::{EtcdKey, Stored, format_key, hiding_placeholder, key};
 use super::{Counts, Lint, Linted, own};
-use crate::base::text::phrase::{Mistake, phrase, plain, quote};
+use crate::base::text::phrase::{InputFinding, phrase, plain, quote};
 use crate::lint::diagnostics::Source;
 use crate::lint::manifest as reader;
 use crate::rules::warning;
@@ -45,7 +45,7 @@ impl Removed {
     }
 
     /// Says what has become of an Etcd, and what to do.
-    fn explain(&self, gone: &EtcdKey) -> Mistake {
+    fn explain(&self, gone: &EtcdKey) -> InputFinding {
         const SKIP_ADVICE: &str = "if you mean that, lint with --skip etcd-removed";
 
         if let Some(file) = &self.elsewhere {
@@ -54,17 +54,17 @@ impl Removed {
                  cluster",
                 quote(file)
             );
-            return Mistake::new(problem, SKIP_ADVICE);
+            return InputFinding::new(problem, SKIP_ADVICE);
         }
 
         let (namespace, name) = gone;
-        let namesakes: Vec<&EtcdKey> =
+        let same_name: Vec<&EtcdKey> =
             self.added.iter().filter(|(_, added)| added == name).collect();
-        let successor = match (namesakes.as_slice(), self.added.as_slice()) {
-            ([namesake], _) => *namesake,
+        let successor = match (same_name.as_slice(), self.added.as_slice()) {
+            ([only], _) => *only,
             (_, [only]) if self.gone.len() == 1 => only,
             _ => {
-                return Mistake::new(
+                return InputFinding::new(
                     "is removed: a tool that prunes deletes its cluster",
                     SKIP_ADVICE,
                 );
@@ -78,7 +78,7 @@ impl Removed {
                 "becomes {}: if that is another namespace, a tool that prunes deletes its cluster",
                 new
             );
-            return Mistake::new(
+            return InputFinding::new(
                 problem,
                 "give the namespace of manifests without one with --namespace",
             );
@@ -89,7 +89,7 @@ impl Removed {
              prunes deletes this one",
             new
         );
-        Mistake::new(problem, SKIP_ADVICE)
+        InputFinding::new(problem, SKIP_ADVICE)
     }
 }
 
@@ -113,7 +113,7 @@ impl Lint {
             let finding = if let Some(placeholder) = placeholder {
                 own::variable_at(NAME_FIELD, own::may_be_renamed(placeholder))
             } else {
-                let Mistake { problem, fix } = removed.explain(gone);
+                let InputFinding { problem, fix } = removed.explain(gone);
                 warning(NAME_FIELD, phrase!("{} {}", plain(&object), problem))
                     .fix(fix)
                     .with_id(RULE_ID)

@@ -29,7 +29,7 @@ pub(crate) enum ReviewedAction<'s> {
 /// A request about one Etcd of a text.
 pub(crate) struct ReviewRequest<'r> {
     pub(crate) action: ReviewedAction<'r>,
-    /// The Etcd's namespace and name. Each may be empty, if the text leaves no doubt.
+    /// The Etcd's namespace and name. Each may be empty, if only one Etcd can be meant.
     pub(crate) key: EtcdKey,
     pub(crate) uid: &'r str,
     pub(crate) user: &'r str,
@@ -37,7 +37,7 @@ pub(crate) struct ReviewRequest<'r> {
 
 /// Why a text gives no review.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum NoEtcd {
+pub(crate) enum NoEtcdError {
     #[error("{file}:{line}: {message}")]
     Unreadable { file: String, line: usize, message: String },
     #[error("{0} is an AdmissionReview already: post it as it is, or give a manifest")]
@@ -67,7 +67,7 @@ struct KeyedEtcd {
 
 impl ReviewRequest<'_> {
     /// Returns the review for the manifest in a text.
-    pub(crate) fn to_review(&self, source: &Source) -> Result<Review, NoEtcd> {
+    pub(crate) fn to_review(&self, source: &Source) -> Result<Review, NoEtcdError> {
         let KeyedEtcd { mut key, object: manifest } = find_etcd(source, &self.key)?;
         let mut old = Value::Null;
         if let ReviewedAction::Update(stored) | ReviewedAction::UpdateStatus(stored) = self.action {
@@ -134,7 +134,7 @@ fn set_namespace(object: &mut Value, namespace: &str) {
 }
 
 /// Returns the only Etcd of a text that matches a key. An empty namespace or name matches any.
-fn find_etcd(source: &Source, (namespace, name): &EtcdKey) -> Result<KeyedEtcd, NoEtcd> {
+fn find_etcd(source: &Source, (namespace, name): &EtcdKey) -> Result<KeyedEtcd, NoEtcdError> {
     let (wanted, others): (Vec<KeyedEtcd>, Vec<KeyedEtcd>) =
         read_etcds(source, namespace)?.into_iter().partition(|etcd| {
             let (own_namespace, own_name) = &etcd.key;
@@ -144,7 +144,7 @@ fn find_etcd(source: &Source, (namespace, name): &EtcdKey) -> Result<KeyedEtcd, 
     let file = escaped(&source.name);
 
     if wanted.len() > 1 {
-        return Err(NoEtcd::Several { file, found: format_keys(&wanted) });
+        return Err(NoEtcdError::Several { file, found: format_keys(&wanted) });
     }
 
     wanted.into_iter().next().ok_or_else(|| {
@@ -153,7 +153,7 @@ fn find_etcd(source: &Source, (namespace, name): &EtcdKey) -> Result<KeyedEtcd, 
         } else {
             format_key(&(namespace.clone(), name.clone()))
         };
-        NoEtcd::Other { file, wanted: escaped(&wanted), found: format_keys(&others) }
+        NoEtcdError::Other { file, wanted: escaped(&wanted), found: format_keys(&others) }
     })
 }
 
@@ -163,14 +163,14 @@ fn format_keys(etcds: &[KeyedEtcd]) -> String {
 }
 
 /// Returns the Etcds of a text, which must have at least one. `namespace` is the default namespace.
-fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd> {
+fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcdError> {
     let file = manifest::read(source.text());
     if let Some(error) = file.errors.first() {
         return Err(unreadable(source, own::syntax(error)));
     }
 
     let mut etcds = Vec::new();
-    let mut why_none = NoEtcd::Empty(escaped(&source.name));
+    let mut why_none = NoEtcdError::Empty(escaped(&source.name));
     let subjects = file.documents.iter().flat_map(|document| {
         select::subjects(document.root(source.text()))
             .into_iter()
@@ -200,7 +200,7 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
             Subject::Wrapped { part, within } => {
                 why_none = unreadable(source, own::wrapped_etcd(part, within));
             }
-            Subject::Review(_) => why_none = NoEtcd::Review(escaped(&source.name)),
+            Subject::Review(_) => why_none = NoEtcdError::Review(escaped(&source.name)),
             Subject::Unknown { .. } | Subject::Other(_) => {}
         }
     }
@@ -208,10 +208,10 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
     if etcds.is_empty() { Err(why_none) } else { Ok(etcds) }
 }
 
-pub(super) fn unreadable(source: &Source, finding: Finding) -> NoEtcd {
+pub(super) fn unreadable(source: &Source, finding: Finding) -> NoEtcdError {
     let line = finding.place.map_or(1, |place| source.position(place.span.start).line);
     let help = finding.help.map_or_default(|help| format!("; {help}"));
-    NoEtcd::Unreadable {
+    NoEtcdError::Unreadable {
         file: escaped(&source.name),
         line,
         message: escaped(&(finding.message + &help)),

@@ -5,19 +5,19 @@ use serde::de::IgnoredAny;
 use super::Validated;
 use super::locate::locate;
 use super::select::describe_etcd;
-use crate::base::text::phrase::Mistake;
+use crate::base::text::phrase::InputFinding;
 use crate::lint::diagnostics::{Finding, Level};
 use crate::lint::manifest::Part;
 use crate::rules::{NOT_VALIDATED, REVIEW_INCOMPLETE, REVIEW_TYPO};
-use crate::webhook::admission::{Policy, Unchecked, check_review};
+use crate::webhook::admission::{CheckError, Policy, check_review};
 use crate::webhook::audit::Stage;
 
 /// Returns what the server would find in a review.
 pub(super) fn validate_review(policy: &Policy, part: Part<'_>) -> Validated {
     let found = match check_review(Stage::Validate, request_body(part).as_bytes(), policy, None) {
         Ok(found) => found,
-        Err(Unchecked::Rejected(rejection)) => return not_validated(part, &rejection.why),
-        Err(Unchecked::NoReview(no_review)) => return not_validated(part, &no_review.explain()),
+        Err(CheckError::Rejected(rejection)) => return not_validated(part, &rejection.why),
+        Err(CheckError::NoReview(no_review)) => return not_validated(part, &no_review.explain()),
     };
 
     let object = reviewed_object(part).unwrap_or(part);
@@ -46,7 +46,7 @@ fn reviewed_object(part: Part<'_>) -> Option<Part<'_>> {
     non_null("object").or_else(|| non_null("oldObject"))
 }
 
-fn not_validated(part: Part<'_>, why: &Mistake) -> Validated {
+fn not_validated(part: Part<'_>, why: &InputFinding) -> Validated {
     let finding = Finding::new(
         Level::Error,
         NOT_VALIDATED,

@@ -9,7 +9,7 @@ use crate::etcd::OwnedStatus;
 use crate::etcd::json::own::read_owned;
 
 /// A value that makes a status unreadable.
-pub(super) struct MistypedField {
+pub(super) struct StatusFinding {
     pub(super) field: String,
     pub(super) fix: String,
 }
@@ -18,14 +18,14 @@ pub(super) struct MistypedField {
 type Embed<'e> = &'e dyn Fn(Value) -> Value;
 
 /// Returns the first such value. The parser names no field, so this gives it one value at a time.
-pub(super) fn find_mistyped_field(status: &Value) -> Option<MistypedField> {
+pub(super) fn find_mistyped_field(status: &Value) -> Option<StatusFinding> {
     if status.is_null() {
         return None;
     }
     search(status, "status", &|status| status)
 }
 
-fn search(value: &Value, field: &str, embed: Embed<'_>) -> Option<MistypedField> {
+fn search(value: &Value, field: &str, embed: Embed<'_>) -> Option<StatusFinding> {
     let parse = |value: Value| read_owned::<OwnedStatus>(embed(value));
     let error = parse(value.clone()).err()?;
 
@@ -60,5 +60,5 @@ fn search(value: &Value, field: &str, embed: Embed<'_>) -> Option<MistypedField>
         }
         _ => escaped(&shortened(&error.to_string(), 200)),
     };
-    Some(MistypedField { field: field.to_owned(), fix })
+    Some(StatusFinding { field: field.to_owned(), fix })
 }

@@ -1,6 +1,6 @@
 //! Finds the stored objects that manifests replace.
 
-use super::own::Ambiguous;
+use super::own::AmbiguityError;
 use super::select::{self, Manifest, Subject};
 use super::{Counts, Lint, Linted, own};
 use crate::base::text::placeholder::{self, may_equal};
@@ -71,7 +71,7 @@ impl Stored {
         &self,
         manifest: Manifest<'_>,
         namespace: Option<&str>,
-    ) -> Result<Option<&Value>, Ambiguous<'_>> {
+    ) -> Result<Option<&Value>, AmbiguityError<'_>> {
         match self.find_by_key(&key(manifest, namespace))? {
             // A cluster stores an Etcd without the wrapper.
             None if manifest.wrapper.is_some() => {
@@ -81,16 +81,18 @@ impl Stored {
         }
     }
 
-    fn find_by_key(&self, key: &EtcdKey) -> Result<Option<&Value>, Ambiguous<'_>> {
+    fn find_by_key(&self, key: &EtcdKey) -> Result<Option<&Value>, AmbiguityError<'_>> {
         if let Some(files) = self.unclear.get(key) {
-            return Err(Ambiguous::Files(files));
+            return Err(AmbiguityError::Files(files));
         }
 
         let (_, name) = key;
         match self.namespaces_that_fit(key) {
             [] => Ok(None),
             [only] => Ok(self.objects.get(&(only.clone(), name.clone()))),
-            several => Err(Ambiguous::Namespaces(several.iter().map(String::as_str).collect())),
+            several => {
+                Err(AmbiguityError::Namespaces(several.iter().map(String::as_str).collect()))
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use super::replaced::find_replaced;
 use super::select::describe_etcd;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own};
-use crate::base::text::phrase::{Mistake, phrase, plain, quote};
+use crate::base::text::phrase::{InputFinding, phrase, plain, quote};
 use crate::base::text::placeholder;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator, crd};
 use crate::lint::diagnostics::Finding;
@@ -229,7 +229,7 @@ fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) 
 
     for (finding, written) in unquoted {
         finding.fix = if let Some(wrong) = still_wrong.get(finding.field.as_str()) {
-            let why = Mistake::new(&wrong.problem, &wrong.fix);
+            let why = InputFinding::new(&wrong.problem, &wrong.fix);
             phrase!("{}, but not {}: {}", &finding.fix, quote(written), plain(why))
         } else {
             phrase!("{}: {}", &finding.fix, quote(written))

@@ -15,7 +15,7 @@ use crate::base::member::format::decode;
 use crate::base::member::security::Logins;
 use crate::base::member::users::Users;
 use crate::base::member::{Authentication, ClusterId, Config, SecurityReport};
-use crate::base::pki::check::{Flaw, KeyMaterial};
+use crate::base::pki::check::{CertificateFinding, KeyMaterial};
 use crate::base::pki::cluster::ClusterCa;
 use crate::base::pki::fingerprints;
 use crate::controller::observe::secrets::authority_keys;
@@ -46,7 +46,7 @@ impl Pod {
     fn distrusts(&self, secret: &Secret, now: Timestamp) -> bool {
         let [certificate, key] = ["tls.crt", "tls.key"].map(|key| secret.text(key).as_bytes());
         KeyMaterial { certificate, key, authorities: self.trusted.as_bytes() }.check_client(now)
-            == Err(Flaw::Untrusted)
+            == Err(CertificateFinding::Untrusted)
     }
 
     fn has(&self, text: &str) -> bool {

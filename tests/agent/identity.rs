@@ -81,7 +81,7 @@ async fn a_cluster_at_the_own_service_is_not_joined_without_a_source() {
 /// same in both.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
-async fn a_namesake_in_another_kubernetes_cluster_loses_nothing() {
+async fn same_etcd_in_another_kubernetes_cluster_loses_nothing() {
     let binary = etcd("3.6");
     let (mut first, mut second) = (Shop::open(1, &binary).await, Shop::open(1, &binary).await);
     first.source(3, &binary).await;

@@ -95,8 +95,11 @@ impl Writer {
         for register in 0..REGISTERS {
             let of_register =
                 seen.iter().filter(|(of, _)| *of == register).map(|(_, operation)| *operation);
-            let fault = history::fault(&of_register.collect::<Vec<_>>());
-            assert_eq!(fault, None, "what clients saw of register {register} is not linearizable");
+            let violation = history::find_violation(&of_register.collect::<Vec<_>>());
+            assert_eq!(
+                violation, None,
+                "what clients saw of register {register} is not linearizable"
+            );
         }
 
         let written = seen.iter().filter(|(_, operation)| operation.is_write);

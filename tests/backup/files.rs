@@ -165,7 +165,7 @@ fn get_and_top_agree_with_etcd() {
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
-fn each_form_gives_the_same_keys_or_names_its_fault() {
+fn each_form_gives_the_same_keys_or_names_its_error() {
     let mut cluster = Cluster::start("3.6", 1);
     let (mut client, directory) = (empty(&cluster), &cluster.directory().to_owned());
     put(&mut client, b"colour", b"a value to damage");
@@ -307,8 +307,8 @@ fn imports_keep_their_order_and_block_no_backup() {
         succeed(&cluster, &["import", file.to_str().unwrap(), &text]);
     }
     // A file's time proves nothing, so a restore asks. It names the newer file last.
-    let refusal = super::exact::export(&cluster, &text, &[]).unwrap_err();
-    let flags: Vec<&str> = refusal.lines().last().unwrap().split_whitespace().take(4).collect();
+    let rejection = super::exact::export(&cluster, &text, &[]).unwrap_err();
+    let flags: Vec<&str> = rejection.lines().last().unwrap().split_whitespace().take(4).collect();
     assert_eq!(recovered_revision(&cluster, &text, &flags), last);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     until("the cluster is backed up", || count_fulls(&store) == 3);

@@ -221,7 +221,7 @@ async fn server_stays_ready_without_its_controllers_lease() {
     let process =
         start(directory.path(), &kubeconfig, &["--controller", "--agent-image=etcd-warden:test"]);
 
-    until("it is ready, and names the fault", async || {
+    until("it is ready, and names the error", async || {
         let ready = ready(&process).await;
         ready.contains("can't create leases") && ready.ends_with("\nready\n")
     })

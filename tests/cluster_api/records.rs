@@ -159,7 +159,7 @@ async fn missing_permission_is_named_and_loses_nothing() {
     let server = cluster.serve(&["--audit-in-cluster"]);
     assert!(!send(&server, &review_of(-1, "one", "")).await);
 
-    until("it is ready, and names the fault", async || {
+    until("it is ready, and names the error", async || {
         let ready = readiness(&server).await;
         ready.contains("[!] audit-in-cluster: degraded: can't patch")
             && ready.ends_with("\nready\n")

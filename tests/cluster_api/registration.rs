@@ -286,8 +286,8 @@ async fn warning_of_mutate_is_no_answer_of_validate() {
     raised.check(&[], 1, &["[-] validate.etcd-warden.dev: doesn't answer"]).await;
 
     // Next to a tolerated mistake, it gives all warnings.
-    let faulty = r#"--patch={"spec":{"labels":{"owner":"not a label"}}}"#;
-    dead().with_levels("labels=warn").check(&[faulty], 1, &["breaks a rule"]).await;
+    let invalid = r#"--patch={"spec":{"labels":{"owner":"not a label"}}}"#;
+    dead().with_levels("labels=warn").check(&[invalid], 1, &["breaks a rule"]).await;
 }
 
 #[tokio::test]

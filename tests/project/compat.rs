@@ -387,13 +387,13 @@ mod tests {
 
                 let content = fs::read_to_string(&file).unwrap();
                 read(&name, content.trim_end())
-                    .unwrap_or_else(|fault| panic!("{}: {fault}", file.display()));
+                    .unwrap_or_else(|error| panic!("{}: {error}", file.display()));
 
                 // Readers must ignore fields that a later release adds.
                 if name != "cluster.json" {
                     let more = content.replacen('{', r#"{"laterField":{"a":[1]},"#, 1);
                     read(&name, more.trim_end())
-                        .unwrap_or_else(|fault| panic!("{} with more: {fault}", file.display()));
+                        .unwrap_or_else(|error| panic!("{} with more: {error}", file.display()));
                 }
                 count += 1;
             }

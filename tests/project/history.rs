@@ -5,7 +5,7 @@ mod checker;
 
 use std::time::Duration;
 
-use checker::{Operation, Value, fault};
+use checker::{Operation, Value, find_violation};
 
 fn operation(is_write: bool, value: u32, begin: u64, end: u64) -> Operation {
     let value = (value > 0).then_some(value);
@@ -33,7 +33,7 @@ fn histories_of_one_register_are_accepted() {
         vec![write(1, 1, NEVER), write(2, 2, 3), read(2, 4, 5), read(1, 6, 7)],
         vec![write(1, 1, NEVER), write(2, 2, 3), read(2, 4, 5)],
     ] {
-        assert_eq!(fault(&history), None, "{history:?}");
+        assert_eq!(find_violation(&history), None, "{history:?}");
     }
 }
 
@@ -51,7 +51,7 @@ fn histories_that_no_register_has_are_found() {
         vec![read(1, 1, 2), write(1, 3, 4)],
         vec![read(7, 1, 2)],
     ] {
-        assert!(fault(&history).is_some(), "{history:?}");
+        assert!(find_violation(&history).is_some(), "{history:?}");
     }
 }
 
@@ -72,11 +72,11 @@ fn can_happen(rest: &[Operation], value: Value) -> bool {
     })
 }
 
-/// Compares `fault` with a search through all orders.
+/// Compares `find_violation` with a search through all orders.
 #[test]
 fn by_chance_both_ways_to_check_agree() {
     let mut random = fastrand::Rng::with_seed(1);
-    let mut faults = 0;
+    let mut violations = 0;
     for _ in 0..20_000 {
         let mut times: Vec<u64> = (1..100).collect();
         random.shuffle(&mut times);
@@ -96,10 +96,13 @@ fn by_chance_both_ways_to_check_agree() {
             history.push(read(random.u32(..=3), begin, end));
         }
 
-        let found = fault(&history);
+        let found = find_violation(&history);
         assert_eq!(found.is_none(), can_happen(&history, None), "{found:?}: {history:#?}");
-        faults += u32::from(found.is_some());
+        violations += u32::from(found.is_some());
     }
 
-    assert!((2000..18_000).contains(&faults), "{faults} of 20,000 can't be: both kinds must occur");
+    assert!(
+        (2000..18_000).contains(&violations),
+        "{violations} of 20,000 can't be: both kinds must occur"
+    );
 }

@@ -34,7 +34,7 @@ struct Span {
 }
 
 /// Returns why a history isn't linearizable, or `None` if it is.
-pub fn fault(history: &[Operation]) -> Option<String> {
+pub fn find_violation(history: &[Operation]) -> Option<String> {
     let mut spans = BTreeMap::from([(None, Span::new(None, Duration::ZERO, Duration::ZERO))]);
     for write in history.iter().filter(|operation| operation.is_write) {
         let span = Span::new(write.value, write.begin, write.end.unwrap_or(Duration::MAX));

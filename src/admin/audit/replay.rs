@@ -14,7 +14,7 @@ use crate::rules::{
     BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, ORPHAN_DELETE, RULES, RuleLevel, SHARED_CLUSTER,
     WILDCARD,
 };
-use crate::webhook::admission::{EtcdRequest, Policy, Unchecked, check_review, rejecting_rules};
+use crate::webhook::admission::{CheckError, EtcdRequest, Policy, check_review, rejecting_rules};
 use crate::webhook::audit::{
     Decision, RecordedLevels, Redacted, Stage, is_removed_within, restored,
 };
@@ -30,12 +30,12 @@ pub(crate) enum Replayed {
     /// The review violates these rules, sorted and without duplicates.
     Rejected(Vec<String>),
     /// The record lacks something that the rules need.
-    NotValidated(Missing),
+    NotValidated(ReplayBlocker),
 }
 
 /// Why a record can't be validated again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Missing {
+pub(crate) enum ReplayBlocker {
     /// The record has no manifest.
     Manifest,
     /// The record of an update lacks the stored object, because an earlier release didn't record
@@ -50,7 +50,7 @@ pub(crate) enum Missing {
     Rule,
 }
 
-impl Missing {
+impl ReplayBlocker {
     /// Returns the text after the number in a summary of `count` records: `N <words>`.
     pub(crate) const fn words(self, count: u64) -> &'static str {
         match self {
@@ -89,7 +89,7 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
     let rules: Vec<String> = entry.rules().into_iter().filter(rejects).map(str::to_owned).collect();
     match entry.decision {
         Decision::Allowed => Replayed::Accepted,
-        _ if entry.violations.is_empty() => Replayed::NotValidated(Missing::Rule),
+        _ if entry.violations.is_empty() => Replayed::NotValidated(ReplayBlocker::Rule),
         // Only a request that would have been rejected has a code.
         Decision::Warned if entry.code.is_none() && entry.enforcement.is_none() => {
             Replayed::Accepted
@@ -101,10 +101,13 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
 
 /// The decision on a record may depend on a value that was removed from the record.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ValueRemoved;
+pub(crate) struct RemovedValueError;
 
 /// Returns the decision of the current rules under a policy.
-pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Replayed, ValueRemoved> {
+pub(crate) fn decide_again(
+    recorded: &Recorded,
+    policy: &Policy,
+) -> Result<Replayed, RemovedValueError> {
     let entry = &recorded.entry;
     let mut sent = match recreate_review(recorded) {
         Ok(review) => review,
@@ -115,8 +118,8 @@ pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Repla
     fill_in_labels(&mut sent, entry);
     let found = match check_review(stage, sent.to_string().as_bytes(), policy, None) {
         Ok(found) => found,
-        Err(Unchecked::Rejected(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
-        Err(Unchecked::NoReview(_)) => return Ok(Replayed::NotValidated(Missing::Manifest)),
+        Err(CheckError::Rejected(_)) => return Ok(Replayed::NotValidated(ReplayBlocker::Rule)),
+        Err(CheckError::NoReview(_)) => return Ok(Replayed::NotValidated(ReplayBlocker::Manifest)),
     };
 
     let levels = policy.levels.of_etcd(&entry.object.namespace, &entry.object.name);
@@ -140,7 +143,7 @@ pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Repla
     let needs_others =
         |&(rule, _): &(&str, &str)| SHARED_CLUSTER.contains(&rule) && may_reject(rule);
     if policy.rules.operator() == Operator::Druid && then.difference(&now).any(needs_others) {
-        return Ok(Replayed::NotValidated(Missing::OtherEtcd));
+        return Ok(Replayed::NotValidated(ReplayBlocker::OtherEtcd));
     }
 
     // No value matters for a mistake in a key that the record has whole.
@@ -158,7 +161,7 @@ pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Repla
             may_reject(rule) && (is_removed || *lacks_invalid_value)
         };
         if is_undecided {
-            return Err(ValueRemoved);
+            return Err(RemovedValueError);
         }
     }
 
@@ -177,7 +180,7 @@ pub(crate) fn decide_again(recorded: &Recorded, policy: &Policy) -> Result<Repla
     if recorded_levels.iter().any(is_switched_on)
         && objects.iter().any(|object| is_removed_within(object, ""))
     {
-        return Err(ValueRemoved);
+        return Err(RemovedValueError);
     }
 
     if rules.is_empty() {
@@ -226,27 +229,29 @@ fn fill_in_labels(value: &mut Value, entry: &Entry) {
 type ViolatedFields<'v> = HashSet<(&'v str, &'v str)>;
 
 /// Recreates the AdmissionReview of a record.
-fn recreate_review(recorded: &Recorded) -> Result<Value, Missing> {
+fn recreate_review(recorded: &Recorded) -> Result<Value, ReplayBlocker> {
     let entry = &recorded.entry;
     let subresource = entry.subresource.as_deref();
     if subresource == Some("scale") {
-        return Err(Missing::ScaledEtcd);
+        return Err(ReplayBlocker::ScaledEtcd);
     }
-    if recorded_decision(entry, &RecordedLevels::new()) == Replayed::NotValidated(Missing::Rule) {
-        return Err(Missing::Rule);
+    if recorded_decision(entry, &RecordedLevels::new())
+        == Replayed::NotValidated(ReplayBlocker::Rule)
+    {
+        return Err(ReplayBlocker::Rule);
     }
     if entry.rules().iter().any(|rule| [BACKUP_STORE_SHARED, DRUID_PREFIX].contains(rule)) {
-        return Err(Missing::OtherEtcd);
+        return Err(ReplayBlocker::OtherEtcd);
     }
 
     let evidence = recorded.evidence();
-    let manifest = evidence.manifest.ok_or(Missing::Manifest)?;
+    let manifest = evidence.manifest.ok_or(ReplayBlocker::Manifest)?;
     let (object, old_object) = match entry.operation.as_str() {
         "CREATE" => (manifest, Value::Null),
         "DELETE" => (Value::Null, manifest),
         _ => {
-            let before = evidence.before.ok_or(Missing::Stored)?;
-            let old = restored(manifest.clone(), &before).ok_or(Missing::Stored)?;
+            let before = evidence.before.ok_or(ReplayBlocker::Stored)?;
+            let old = restored(manifest.clone(), &before).ok_or(ReplayBlocker::Stored)?;
             (manifest, old)
         }
     };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::replay::{Missing, Replayed, ValueRemoved, recorded_decision};
+use super::replay::{RemovedValueError, ReplayBlocker, Replayed, recorded_decision};
 use crate::admin::audit::query::{Entry, Recorded};
 
 /// How a verdict changed.
@@ -31,7 +31,7 @@ pub(crate) struct ChangeCounts {
     pub(crate) other_rules: u64,
     pub(crate) not_validated: BTreeMap<&'static str, u64>,
     #[serde(skip)]
-    pub(crate) missing: BTreeMap<Missing, u64>,
+    pub(crate) missing: BTreeMap<ReplayBlocker, u64>,
 }
 
 /// Key in `notValidated` of the records whose decision may depend on a value that was removed from
@@ -62,7 +62,7 @@ impl ChangeCounts {
     pub(crate) fn add<'r>(
         &mut self,
         recorded: &'r Recorded,
-        now: Result<Replayed, ValueRemoved>,
+        now: Result<Replayed, RemovedValueError>,
     ) -> Option<ChangedRecord<'r>> {
         self.records += 1;
         let Ok(now) = now else {

@@ -10,7 +10,7 @@ mod survey;
 mod wish;
 
 pub(crate) use dialler::Dialler;
-pub(crate) use plan::{Import, faults, image_for, plan};
+pub(crate) use plan::{Import, image_for, plan, takeover_blockers};
 pub(crate) use srv::discover_endpoints;
 pub(crate) use survey::{Survey, has_automatic_tls};
 pub(crate) use wish::Wish;

@@ -29,7 +29,7 @@ const DEFAULT_QUOTA_BYTES: u64 = 2 * GIBIBYTE;
 pub(crate) struct Import {
     pub(crate) manifest: Value,
     /// What would stop the join, each with its fix.
-    pub(crate) faults: Vec<String>,
+    pub(crate) blockers: Vec<String>,
     /// What a person must prepare or check.
     pub(crate) notes: Vec<String>,
 }
@@ -43,7 +43,7 @@ pub(crate) fn image_for(running: Release) -> String {
 
 /// Lists what keeps a cluster from being taken over in place. Unlike a join, a takeover needs every
 /// member.
-pub(crate) fn faults(survey: &Survey) -> Vec<String> {
+pub(crate) fn takeover_blockers(survey: &Survey) -> Vec<String> {
     let live = survey.live();
     let unhealthy = live.members.iter().filter(|member| member.unhealthy.is_some());
     obstacles(survey, &Value::Null).chain(unhealthy.map(facts::Member::trouble)).collect()
@@ -62,7 +62,7 @@ fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> 
         begins_join: true,
         finds_v2_keys: survey.v2_keys == V2Keys::Present,
     };
-    preflight::obstacles(&survey.live(), &candidate).into_iter().map(|blocked| blocked.message)
+    preflight::obstacles(&survey.live(), &candidate).into_iter().map(|blocker| blocker.message)
 }
 
 /// Returns the release of an image. A tag such as `3.5` stands for a recent release.
@@ -124,7 +124,7 @@ fn taken_pod_name(survey: &Survey, wish: &Wish) -> Option<String> {
     ))
 }
 
-/// Derives the manifest, with the faults that would stop the join, and the notes.
+/// Derives the manifest, with the blockers that would stop the join, and the notes.
 pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let mut manifest = manifest(survey, wish);
     if let Some(patch) = &wish.patch {
@@ -140,18 +140,18 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
         json_patch::merge(&mut manifest, patch);
     }
 
-    let faults = obstacles(survey, &manifest).collect();
-    let mut import = Import { faults, notes: notes(survey, wish, &manifest), manifest };
-    import.faults.extend(disagreement(survey));
-    import.faults.extend(enabled_downgrade(survey));
-    import.faults.extend(other_scheme(survey, wish));
-    import.faults.extend(missing_login(survey, &import.manifest));
-    import.faults.extend(taken_pod_name(survey, wish));
+    let blockers = obstacles(survey, &manifest).collect();
+    let mut import = Import { blockers, notes: notes(survey, wish, &manifest), manifest };
+    import.blockers.extend(disagreement(survey));
+    import.blockers.extend(enabled_downgrade(survey));
+    import.blockers.extend(other_scheme(survey, wish));
+    import.blockers.extend(missing_login(survey, &import.manifest));
+    import.blockers.extend(taken_pod_name(survey, wish));
 
     let namespace = wish.namespace.as_deref().unwrap_or("default");
     let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
     if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
-        import.faults = vec![format!(
+        import.blockers = vec![format!(
             "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give \
              another name to add a second Etcd",
             wish.name
@@ -159,9 +159,9 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     }
 
     // A member without a name breaks rules, too, so the rules are only asked if there is no other
-    // fault.
-    if import.faults.is_empty() {
-        import.faults = rule_violations(&import.manifest, namespace);
+    // blocker.
+    if import.blockers.is_empty() {
+        import.blockers = rule_violations(&import.manifest, namespace);
     }
 
     import
@@ -176,7 +176,7 @@ fn rule_violations(manifest: &Value, namespace: &str) -> Vec<String> {
     let view = View::new(&etcd, namespace);
     let verdict = rules::validate(&Request::Create(&view), &settings, "");
 
-    let mut faults = Vec::new();
+    let mut blockers = Vec::new();
     for violation in &verdict.violations {
         let is_about_peer_urls = view.members.iter().any(|(index, _)| {
             is_within(&violation.field, &format!("{BOOTSTRAP}.members[{index}].peerUrls"))
@@ -186,9 +186,9 @@ fn rule_violations(manifest: &Value, namespace: &str) -> Vec<String> {
         } else {
             ""
         };
-        faults.push(format!("{}: {}{remedy}", violation.field, violation.message));
+        blockers.push(format!("{}: {}{remedy}", violation.field, violation.message));
     }
-    faults
+    blockers
 }
 
 fn is_https(url: &str) -> bool {
@@ -401,9 +401,9 @@ mod tests {
 
     #[test]
     fn tunnel_is_replaced_by_the_advertised_urls() {
-        let Import { manifest, faults, .. } = plan(&survey(), &wish());
+        let Import { manifest, blockers, .. } = plan(&survey(), &wish());
         let etcd = &manifest["spec"]["etcd"];
-        assert_eq!(faults, [""; 0]);
+        assert_eq!(blockers, [""; 0]);
         assert_eq!(
             etcd["bootstrapWithExistingCluster"]["clientEndpoints"],
             json!([1, 2, 3].map(|id| format!("http://10.0.0.{id}:2379")))
@@ -427,8 +427,8 @@ mod tests {
         for evidence in [SignOfLife::None, SignOfLife::Runs(None)] {
             let mut survey = survey();
             silence(&mut survey, evidence);
-            let Import { faults, notes, .. } = plan(&survey, &wish());
-            assert_eq!(faults, [""; 0]);
+            let Import { blockers, notes, .. } = plan(&survey, &wish());
+            assert_eq!(blockers, [""; 0]);
             assert!(
                 notes
                     .iter()
@@ -447,7 +447,7 @@ mod tests {
                     (1..=6).map(|port| format!("http://shop_etcd_{}:{port}", member.id)).collect();
                 member.peer_urls.insert(0, format!("http://localhost:{}", member.id));
             }
-            assert_eq!(plan(&survey, &wish()).faults, [""; 0], "{names:?}");
+            assert_eq!(plan(&survey, &wish()).blockers, [""; 0], "{names:?}");
         }
     }
 
@@ -468,13 +468,14 @@ mod tests {
             let wish = Wish { namespace: Some("shop".to_owned()), ..wish() };
             let patch = Some(json!({"spec": {"memberNamePrefix": "new"}}));
 
-            let Import { manifest, faults, .. } = plan(&survey, &wish);
-            for faults in [faults, rule_violations(&manifest, "shop")].map(|all| all.join("\n")) {
-                assert!(faults.contains("another name"), "{domain}: {faults}");
-                assert_eq!(faults.contains("memberNamePrefix"), can_work, "{domain}: {faults}");
+            let Import { manifest, blockers, .. } = plan(&survey, &wish);
+            for blockers in [blockers, rule_violations(&manifest, "shop")].map(|all| all.join("\n"))
+            {
+                assert!(blockers.contains("another name"), "{domain}: {blockers}");
+                assert_eq!(blockers.contains("memberNamePrefix"), can_work, "{domain}: {blockers}");
             }
-            let faults = plan(&survey, &Wish { patch, ..wish }).faults;
-            assert_eq!(faults.is_empty(), can_work, "{domain}: {faults:?}");
+            let blockers = plan(&survey, &Wish { patch, ..wish }).blockers;
+            assert_eq!(blockers.is_empty(), can_work, "{domain}: {blockers:?}");
         }
     }
 
@@ -507,10 +508,10 @@ mod tests {
         let endpoints = vec!["https://127.0.0.1:2379".to_owned()];
         let patch = Some(json!({"spec": {"security": {"tls": {"caSecretName": "old-ca"}}}}));
 
-        let Import { manifest, notes, faults } =
+        let Import { manifest, notes, blockers } =
             plan(&survey, &Wish { patch, endpoints, ..wish() });
 
-        assert_eq!(faults, [""; 0]);
+        assert_eq!(blockers, [""; 0]);
         assert!(!manifest.to_string().contains("UrlTls"), "{manifest}");
         assert!(!notes.join("\n").contains("create the Secret"), "{notes:?}");
     }
@@ -535,13 +536,13 @@ mod tests {
         for has_password in [true, false] {
             survey.settings.is_root_passwordless = !has_password;
 
-            let Import { manifest, faults, notes } = plan(&survey, &with_tls);
+            let Import { manifest, blockers, notes } = plan(&survey, &with_tls);
             let notes = notes.join("\n");
-            assert_eq!(faults, [""; 0]);
+            assert_eq!(blockers, [""; 0]);
             assert_eq!(manifest["spec"]["etcd"]["authSecretRef"].is_object(), has_password);
             assert_eq!(notes.contains("with the password of root"), has_password, "{notes}");
             assert_eq!(notes.contains("root has no password"), !has_password, "{notes}");
-            assert_eq!(plan(&survey, &wish()).faults.is_empty(), has_password);
+            assert_eq!(plan(&survey, &wish()).blockers.is_empty(), has_password);
         }
     }
 
@@ -562,10 +563,10 @@ mod tests {
         let block =
             json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
         for patch in [None, Some(json!({"spec": {"etcd": block}}))] {
-            let faults = plan(&survey, &Wish { patch, ..wish() }).faults;
+            let blockers = plan(&survey, &Wish { patch, ..wish() }).blockers;
             assert!(
-                matches!(&faults[..], [only] if only.contains("https://10.0.0.1:2379 with --cacert")),
-                "{faults:?}"
+                matches!(&blockers[..], [only] if only.contains("https://10.0.0.1:2379 with --cacert")),
+                "{blockers:?}"
             );
         }
     }
@@ -602,9 +603,9 @@ mod tests {
         for (change, expected) in cases {
             let (mut survey, mut wish) = (survey(), wish());
             change(&mut survey, &mut wish);
-            let faults = plan(&survey, &wish).faults;
-            assert_eq!(faults.len(), 1, "{expected}: {faults:?}");
-            assert!(faults[0].contains(expected), "{expected}: {faults:?}");
+            let blockers = plan(&survey, &wish).blockers;
+            assert_eq!(blockers.len(), 1, "{expected}: {blockers:?}");
+            assert!(blockers[0].contains(expected), "{expected}: {blockers:?}");
         }
     }
 }

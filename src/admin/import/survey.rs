@@ -107,7 +107,7 @@ pub(super) enum SignOfLife {
 /// Why a cluster can't be surveyed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SurveyError {
-    #[error("{}", explain_faults(.0))]
+    #[error("{}", explain_errors(.0))]
     Requests(Vec<EtcdError>),
     #[error(
         "{url} is of cluster {cluster}, and {other_url} of {other_cluster}: give the endpoints of \
@@ -117,8 +117,8 @@ pub(crate) enum SurveyError {
 }
 
 impl From<EtcdError> for SurveyError {
-    fn from(fault: EtcdError) -> Self {
-        Self::Requests(vec![fault])
+    fn from(error: EtcdError) -> Self {
+        Self::Requests(vec![error])
     }
 }
 
@@ -193,14 +193,14 @@ impl Survey {
     async fn add_members(&mut self, contacts: &[Contact]) {
         for contact in contacts {
             let id = contact.member.id;
-            let fault = match &contact.client {
+            let error = match &contact.client {
                 Ok(client) => {
                     let db_size_quota = client.quota().await.unwrap_or_default();
                     self.statuses
                         .insert(id, StatusResponse { db_size_quota, ..client.status.clone() });
                     continue;
                 }
-                Err(fault) => fault,
+                Err(error) => error,
             };
 
             let evidence = match &contact.peer {
@@ -208,7 +208,7 @@ impl Survey {
                 Err(_) if is_disconnected(MemberId(id), contacts).await => SignOfLife::Down,
                 Err(_) => SignOfLife::None,
             };
-            self.silent.insert(id, Silent { why: fault.without_advice(), evidence });
+            self.silent.insert(id, Silent { why: error.without_advice(), evidence });
         }
     }
 
@@ -321,14 +321,14 @@ async fn ask(endpoint: &Endpoint) -> Result<(AtClientPort, List), EtcdError> {
 
 /// Whether the metrics of the other members show that no member is connected to `member`.
 async fn is_disconnected(member: MemberId, contacts: &[Contact]) -> bool {
-    let witnesses = contacts.iter().flat_map(|contact| &contact.client);
-    let answers = join_all(witnesses.map(|witness| witness.endpoint.active_peers())).await;
+    let clients = contacts.iter().flat_map(|contact| &contact.client);
+    let answers = join_all(clients.map(|client| client.endpoint.active_peers())).await;
     answers.iter().any(Option::is_some)
         && answers.iter().flatten().all(|peers| !peers.contains(&member))
 }
 
-fn explain_faults(faults: &[EtcdError]) -> String {
-    let has = |kind| faults.iter().any(|fault| fault.is(kind));
+fn explain_errors(errors: &[EtcdError]) -> String {
+    let has = |kind| errors.iter().any(|error| error.is(kind));
     let remedy = if has(Kind::PasswordlessUser) {
         "omit --user, and give that user's certificate with --cert and --key"
     } else if has(Kind::Authentication) {
@@ -340,7 +340,7 @@ fn explain_faults(faults: &[EtcdError]) -> String {
     };
     format!(
         "{}: {remedy}",
-        faults.iter().map(EtcdError::without_advice).collect::<Vec<_>>().join("; ")
+        errors.iter().map(EtcdError::without_advice).collect::<Vec<_>>().join("; ")
     )
 }
 

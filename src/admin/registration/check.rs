@@ -8,7 +8,7 @@ use kube::{Api, Client};
 use serde_json::Value;
 
 use super::manifest::Registration;
-use super::probe::{self, Answer, FAULTY, Probe, RESPELLED, WARNED};
+use super::probe::{self, Answer, INVALID, Probe, RESPELLED, WARNED};
 use super::report::{DryRuns, Reply, Report};
 use super::webhooks::Webhooks;
 use crate::base::kubernetes::{CallError, Target};
@@ -64,7 +64,7 @@ impl Checker {
 
         // Only a mistake shows warn-only mode. It leaves an audit record, so it comes last.
         if report.is_complete() {
-            report.add_enforcement(&self.send(FAULTY, operator).await?);
+            report.add_enforcement(&self.send(INVALID, operator).await?);
         }
         Ok(report)
     }

@@ -66,7 +66,7 @@ pub(super) const WARNED: [Probe; 3] = [
 ];
 
 /// An Etcd with a mistake that only the CRD of `crd --validation full` rejects.
-pub(super) const FAULTY: Probe =
+pub(super) const INVALID: Probe =
     Probe { id: "labels", patch: || json!({"labels": {"check": "not a label"}}) };
 
 /// The API server's answer to a dry run.
@@ -290,10 +290,10 @@ mod tests {
     }
 
     #[test]
-    fn faulty_probe_breaks_only_its_rule() {
+    fn invalid_probe_breaks_only_its_rule() {
         for operator in [Operator::Druid, Operator::Warden] {
-            let answer = answer(FAULTY, Stage::Validate, operator);
-            assert_eq!(answer["auditAnnotations"]["rules"], FAULTY.id, "{answer}");
+            let answer = answer(INVALID, Stage::Validate, operator);
+            assert_eq!(answer["auditAnnotations"]["rules"], INVALID.id, "{answer}");
         }
     }
 }

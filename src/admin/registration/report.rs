@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::probe::{Answer, FAULTY, RESPELLED, is_denial, names_webhook};
+use super::probe::{Answer, INVALID, RESPELLED, is_denial, names_webhook};
 use super::webhooks::{Installed, MUTATE, REINVOKE, VALIDATE, Webhooks};
 use crate::base::text::escaped;
 use crate::etcd::Operator;
@@ -226,9 +226,9 @@ impl Report {
         }
     }
 
-    /// Adds what became of the faulty Etcd.
+    /// Adds what became of the invalid Etcd.
     pub(super) fn add_enforcement(&mut self, answer: &Answer) {
-        let id = FAULTY.id;
+        let id = INVALID.id;
         let failure = answer.failure();
         if let Some(error) = failure
             && is_own_error(error)

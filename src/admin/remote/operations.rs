@@ -123,8 +123,8 @@ pub(crate) async fn earlier_request(
         return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
     }
 
-    if let Err(fault) = check_rivals_in_status(&etcd, request) {
-        return Ok(Some(Earlier::Rival(fault.message)));
+    if let Err(error) = check_rivals_in_status(&etcd, request) {
+        return Ok(Some(Earlier::Rival(error.message)));
     }
     if let Some(task) = new.iter().find(|task| OpRequest::from_task(task) == *request) {
         return Ok(Some(Earlier::Task(Box::new(task.clone()))));
@@ -193,7 +193,7 @@ pub(crate) async fn end_of_task(
 
 /// Why an operation has no request that could be removed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum NotWithdrawable {
+pub(crate) enum WithdrawalBlocker {
     #[error("it stops if you remove spec.etcd.defragmentationSchedule")]
     Scheduled,
     #[error("the spec asks for it: change that")]
@@ -206,7 +206,7 @@ pub(crate) enum NotWithdrawable {
 pub(crate) async fn withdraw_request(
     named: &Named,
     operation: &Operation,
-) -> Result<Result<(), NotWithdrawable>, RemoteError> {
+) -> Result<Result<(), WithdrawalBlocker>, RemoteError> {
     if let Some(task) = &operation.task {
         let preconditions =
             Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
@@ -226,11 +226,11 @@ pub(crate) async fn withdraw_request(
         )
         .await?;
     } else if operation.is_from(OpSource::Schedule) {
-        return Ok(Err(NotWithdrawable::Scheduled));
+        return Ok(Err(WithdrawalBlocker::Scheduled));
     } else if operation.is_from(OpSource::Spec) {
-        return Ok(Err(NotWithdrawable::InSpec));
+        return Ok(Err(WithdrawalBlocker::InSpec));
     } else {
-        return Ok(Err(NotWithdrawable::QuotaAlarm));
+        return Ok(Err(WithdrawalBlocker::QuotaAlarm));
     }
     Ok(Ok(()))
 }

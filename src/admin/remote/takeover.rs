@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::tunnel::Tunnel;
 use super::{Named, RemoteError};
-use crate::admin::import::{Survey, faults};
+use crate::admin::import::{Survey, takeover_blockers};
 use crate::base::kubernetes::Target;
 use crate::base::member::Config;
 use crate::base::pb::etcdserverpb::Member;
@@ -62,7 +62,10 @@ pub(crate) fn checks_of_cluster(
     let is_full = survey.size() >= config.etcd.quota_bytes;
 
     [
-        ("all members are healthy voters, without an alarm", faults(survey).into_iter().next()),
+        (
+            "all members are healthy voters, without an alarm",
+            takeover_blockers(survey).into_iter().next(),
+        ),
         ("they have the names and URLs of the spec", unlisted),
         (
             "the image has their minor, 3.5 or later",

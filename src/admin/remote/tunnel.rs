@@ -93,7 +93,7 @@ impl Tunnel {
         let endpoint = clients.connect(&format!("{scheme}://{address}"), trust);
 
         Ok(Self {
-            endpoint: endpoint.map_err(|fault| RemoteError::Member(escaped(&fault.to_string())))?,
+            endpoint: endpoint.map_err(|error| RemoteError::Member(escaped(&error.to_string())))?,
             _kubectl: kubectl,
         })
     }
@@ -110,7 +110,7 @@ pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<ClientFactory,
         .map(Zeroizing::new);
 
     let secret = match named.secret(&place).await {
-        Err(failure) if key.is_none() => return Err(failure),
+        Err(error) if key.is_none() => return Err(error),
         secret => secret.ok().map(Zeroizing::new),
     };
     let user = secret.map(|secret| {

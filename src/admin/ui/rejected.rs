@@ -25,14 +25,14 @@ struct CollectedRejections {
     /// Why records may be missing now.
     gaps: Vec<String>,
     /// Why logs are no longer read.
-    failures: Vec<String>,
+    errors: Vec<String>,
 }
 
 impl CollectedRejections {
     fn all_notes(&self) -> Vec<&str> {
         let reading =
             "Still reading the log: the count is incomplete, and newer rejections follow.";
-        let notes = self.failures.iter().chain(&self.gaps).map(String::as_str);
+        let notes = self.errors.iter().chain(&self.gaps).map(String::as_str);
         self.is_reading.then_some(reading).into_iter().chain(notes).collect()
     }
 }
@@ -54,7 +54,7 @@ impl Rejected {
             watched: reader.watched(),
             skipped: 0,
             gaps: reader.describe_gaps(),
-            failures: Vec::new(),
+            errors: Vec::new(),
         })));
 
         let collector = rejected.clone();
@@ -70,7 +70,7 @@ impl Rejected {
     fn collect(&self, mut reader: Reader) {
         loop {
             while let Err(error) = self.add_present(&mut reader) {
-                self.add_failure(&error);
+                self.add_error(&error);
             }
 
             self.show_state(&reader);
@@ -78,7 +78,7 @@ impl Rejected {
                 return;
             }
             if let Err(error) = reader.wait() {
-                self.add_failure(&error);
+                self.add_error(&error);
             }
         }
     }
@@ -94,8 +94,8 @@ impl Rejected {
         Ok(())
     }
 
-    fn add_failure(&self, error: &LogError) {
-        self.lock().failures.push(format!("Later rejections are missing: {error}"));
+    fn add_error(&self, error: &LogError) {
+        self.lock().errors.push(format!("Later rejections are missing: {error}"));
     }
 
     fn show_state(&self, reader: &Reader) {

@@ -50,7 +50,7 @@ async fn handle(State(sources): State<Arc<Sources>>, request: Request) -> Respon
     let host =
         head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let mut response = match admit(&head.method, host, head.uri.path(), &sources.token) {
-        Err(refusal) => refusal.into_response(),
+        Err(rejection) => rejection.into_response(),
         Ok(path) => respond(&sources, path).await,
     };
 
@@ -70,7 +70,7 @@ async fn respond(sources: &Sources, path: &str) -> Response {
             ([(header::CONTENT_TYPE, "application/json")], json.to_string()).into_response()
         }
         Ok(None) => (StatusCode::NOT_FOUND, "there is no such page").into_response(),
-        Err(failure) => (StatusCode::BAD_GATEWAY, failure.to_string()).into_response(),
+        Err(error) => (StatusCode::BAD_GATEWAY, error.to_string()).into_response(),
     }
 }
 

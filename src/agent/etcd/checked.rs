@@ -7,7 +7,7 @@ use std::{fs, io};
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-use crate::base::pki::check::{Flaw, KeyMaterial};
+use crate::base::pki::check::{CertificateFinding, KeyMaterial};
 
 /// The paths of a TLS endpoint's files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ pub(crate) enum Adoption {
     Repaired,
     /// The mounted files are valid, but the running etcd doesn't trust their CA.
     OfAnotherCa,
-    Rejected(Flaw),
+    Rejected(CertificateFinding),
 }
 
 impl TlsContent {
@@ -68,7 +68,12 @@ impl TlsContent {
         &self.0[0]
     }
 
-    fn check(&self, authorities: &[u8], hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
+    fn check(
+        &self,
+        authorities: &[u8],
+        hosts: &[String],
+        now: Timestamp,
+    ) -> Result<(), CertificateFinding> {
         let [_, certificate, key, client, client_key] = &self.0;
         KeyMaterial { certificate, key, authorities }.check_server(hosts, now)?;
         KeyMaterial { certificate: client, key: client_key, authorities }.check_client(now)
@@ -105,7 +110,7 @@ pub(super) fn adopt(
         new?.write(link)?;
         return Ok(Adoption::Adopted);
     };
-    let Ok(new) = new else { return Ok(Adoption::Rejected(Flaw::NoCertificate)) };
+    let Ok(new) = new else { return Ok(Adoption::Rejected(CertificateFinding::NoCertificate)) };
 
     if new == old {
         return Ok(Adoption::Adopted);
@@ -114,8 +119,8 @@ pub(super) fn adopt(
         new.write(link)?;
         return Ok(Adoption::Repaired);
     }
-    if let Err(flaw) = new.check(new.authorities(), hosts, now) {
-        return Ok(Adoption::Rejected(flaw));
+    if let Err(finding) = new.check(new.authorities(), hosts, now) {
+        return Ok(Adoption::Rejected(finding));
     }
 
     let trusted = trusted.unwrap_or_else(|| old.authorities());
@@ -162,7 +167,7 @@ mod tests {
         assert_eq!(offer(&ca, "a", now), (Adoption::Adopted, true));
         assert_eq!(
             offer(&ca, "b", now),
-            (Adoption::Rejected(Flaw::OtherNames("a".to_owned())), false)
+            (Adoption::Rejected(CertificateFinding::OtherNames("a".to_owned())), false)
         );
         assert_eq!(offer(&other, "a", now), (Adoption::OfAnotherCa, false));
         assert_eq!(offer(&ca, "a", now), (Adoption::Adopted, true));

@@ -7,15 +7,15 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use crate::base::kubernetes::{CallError, Target};
-use crate::base::member::security::UnusablePassword;
+use crate::base::member::security::PasswordSecretError;
 use crate::base::member::stamp::Stamp;
 use crate::base::member::succession::read_former;
 use crate::base::member::users::Users;
 use crate::base::member::{
     BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord, Config,
     DRAIN_KEY, EVICTION_REQUEST, EmptyVoters, EvictionRequest, MEMBER_REPORT, PasswordRef,
-    REMOVAL_REQUEST, RemovalRequest, Report, SOURCES_LEFT_KEY, SeenStarts, Starts, TASK_REQUEST,
-    TaskRequest, TooLong, WaitReason, format,
+    REMOVAL_REQUEST, RemovalRequest, Report, ReportSizeError, SOURCES_LEFT_KEY, SeenStarts, Starts,
+    TASK_REQUEST, TaskRequest, WaitReason, format,
 };
 
 use crate::agent::decide::Blocker;
@@ -74,7 +74,7 @@ pub(crate) enum ApiError {
     },
     /// The report is too long for an annotation.
     #[error("{0}")]
-    TooLong(TooLong),
+    TooLong(ReportSizeError),
     /// Another pod has this name by now.
     #[error("the pod {0} is another one by now: this one is about to end")]
     AnotherPod(String),
@@ -86,7 +86,7 @@ pub(crate) enum PasswordError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
-    Unusable(#[from] UnusablePassword),
+    Unusable(#[from] PasswordSecretError),
 }
 
 /// Why an annotation of a pod can't be read.

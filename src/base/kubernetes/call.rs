@@ -33,11 +33,11 @@ pub(crate) struct Target {
 #[derive(Debug)]
 pub(crate) struct CallError {
     target: Target,
-    cause: CallFailure,
+    cause: CallErrorKind,
 }
 
 #[derive(Debug)]
-enum CallFailure {
+enum CallErrorKind {
     Timeout(Duration),
     UnexpectedAnswer(Cow<'static, str>),
     Client(Box<kube::Error>),
@@ -86,18 +86,18 @@ impl Target {
         match timeout(limit, request).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(self.failed(error)),
-            Err(_) => Err(CallError { target: self, cause: CallFailure::Timeout(limit) }),
+            Err(_) => Err(CallError { target: self, cause: CallErrorKind::Timeout(limit) }),
         }
     }
 
     /// Returns the error for a response that makes no sense.
-    pub(crate) fn odd(self, fault: impl Into<Cow<'static, str>>) -> CallError {
-        CallError { target: self, cause: CallFailure::UnexpectedAnswer(fault.into()) }
+    pub(crate) fn odd(self, message: impl Into<Cow<'static, str>>) -> CallError {
+        CallError { target: self, cause: CallErrorKind::UnexpectedAnswer(message.into()) }
     }
 
     /// Returns the error for a request that failed elsewhere, such as in a watch.
     pub(crate) fn failed(self, error: kube::Error) -> CallError {
-        CallError { target: self, cause: CallFailure::Client(Box::new(error)) }
+        CallError { target: self, cause: CallErrorKind::Client(Box::new(error)) }
     }
 }
 
@@ -169,11 +169,11 @@ impl CallError {
     /// Returns the API server's error, or `None` if the API server did not answer.
     fn status(&self) -> Option<&Status> {
         match &self.cause {
-            CallFailure::Client(error) => match &**error {
+            CallErrorKind::Client(error) => match &**error {
                 kube::Error::Api(status) => Some(status),
                 _ => None,
             },
-            CallFailure::Timeout(_) | CallFailure::UnexpectedAnswer(_) => None,
+            CallErrorKind::Timeout(_) | CallErrorKind::UnexpectedAnswer(_) => None,
         }
     }
 }
@@ -204,11 +204,11 @@ impl fmt::Display for CallError {
         let Self { target, cause } = self;
         write!(formatter, "can't {target}: ")?;
         match cause {
-            CallFailure::Timeout(limit) => {
+            CallErrorKind::Timeout(limit) => {
                 write!(formatter, "the API server did not answer within {} s", limit.as_secs())
             }
-            CallFailure::UnexpectedAnswer(fault) => formatter.write_str(fault),
-            CallFailure::Client(error) => match &**error {
+            CallErrorKind::UnexpectedAnswer(message) => formatter.write_str(message),
+            CallErrorKind::Client(error) => match &**error {
                 kube::Error::Api(status) if lacks_permission(status) => write!(
                     formatter,
                     "no permission: grant the verb {:?} on it to this pod's ServiceAccount ({})",

@@ -22,7 +22,7 @@ pub(super) fn advise(error: &str) -> &'static str {
 
 /// Where the URL of a proxy is invalid.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum InvalidProxy {
+pub(super) enum ProxyError {
     Kubeconfig,
     Variable,
 }
@@ -47,9 +47,9 @@ impl ProxyVariables {
         &self,
         server: &Uri,
         proxy_url: Option<&str>,
-    ) -> Result<Option<Uri>, InvalidProxy> {
+    ) -> Result<Option<Uri>, ProxyError> {
         if let Some(url) = proxy_url.filter(|url| !url.is_empty()) {
-            return parse_proxy(url).map(Some).ok_or(InvalidProxy::Kubeconfig);
+            return parse_proxy(url).map(Some).ok_or(ProxyError::Kubeconfig);
         }
         if self.https_proxy.is_empty()
             || server.scheme_str() != Some("https")
@@ -57,7 +57,7 @@ impl ProxyVariables {
         {
             return Ok(None);
         }
-        parse_proxy(&self.https_proxy).map(Some).ok_or(InvalidProxy::Variable)
+        parse_proxy(&self.https_proxy).map(Some).ok_or(ProxyError::Variable)
     }
 
     fn excludes(&self, server: &Uri) -> bool {
@@ -115,7 +115,7 @@ mod tests {
         no_proxy: &str,
         server: &'static str,
         proxy_url: Option<&str>,
-    ) -> Result<String, InvalidProxy> {
+    ) -> Result<String, ProxyError> {
         let environment =
             ProxyVariables { https_proxy: https_proxy.to_owned(), no_proxy: no_proxy.to_owned() };
         let proxy = environment.choose_proxy(&Uri::from_static(server), proxy_url)?;
@@ -161,10 +161,10 @@ mod tests {
 
     #[test]
     fn invalid_variable_fails_only_where_it_applies() {
-        assert_eq!(choose("ftp://proxy", "", "https://api", None), Err(InvalidProxy::Variable));
+        assert_eq!(choose("ftp://proxy", "", "https://api", None), Err(ProxyError::Variable));
         assert_eq!(
             choose("socks5://me:pw@proxy:1", "", "https://api", None),
-            Err(InvalidProxy::Variable)
+            Err(ProxyError::Variable)
         );
         assert_eq!(choose("ftp://proxy", "api", "https://api", None).unwrap(), "");
     }

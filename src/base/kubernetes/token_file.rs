@@ -18,7 +18,7 @@ const CACHE_TIME: Duration = Duration::from_mins(1);
 /// A text that can't be sent as a token.
 #[derive(Debug, thiserror::Error)]
 #[error("the token must be one line of printable characters")]
-pub(super) struct InvalidToken;
+pub(super) struct TokenError;
 
 /// A file with a token, which another program may renew.
 #[derive(Debug)]
@@ -54,13 +54,13 @@ fn read(path: &Path) -> io::Result<HeaderValue> {
 }
 
 /// Returns the value of `Authorization` for a token, without the white space around the token.
-pub(super) fn bearer_header(token: &str) -> Result<HeaderValue, InvalidToken> {
+pub(super) fn bearer_header(token: &str) -> Result<HeaderValue, TokenError> {
     let token = token.trim();
     if token.is_empty() {
-        return Err(InvalidToken);
+        return Err(TokenError);
     }
 
-    let mut header = HeaderValue::try_from(format!("Bearer {token}")).map_err(|_| InvalidToken)?;
+    let mut header = HeaderValue::try_from(format!("Bearer {token}")).map_err(|_| TokenError)?;
     header.set_sensitive(true);
     Ok(header)
 }

@@ -37,7 +37,7 @@ fn supported<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error
     if format <= CURRENT_VERSION {
         return Ok(format);
     }
-    Err(D::Error::custom(LaterFormat(format.into())))
+    Err(D::Error::custom(LaterFormatError(format.into())))
 }
 
 /// Writes a value as JSON, with the format version.
@@ -64,13 +64,13 @@ pub fn decode<T: DeserializeOwned>(text: &str) -> Result<T, String> {
 #[derive(Debug, thiserror::Error)]
 #[error("it has format {0}, and this release of etcd-warden reads up to format {max}: use a later \
          release", max = CURRENT_VERSION)]
-pub(crate) struct LaterFormat(u64);
+pub(crate) struct LaterFormatError(u64);
 
 /// Fails for a text that has a later format, and so must not be overwritten.
-pub(crate) fn check_version(text: &str) -> Result<(), LaterFormat> {
+pub(crate) fn check_version(text: &str) -> Result<(), LaterFormatError> {
     let Ok(fields) = serde_json::from_str::<Value>(text) else { return Ok(()) };
     match fields.get("format").and_then(Value::as_u64) {
-        Some(format) if format > u64::from(CURRENT_VERSION) => Err(LaterFormat(format)),
+        Some(format) if format > u64::from(CURRENT_VERSION) => Err(LaterFormatError(format)),
         _ => Ok(()),
     }
 }

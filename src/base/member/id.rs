@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// Error for text that isn't an id.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is no id: 1 to 16 hexadecimal digits")]
-pub struct NoId(String);
+pub struct ParseIdError(String);
 
 macro_rules! id {
     ($(#[$meta:meta])* $name:ident) => {
@@ -24,13 +24,13 @@ macro_rules! id {
         }
 
         impl FromStr for $name {
-            type Err = NoId;
+            type Err = ParseIdError;
 
-            fn from_str(text: &str) -> Result<Self, NoId> {
+            fn from_str(text: &str) -> Result<Self, ParseIdError> {
                 // `from_str_radix` also accepts a sign.
                 let plain = text.bytes().all(|byte| byte.is_ascii_hexdigit());
                 let id = plain.then(|| u64::from_str_radix(text, 16).ok()).flatten();
-                id.map(Self).ok_or_else(|| NoId(text.to_owned()))
+                id.map(Self).ok_or_else(|| ParseIdError(text.to_owned()))
             }
         }
 

@@ -69,7 +69,7 @@ pub use listing::{FoundBackups, FoundTimeline, StoreListing};
 pub use report::{
     Alarm, Eviction, Listed, Progress, Report, Role, TaskResult, Volume, WaitReason, Waiting,
 };
-pub(crate) use report::{Expiring, TooLong, has_no_vote};
+pub(crate) use report::{Expiring, ReportSizeError, has_no_vote};
 pub(crate) use requests::Preparation;
 pub use requests::{
     BootstrapPermit, EvictionRequest, RemovalRequest, RestoreRequest, SnapshotRequest, Task,

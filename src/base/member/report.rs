@@ -435,7 +435,7 @@ impl WaitReason {
 /// Error for a report that is too long for the annotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the report has {0} bytes; at most {max} are read", max = Report::BYTES_MAX)]
-pub struct TooLong(usize);
+pub struct ReportSizeError(usize);
 
 impl Report {
     /// Longest report that is read, in bytes.
@@ -514,7 +514,7 @@ impl Report {
     /// Reads an annotation. The error explains what is wrong with the text.
     pub fn read(annotation: &str) -> Result<Self, String> {
         if annotation.len() > Self::BYTES_MAX {
-            return Err(TooLong(annotation.len()).to_string());
+            return Err(ReportSizeError(annotation.len()).to_string());
         }
 
         let mut report: Self = decode(annotation)?;
@@ -527,7 +527,7 @@ impl Report {
     /// Returns the annotation's text. If the text is too long, cuts the beginning of the message,
     /// since the end of a program's output explains most. If that isn't enough, leaves out the
     /// member list.
-    pub fn annotation(&self) -> Result<String, TooLong> {
+    pub fn annotation(&self) -> Result<String, ReportSizeError> {
         let mut report = self.clone();
         let mut written = encode(&report);
         while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX)
@@ -539,7 +539,11 @@ impl Report {
             report.members.clear();
             written = encode(&report);
         }
-        if written.len() <= Self::BYTES_MAX { Ok(written) } else { Err(TooLong(written.len())) }
+        if written.len() <= Self::BYTES_MAX {
+            Ok(written)
+        } else {
+            Err(ReportSizeError(written.len()))
+        }
     }
 
     /// Cuts the beginning of the message, given that the report has `excess` bytes too many.
@@ -671,7 +675,7 @@ mod tests {
         let mut json: serde_json::Value =
             serde_json::from_str(&report().annotation().unwrap()).unwrap();
         json["more"] = 1.into();
-        json["role"] = "Witness".into();
+        json["role"] = "NewRole".into();
         json["waiting"] =
             serde_json::json!({"why": "NewReason", "message": "m", "since": "", "more": 1});
 

@@ -37,7 +37,7 @@ impl PasswordRef {
 
 /// Why a Secret has no usable password. The message names the Secret, and never the value.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum UnusablePassword {
+pub(crate) enum PasswordSecretError {
     #[error("the Secret {} has no key {}", .0.secret, .0.shown_key())]
     Missing(PasswordRef),
     #[error("the Secret {} has a password that isn't UTF-8 in its key {}", .0.secret, .0.shown_key())]
@@ -57,16 +57,16 @@ impl PasswordRef {
     pub(crate) fn parse_password(
         &self,
         value: Option<&[u8]>,
-    ) -> Result<Zeroizing<String>, UnusablePassword> {
+    ) -> Result<Zeroizing<String>, PasswordSecretError> {
         /// bcrypt's limit.
         const PASSWORD_BYTES_MAX: usize = 72;
 
-        let Some(value) = value else { return Err(UnusablePassword::Missing(self.clone())) };
+        let Some(value) = value else { return Err(PasswordSecretError::Missing(self.clone())) };
         match str::from_utf8(value).map(without_line_end) {
-            Err(_) => Err(UnusablePassword::NotUtf8(self.clone())),
-            Ok("") => Err(UnusablePassword::Empty(self.clone())),
+            Err(_) => Err(PasswordSecretError::NotUtf8(self.clone())),
+            Ok("") => Err(PasswordSecretError::Empty(self.clone())),
             Ok(text) if text.len() > PASSWORD_BYTES_MAX => {
-                Err(UnusablePassword::TooLong(self.clone()))
+                Err(PasswordSecretError::TooLong(self.clone()))
             }
             Ok(text) => Ok(Zeroizing::new(text.to_owned())),
         }

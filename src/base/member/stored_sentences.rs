@@ -5,7 +5,7 @@ use std::fmt;
 
 use crate::base::member::succession::LastEntry;
 
-/// How the `fault` of a backup report begins if the backup goes on despite the fault.
+/// How the `fault` of a backup report begins if the backup goes on despite the error.
 const OVERSHADOWS: &str = "this cluster began empty, and the store has the backups of cluster ";
 
 /// The words before the index in the result of the task `inspect`.

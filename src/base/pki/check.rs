@@ -1,6 +1,6 @@
 //! Checks a certificate, the private key and the trusted CAs before a member gets the certificate.
 //!
-//! Only what etcd would reject, too, counts as a fault: rustls is stricter about the form of
+//! Only what etcd would reject, too, counts as a finding: rustls is stricter about the form of
 //! certificates than Go.
 
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::{inspect, validity};
 
 /// What is wrong with a certificate, in words that follow the certificate's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Flaw {
+pub(crate) enum CertificateFinding {
     #[error("has no certificate in PEM")]
     NoCertificate,
     #[error("has no private key in PEM")]
@@ -48,12 +48,12 @@ pub(crate) struct KeyMaterial<'a> {
 
 impl KeyMaterial<'_> {
     /// Checks the certificate for client authentication.
-    pub(crate) fn check_client(self, now: Timestamp) -> Result<(), Flaw> {
+    pub(crate) fn check_client(self, now: Timestamp) -> Result<(), CertificateFinding> {
         let (leaf, intermediates) = self.parse_chain(now)?;
         let verifier =
             WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::clone(&PROVIDER))
                 .build();
-        let checked = verifier.map_err(|_| Flaw::Untrusted)?.verify_client_cert(
+        let checked = verifier.map_err(|_| CertificateFinding::Untrusted)?.verify_client_cert(
             &leaf,
             &intermediates,
             unix_time(now),
@@ -62,16 +62,24 @@ impl KeyMaterial<'_> {
     }
 
     /// Checks the certificate for a server at one of these hosts.
-    pub(crate) fn check_server(self, hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
+    pub(crate) fn check_server(
+        self,
+        hosts: &[String],
+        now: Timestamp,
+    ) -> Result<(), CertificateFinding> {
         self.check_servers(&[hosts.to_vec()], now)
     }
 
     /// Checks the certificate for several servers, each at one of its hosts.
-    pub(crate) fn check_servers(self, servers: &[Vec<String>], now: Timestamp) -> Result<(), Flaw> {
+    pub(crate) fn check_servers(
+        self,
+        servers: &[Vec<String>],
+        now: Timestamp,
+    ) -> Result<(), CertificateFinding> {
         let (leaf, intermediates) = self.parse_chain(now)?;
         let roots = self.roots();
         if roots.is_empty() {
-            return Err(Flaw::Untrusted);
+            return Err(CertificateFinding::Untrusted);
         }
 
         let algorithms = PROVIDER.signature_verification_algorithms.all;
@@ -104,23 +112,25 @@ impl KeyMaterial<'_> {
     fn parse_chain(
         self,
         now: Timestamp,
-    ) -> Result<(CertificateDer<'static>, Vec<CertificateDer<'static>>), Flaw> {
+    ) -> Result<(CertificateDer<'static>, Vec<CertificateDer<'static>>), CertificateFinding> {
         let mut chain = CertificateDer::pem_slice_iter(self.certificate).flatten();
-        let leaf = chain.next().ok_or(Flaw::NoCertificate)?;
-        let key = PrivateKeyDer::from_pem_slice(self.key).map_err(|_| Flaw::NoKey)?;
+        let leaf = chain.next().ok_or(CertificateFinding::NoCertificate)?;
+        let key = PrivateKeyDer::from_pem_slice(self.key).map_err(|_| CertificateFinding::NoKey)?;
         let may_be_its_key = || {
             let certified = CertifiedKey::from_der(vec![leaf.clone()], key, &PROVIDER);
             !matches!(certified, Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)))
         };
         if !prove_once(&[b"key", &leaf, self.key], may_be_its_key) {
-            return Err(Flaw::OtherKey);
+            return Err(CertificateFinding::OtherKey);
         }
 
-        let valid = validity(&leaf).ok_or(Flaw::NoCertificate)?;
+        let valid = validity(&leaf).ok_or(CertificateFinding::NoCertificate)?;
         let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
         match now.as_second() {
-            now if now > valid.not_after => Err(Flaw::Expired(time(valid.not_after))),
-            now if now < valid.not_before => Err(Flaw::TooEarly(time(valid.not_before))),
+            now if now > valid.not_after => Err(CertificateFinding::Expired(time(valid.not_after))),
+            now if now < valid.not_before => {
+                Err(CertificateFinding::TooEarly(time(valid.not_before)))
+            }
             _ => Ok((leaf, chain.collect())),
         }
     }
@@ -133,7 +143,7 @@ impl KeyMaterial<'_> {
 }
 
 /// Checks that a certificate names one of a server's hosts.
-fn check_hosts(leaf: &ParsedCertificate<'_>, hosts: &[String]) -> Result<(), Flaw> {
+fn check_hosts(leaf: &ParsedCertificate<'_>, hosts: &[String]) -> Result<(), CertificateFinding> {
     let checked = hosts.iter().filter_map(|host| {
         let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok()?;
         Some(classify_error(verify_server_name(leaf, &name).err(), "serverAuth", host))
@@ -145,18 +155,22 @@ fn unix_time(time: Timestamp) -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(time.as_second().unsigned_abs()))
 }
 
-fn classify_error(error: Option<Error>, usage: &'static str, host: &str) -> Result<(), Flaw> {
+fn classify_error(
+    error: Option<Error>,
+    usage: &'static str,
+    host: &str,
+) -> Result<(), CertificateFinding> {
     let Some(Error::InvalidCertificate(error)) = error else { return Ok(()) };
     match error {
         // The certificate itself is valid now, so the expired certificate is an intermediate.
         CertificateError::UnknownIssuer
         | CertificateError::BadSignature
-        | CertificateError::ExpiredContext { .. } => Err(Flaw::Untrusted),
+        | CertificateError::ExpiredContext { .. } => Err(CertificateFinding::Untrusted),
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            Err(Flaw::OtherNames(host.to_owned()))
+            Err(CertificateFinding::OtherNames(host.to_owned()))
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-            Err(Flaw::OtherUsage(usage))
+            Err(CertificateFinding::OtherUsage(usage))
         }
         _ => Ok(()),
     }

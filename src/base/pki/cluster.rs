@@ -242,7 +242,7 @@ fn unexpired(bundle: &str, now: Timestamp) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::pki::check::Flaw;
+    use crate::base::pki::check::CertificateFinding;
 
     const DAY: Duration = Duration::from_hours(24);
 
@@ -282,7 +282,7 @@ mod tests {
         assert_eq!([&first, &second, &third].map(|ca| check(ca, 22)), [Ok(()), Ok(()), Ok(())]);
         assert_eq!(
             [&first, &second, &third].map(|ca| check(ca, 31)),
-            [Err(Flaw::Untrusted), Ok(()), Ok(())]
+            [Err(CertificateFinding::Untrusted), Ok(()), Ok(())]
         );
         assert_eq!(third.pruned(day(31)).former, second.certificate);
         assert!(third.has_signed(&issued.0));
@@ -298,23 +298,33 @@ mod tests {
     }
 
     #[test]
-    fn each_flaw_of_a_certificate_is_named() {
+    fn each_finding_about_a_certificate_is_named() {
         let [ca, other] =
             [(); 2].map(|()| ClusterCa::create("CA", "", None, day(1), DAY * 30).unwrap());
         let [server, client] =
             [&["a"][..], &[]].map(|hosts| ca.issue(&subject(hosts), day(1), DAY * 9).unwrap());
         let good = pair(&server, &ca.certificate);
-        for (pair, host, now, flaw) in [
-            (good, "a", 11, Flaw::Expired(day(10))),
-            (good, "a", 0, Flaw::TooEarly(day(1) - BACKDATED)),
-            (good, "b", 2, Flaw::OtherNames("b".to_owned())),
-            (KeyMaterial { key: client.1.as_bytes(), ..good }, "a", 2, Flaw::OtherKey),
-            (KeyMaterial { key: b"", ..good }, "a", 2, Flaw::NoKey),
-            (KeyMaterial { certificate: b"text", ..good }, "a", 2, Flaw::NoCertificate),
-            (pair(&server, &other.certificate), "a", 2, Flaw::Untrusted),
-            (pair(&client, &ca.certificate), "a", 2, Flaw::OtherUsage("serverAuth")),
+        for (pair, host, now, finding) in [
+            (good, "a", 11, CertificateFinding::Expired(day(10))),
+            (good, "a", 0, CertificateFinding::TooEarly(day(1) - BACKDATED)),
+            (good, "b", 2, CertificateFinding::OtherNames("b".to_owned())),
+            (
+                KeyMaterial { key: client.1.as_bytes(), ..good },
+                "a",
+                2,
+                CertificateFinding::OtherKey,
+            ),
+            (KeyMaterial { key: b"", ..good }, "a", 2, CertificateFinding::NoKey),
+            (
+                KeyMaterial { certificate: b"text", ..good },
+                "a",
+                2,
+                CertificateFinding::NoCertificate,
+            ),
+            (pair(&server, &other.certificate), "a", 2, CertificateFinding::Untrusted),
+            (pair(&client, &ca.certificate), "a", 2, CertificateFinding::OtherUsage("serverAuth")),
         ] {
-            assert_eq!(pair.check_server(&[host.to_owned()], day(now)), Err(flaw));
+            assert_eq!(pair.check_server(&[host.to_owned()], day(now)), Err(finding));
         }
     }
 }

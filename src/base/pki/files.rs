@@ -58,14 +58,14 @@ pub enum CertsError {
         path: PathBuf,
     },
     /// The file doesn't belong to a set that etcd-warden made.
-    #[error("{path} {fault}: it is left as it is; serve it with --tls-cert and --tls-key, give \
+    #[error("{path} {message}: it is left as it is; serve it with --tls-cert and --tls-key, give \
              another directory with --certs-dir, or move ca.crt, ca.key, tls.crt and tls.key away \
              to have all four made again", path = .path.display())]
     Foreign {
         /// The file.
         path: PathBuf,
         /// What is wrong with the file.
-        fault: &'static str,
+        message: &'static str,
     },
     /// A key or certificate could not be created.
     #[error("can't make a certificate: {0}")]
@@ -113,6 +113,6 @@ pub(super) fn unusable(action: &'static str, path: &Path, cause: io::Error) -> C
     CertsError::Unusable { action, path: path.to_owned(), cause }
 }
 
-pub(super) fn foreign(path: &Path, fault: &'static str) -> CertsError {
-    CertsError::Foreign { path: path.to_owned(), fault }
+pub(super) fn foreign(path: &Path, message: &'static str) -> CertsError {
+    CertsError::Foreign { path: path.to_owned(), message }
 }

@@ -91,11 +91,11 @@ fn parse_certificate(
 fn read_key(
     path: &Path,
     certificate: &CertificateDer<'_>,
-    fault: &'static str,
+    message: &'static str,
 ) -> Result<KeyPair, CertsError> {
     let key = KeyPair::from_pem(&read(path)?)
         .map_err(|_| foreign(path, "holds no readable private key"))?;
-    if inspect::has_key(certificate, &key) { Ok(key) } else { Err(foreign(path, fault)) }
+    if inspect::has_key(certificate, &key) { Ok(key) } else { Err(foreign(path, message)) }
 }
 
 /// Returns the validity of `leaf` after checking the signature by `ca`. Both certificates may have
@@ -106,7 +106,7 @@ fn check_chain(
     leaf: &CertificateDer<'_>,
 ) -> Result<Validity, CertsError> {
     let validity = validity_of(&files.certificate, leaf)?;
-    let fault = || foreign(&files.certificate, "is not signed by ca.crt");
+    let not_signed = || foreign(&files.certificate, "is not signed by ca.crt");
     let mut roots = RootCertStore::empty();
     roots
         .add(ca.clone())
@@ -114,15 +114,15 @@ fn check_chain(
 
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
-    let name = ServerName::try_from("localhost").map_err(|_| fault())?;
-    let signed = verifier.map_err(|_| fault())?.verify_server_cert(
+    let name = ServerName::try_from("localhost").map_err(|_| not_signed())?;
+    let signed = verifier.map_err(|_| not_signed())?.verify_server_cert(
         leaf,
         &[],
         &name,
         &[],
         last_valid_time(validity),
     );
-    signed.map(|_| validity).map_err(|_| fault())
+    signed.map(|_| validity).map_err(|_| not_signed())
 }
 
 // The check is about who signed the certificate, not about today's validity, and so uses the last

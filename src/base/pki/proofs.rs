@@ -85,7 +85,7 @@ mod tests {
     use jiff::Timestamp;
 
     use super::*;
-    use crate::base::pki::check::{Flaw, KeyMaterial};
+    use crate::base::pki::check::{CertificateFinding, KeyMaterial};
     use crate::base::pki::cluster::{CertSubject, ClusterCa};
 
     #[test]
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn passed_check_hides_no_later_flaw() {
+    fn passed_check_hides_no_later_finding() {
         let now = Timestamp::now();
         let life = Duration::from_hours(1);
         let subject = CertSubject { common_name: "app".to_owned(), hosts: [].into() };
@@ -114,11 +114,11 @@ mod tests {
         assert_eq!(pair.check_client(now), Ok(()));
         assert!(ca.is_usable());
 
-        assert!(matches!(pair.check_client(now + 2 * life), Err(Flaw::Expired(_))));
+        assert!(matches!(pair.check_client(now + 2 * life), Err(CertificateFinding::Expired(_))));
         let with_other_key = KeyMaterial { key: other_key.as_bytes(), ..pair };
-        assert_eq!(with_other_key.check_client(now), Err(Flaw::OtherKey));
+        assert_eq!(with_other_key.check_client(now), Err(CertificateFinding::OtherKey));
         let with_other_ca = KeyMaterial { authorities: other_ca.certificate.as_bytes(), ..pair };
-        assert_eq!(with_other_ca.check_client(now), Err(Flaw::Untrusted));
+        assert_eq!(with_other_ca.check_client(now), Err(CertificateFinding::Untrusted));
         assert!(!ClusterCa { key: other_key, ..ca }.is_usable());
     }
 }

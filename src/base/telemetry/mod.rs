@@ -38,7 +38,7 @@ pub(crate) enum Format {
 /// A filter that can't be parsed, or that names no level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a filter for the log")]
-pub(crate) struct InvalidFilter;
+pub(crate) struct LogFilterError;
 
 /// Whether each part of a filter is a level, or names a target or a span. The library takes any
 /// other word for the name of a module, so that `loud` would log nothing.
@@ -49,12 +49,12 @@ fn names_levels(filter: &str) -> bool {
 
 /// Installs the process's logger, which also logs panics. `level` is an env filter such as `info`
 /// or `info,etcd_warden::webhook::server=debug`. A second call changes nothing.
-pub(crate) fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
+pub(crate) fn init(format: Format, level: &str) -> Result<(), LogFilterError> {
     if !names_levels(level) {
-        return Err(InvalidFilter);
+        return Err(LogFilterError);
     }
 
-    let mut filter = EnvFilter::try_new(level).map_err(|_| InvalidFilter)?;
+    let mut filter = EnvFilter::try_new(level).map_err(|_| LogFilterError)?;
     // kube warns of a forbidden watch at every attempt. Our watches report that error once.
     if !level.contains("kube")
         && let Ok(quiet) = "kube_runtime::watcher=off".parse()

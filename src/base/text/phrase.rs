@@ -105,21 +105,21 @@ pub(crate) enum FixAction {
     Remove,
 }
 
-/// A problem and the fix.
+/// What a check has found in an input: the problem and the fix. A rule adds the field and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mistake {
+pub(crate) struct InputFinding {
     /// Empty if the rejected value needs no explanation.
     pub(crate) problem: Phrase,
     pub(crate) fix: Phrase,
 }
 
-impl Mistake {
+impl InputFinding {
     pub(crate) fn new(problem: impl Into<Phrase>, fix: impl Into<Phrase>) -> Self {
         Self { problem: problem.into(), fix: fix.into() }
     }
 }
 
-impl Display for Mistake {
+impl Display for InputFinding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let separator = if self.problem.is_empty() { "" } else { "; " };
         write!(formatter, "{}{separator}{}", self.problem, self.fix)

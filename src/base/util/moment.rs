@@ -40,17 +40,17 @@ pub(crate) struct Moment {
      \"before INDEX of CLUSTER\" with the index of a request: etcd-warden backup log shows cluster \
      and index"
 )]
-pub(crate) struct NoMoment;
+pub(crate) struct ParseMomentError;
 
 impl FromStr for Moment {
-    type Err = NoMoment;
+    type Err = ParseMomentError;
 
-    fn from_str(text: &str) -> Result<Self, NoMoment> {
+    fn from_str(text: &str) -> Result<Self, ParseMomentError> {
         let Self { target, cluster } =
-            Self::parse_with(text, parse_date_and_time).ok_or(NoMoment)?;
+            Self::parse_with(text, parse_date_and_time).ok_or(ParseMomentError)?;
         let is_lasting =
             cluster.is_some() || !matches!(target, Target::Before(_) | Target::Revision(_));
-        is_lasting.then_some(Self { target, cluster }).ok_or(NoMoment)
+        is_lasting.then_some(Self { target, cluster }).ok_or(ParseMomentError)
     }
 }
 
@@ -170,7 +170,7 @@ mod tests {
             "latest of main",
             "2026-11-29",
         ] {
-            assert_eq!(text.parse::<Moment>(), Err(NoMoment), "{text}");
+            assert_eq!(text.parse::<Moment>(), Err(ParseMomentError), "{text}");
         }
     }
 
@@ -180,6 +180,6 @@ mod tests {
         for text in [format!("before 9 of {second}"), "before 9 of 1f timeline 2".to_owned()] {
             assert_eq!(text.parse::<Moment>().unwrap().cluster, Some(second.selector()));
         }
-        assert_eq!("before 9 of 1f timeline 0".parse::<Moment>(), Err(NoMoment));
+        assert_eq!("before 9 of 1f timeline 0".parse::<Moment>(), Err(ParseMomentError));
     }
 }

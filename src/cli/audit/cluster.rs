@@ -12,7 +12,7 @@ use crate::admin::audit::cluster::ClusterRecords;
 use crate::admin::audit::query::{Follow, Reader};
 use crate::base::kubernetes::Cluster;
 use crate::base::telemetry::{note, warn};
-use crate::cli::{Failure, failed, run_until_done};
+use crate::cli::{CommandError, failed, run_until_done};
 use crate::etcd::is_rfc1123_label;
 
 /// How often a followed log is read again.
@@ -60,7 +60,7 @@ impl FromCluster {
         kubeconfig: Option<&Path>,
         context: Option<&str>,
         follow: Follow,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         let Some(namespace) = self.from_cluster.clone() else { return Ok(()) };
         let kubeconfig = kubeconfig.map(Path::to_owned);
         let context = context.map(str::to_owned);
@@ -95,11 +95,11 @@ impl FromCluster {
     }
 }
 
-fn unreadable(error: impl Display) -> Failure {
-    Failure::Unreadable(error.to_string())
+fn unreadable(error: impl Display) -> CommandError {
+    CommandError::Unreadable(error.to_string())
 }
 
-fn describe(records: &ClusterRecords) -> Result<(), Failure> {
+fn describe(records: &ClusterRecords) -> Result<(), CommandError> {
     let sentences = records.describe_unreadable();
     let coverage = records.coverage().ok_or_else(|| unreadable(sentences.join("; ")))?;
 

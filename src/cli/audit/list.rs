@@ -8,7 +8,7 @@ use crate::admin::audit::parallel::print_in_parallel;
 use crate::admin::audit::query::{Entry, Follow, LogError, Newest, Reader, Recorded};
 use crate::base::text::printable_json;
 use crate::base::util::tree::Tree;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
 use crate::webhook::audit::Stage;
@@ -61,7 +61,7 @@ enum Output {
 }
 
 /// Lists the records.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut selector = args.selection.selector()?;
     selector.filter.decisions = args.selection.decisions(&[]);
     let follow = if args.follow { Follow::Yes } else { Follow::No };
@@ -78,7 +78,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     while args.follow && !reader.is_over() {
         reader.wait()?;
         if reader_is_gone() {
-            return Err(Failure::ReaderGone);
+            return Err(CommandError::ReaderGone);
         }
         printer.print_all(|| reader.next_record())?;
     }
@@ -90,7 +90,11 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 }
 
 /// Prints the newest of the present records.
-fn print_newest(reader: &mut Reader, printer: &mut Printer, limit: usize) -> Result<(), Failure> {
+fn print_newest(
+    reader: &mut Reader,
+    printer: &mut Printer,
+    limit: usize,
+) -> Result<(), CommandError> {
     let mut newest = Newest::new(limit);
     reader.read_present(|recorded| newest.add(recorded))?;
     let mut kept = newest.kept().cloned();
@@ -101,7 +105,7 @@ type Out = BufWriter<StdoutLock<'static>>;
 
 enum Printer {
     Rows { table: Table<Out>, to_row: fn(&Entry) -> AuditRow },
-    Records { out: Out, format: fn(&Recorded) -> Result<Vec<u8>, Failure> },
+    Records { out: Out, format: fn(&Recorded) -> Result<Vec<u8>, CommandError> },
 }
 
 const TABLE_COLUMNS: &[Column] =
@@ -137,7 +141,7 @@ impl Printer {
     fn print_all(
         &mut self,
         mut next: impl FnMut() -> Result<Option<Recorded>, LogError>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         match self {
             Self::Rows { table, to_row } => {
                 while let Some(recorded) = next()? {
@@ -157,12 +161,12 @@ fn format_json(recorded: &Recorded) -> Vec<u8> {
     [&*printable_json(recorded.without_credentials().line()), b"\n"].concat()
 }
 
-fn format_yaml(recorded: &Recorded) -> Result<Vec<u8>, Failure> {
+fn format_yaml(recorded: &Recorded) -> Result<Vec<u8>, CommandError> {
     document(&recorded.without_credentials()).map(String::into_bytes)
 }
 
 /// Returns the whole record as a YAML document, with its separator.
-pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
+pub(super) fn document(recorded: &Recorded) -> Result<String, CommandError> {
     let line = String::from_utf8_lossy(recorded.line());
     let record: Option<Tree<'_>> = serde_json::from_str(&line).ok();
     Ok(format!("---\n{}", printable_yaml(&record)?))

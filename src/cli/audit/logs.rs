@@ -6,7 +6,7 @@ use super::cluster::{FromCluster, IN_CLUSTER};
 use crate::admin::audit::query::{Follow, LogError, Reader, Selector};
 use crate::base::telemetry::warn;
 use crate::base::text::in_shell;
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 
 /// The audit logs to read.
 #[derive(Debug, clap::Args)]
@@ -45,7 +45,7 @@ impl Logs {
     }
 
     /// Opens the logs, and warns of files that aren't read.
-    pub(super) fn open(&self, selector: Selector, follow: Follow) -> Result<Reader, Failure> {
+    pub(super) fn open(&self, selector: Selector, follow: Follow) -> Result<Reader, CommandError> {
         if self.is_empty() {
             return Err(usage(
                 "no log is named: give --from-cluster, a file or folder, or - to read what comes \
@@ -56,7 +56,9 @@ impl Logs {
         let mut reader = Reader::open(&self.paths, selector, follow).map_err(|error| {
             let hint = ". To name the servers' namespace, write --from-cluster=NAMESPACE";
             match (&error, &self.cluster.from_cluster) {
-                (LogError::Missing(_), Some(_)) => Failure::Unreadable(format!("{error}{hint}")),
+                (LogError::Missing(_), Some(_)) => {
+                    CommandError::Unreadable(format!("{error}{hint}"))
+                }
                 _ => error.into(),
             }
         })?;
@@ -76,7 +78,7 @@ impl Logs {
     }
 }
 
-impl From<LogError> for Failure {
+impl From<LogError> for CommandError {
     fn from(error: LogError) -> Self {
         Self::Unreadable(error.to_string())
     }

@@ -14,7 +14,7 @@ mod table;
 
 use clap::Subcommand;
 
-use super::Failure;
+use super::CommandError;
 
 /// Help heading of the output flags.
 const OUTPUT: &str = "Output";
@@ -45,7 +45,7 @@ enum Command {
 }
 
 /// Runs the subcommand.
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     match args.command {
         Command::List(args) => list::run(&args),
         Command::Show(args) => show::run(&args),

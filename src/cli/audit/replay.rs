@@ -15,7 +15,7 @@ use crate::cli::cluster::AllowanceArgs;
 use crate::cli::format::{json_line, yaml, yaml_item};
 use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 use crate::webhook::audit::Decision;
 
 use super::OUTPUT;
@@ -66,7 +66,7 @@ enum Output {
 }
 
 /// Validates the records again, and prints the verdicts that changed.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     args.rules.check().map_err(usage)?;
 
     let mut settings = args.rules.levels.policy(&args.allowed)?;
@@ -110,7 +110,11 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
     reader.check_has_records()?;
     reader.warn_of_nothing();
-    if counts.now_accepted + counts.now_rejected > 0 { Err(Failure::Reported(1)) } else { Ok(()) }
+    if counts.now_accepted + counts.now_rejected > 0 {
+        Err(CommandError::Reported(1))
+    } else {
+        Ok(())
+    }
 }
 
 fn describe_counts(counts: &ChangeCounts) -> String {

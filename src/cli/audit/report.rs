@@ -12,7 +12,7 @@ use crate::admin::audit::query::{Follow, Reader, Recorded, Summary};
 use crate::admin::audit::report::{Groups, Report, page};
 use crate::base::text::counted;
 use crate::cli::output::{print_as_is, written};
-use crate::cli::{Failure, VERSION};
+use crate::cli::{CommandError, VERSION};
 use crate::rules::RULES;
 
 use super::logs::Logs;
@@ -55,11 +55,11 @@ pub(super) struct Args {
 }
 
 /// Writes the page.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut reader = args.logs.open(args.selection.selector()?, Follow::No)?;
     if let Some(why) = conflict_with_log(&reader, &args.html) {
         let html = args.html.display();
-        return Err(Failure::Usage(format!("--html {html} is {why}: give another file")));
+        return Err(CommandError::Usage(format!("--html {html} is {why}: give another file")));
     }
 
     let mut newest = Groups::new(args.limit, BYTES_MAX);
@@ -93,7 +93,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 
     write(&args.html, &report).map_err(|error| {
         let html = args.html.display();
-        Failure::Failed(format!(
+        CommandError::Failed(format!(
             "can't write --html {html}: {error}: give another file, or - for standard output"
         ))
     })?;
@@ -136,7 +136,11 @@ fn write_to(file: impl Write, report: &Report<'_>) -> io::Result<()> {
     page(report, &mut out).and_then(|()| out.flush())
 }
 
-fn print_result(args: &Args, summary: &Summary, newest: &Groups<Recorded>) -> Result<(), Failure> {
+fn print_result(
+    args: &Args,
+    summary: &Summary,
+    newest: &Groups<Recorded>,
+) -> Result<(), CommandError> {
     let whole = summary.records - newest.left_out();
     let shown = match (summary.records, whole) {
         (_, 0) => "none".to_owned(),

@@ -9,7 +9,7 @@ use jiff::civil::Time;
 use jiff::tz::TimeZone;
 
 use crate::admin::audit::query::{Filter, Pattern, Selector};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::ids::TextParser;
 use crate::cli::values;
 use crate::lint::{OWN, find, without_brackets};
@@ -109,9 +109,9 @@ impl RecordSelection {
     }
 
     /// Returns a selector for everything but the decision.
-    pub(super) fn selector(&self) -> Result<Selector, Failure> {
+    pub(super) fn selector(&self) -> Result<Selector, CommandError> {
         if let (Some(since), Some(until)) = (self.since, self.until) {
-            check_time_order(since, until).map_err(Failure::Usage)?;
+            check_time_order(since, until).map_err(CommandError::Usage)?;
         }
         for remark in self.rule.iter().filter_map(|rule| explain_unknown_rule(rule)) {
             warn(&format!("--rule: {remark}"));
@@ -312,9 +312,9 @@ mod tests {
         assert!(
             selection(at("2026-11-29T16:00:00Z"), at("2026-11-29T17:00:00Z")).selector().is_ok()
         );
-        let failure = selection(at("2026-11-29T17:00:00Z"), at("2026-11-29T17:00:00Z"))
+        let error = selection(at("2026-11-29T17:00:00Z"), at("2026-11-29T17:00:00Z"))
             .selector()
             .unwrap_err();
-        assert_eq!(failure.status(), 2);
+        assert_eq!(error.status(), 2);
     }
 }

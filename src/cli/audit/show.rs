@@ -13,7 +13,7 @@ use crate::base::telemetry;
 use crate::base::text::{counted, escaped, in_shell, quoted, wrapped};
 use crate::cli::format::{json_line, yaml};
 use crate::cli::output::{ColorArgs, terminal_width, written};
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 use crate::lint::diagnostics::text::annotated;
 use crate::lint::diagnostics::{Finding, Level, Source};
 use crate::lint::manifest;
@@ -57,7 +57,7 @@ enum Output {
 }
 
 /// Shows the record.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     if args.uid.is_empty() {
         return Err(usage(
             "UID is empty: write the beginning of a review's uid, as audit list shows it",
@@ -136,14 +136,14 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 }
 
 /// Checks that the given beginning of a uid matches exactly one review.
-fn check_unique(asked: &str, uids: &[String]) -> Result<(), Failure> {
+fn check_unique(asked: &str, uids: &[String]) -> Result<(), CommandError> {
     match uids {
-        [] => Err(Failure::Failed(format!(
+        [] => Err(CommandError::Failed(format!(
             "no record's review begins with {}: audit list shows which there are",
             quoted(asked)
         ))),
         [_] => Ok(()),
-        several => Err(Failure::Failed(format!(
+        several => Err(CommandError::Failed(format!(
             "{} reviews begin with {}: write more of it, such as {}",
             if several.len() > SHOWN_MAX { "many" } else { "several" },
             quoted(asked),
@@ -157,7 +157,7 @@ fn format_record(
     recorded: &Recorded,
     is_by_crd: bool,
     color: ColorArgs,
-) -> Result<String, Failure> {
+) -> Result<String, CommandError> {
     let entry = &recorded.entry;
     let Evidence { manifest, manifest_bytes, before } = recorded.evidence();
 

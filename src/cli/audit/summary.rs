@@ -9,7 +9,7 @@ use crate::admin::audit::query::{
     Follow, Reader, Recorded, Span, Summary, Tally, Timeline, span_name,
 };
 use crate::base::text::{counted, escaped, shortened};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::{print_as_is, terminal_width};
 use crate::webhook::audit::Decision;
@@ -61,7 +61,7 @@ enum Output {
 }
 
 /// Prints the summary.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut reader = args.logs.open(args.selection.selector()?, Follow::No)?;
     let summary = summarize(&mut reader, &args.selection, drop)?;
     let object = summary.told(reader.finish());
@@ -85,7 +85,7 @@ pub(super) fn summarize(
     reader: &mut Reader,
     selection: &RecordSelection,
     mut keep: impl FnMut(Recorded),
-) -> Result<Summary, Failure> {
+) -> Result<Summary, CommandError> {
     let decisions = selection.decisions(&FINAL);
     reader.selector.add_crd_rejections(&decisions);
     let mut summary = Summary::of(&decisions);

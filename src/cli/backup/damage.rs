@@ -13,7 +13,7 @@ use crate::backup::data_dir::search::locate_wal;
 use crate::backup::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
 use crate::backup::keys::state::KeysError;
 use crate::base::text::{counted, escaped, in_shell, printable};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 
 /// Number of pages or gaps that a message lists. JSON has all.
 const LISTED_MAX: usize = 8;
@@ -73,10 +73,10 @@ impl WalArgs {
     }
 
     /// Returns the failure to open or verify a file.
-    pub(super) fn unusable(&self, path: &Path, error: &FileError) -> Failure {
+    pub(super) fn unusable(&self, path: &Path, error: &FileError) -> CommandError {
         let why = escaped(&error.to_string());
         let command = self.salvage_command(path);
-        Failure::Failed(match error {
+        CommandError::Failed(match error {
             FileError::Unusable { .. } if self.member_files(path).wal.is_some() => {
                 format!("{why}. {USE_THE_REST} {command}")
             }
@@ -94,12 +94,12 @@ impl WalArgs {
 pub(super) const USE_THE_REST: &str = "To use the WAL and the member's other files too, run";
 
 /// Returns the failure to verify a file.
-pub(super) fn unusable(path: &Path, error: &FileError) -> Failure {
+pub(super) fn unusable(path: &Path, error: &FileError) -> CommandError {
     WalArgs::default().unusable(path, error)
 }
 
 /// Returns the failure to read a file's keys.
-pub(super) fn failed_in(file: &SnapshotFile) -> impl Fn(KeysError) -> Failure {
+pub(super) fn failed_in(file: &SnapshotFile) -> impl Fn(KeysError) -> CommandError {
     |error| match error {
         KeysError::Database(error) if file.salvage.is_none() => {
             unusable(&file.original, &error.into())
@@ -108,7 +108,7 @@ pub(super) fn failed_in(file: &SnapshotFile) -> impl Fn(KeysError) -> Failure {
     }
 }
 
-pub(super) fn verify(file: &SnapshotFile) -> Result<(), Failure> {
+pub(super) fn verify(file: &SnapshotFile) -> Result<(), CommandError> {
     file.verify().map_err(|error| unusable(&file.original, &error))
 }
 
@@ -153,7 +153,7 @@ pub(super) const USE_ANOTHER: &str = "Use the data directory of another member, 
                                       you gave a packed file, unpack it first";
 
 /// Fails if the file that a command has read is damaged, or has findings.
-pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), Failure> {
+pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), CommandError> {
     file.map_or(Ok(()), |file| conclude_with(&name(file), &file.loss(), &file.findings))
 }
 
@@ -162,9 +162,9 @@ pub(super) fn conclude_with(
     name: &str,
     loss: &Loss,
     findings: &[DataFinding],
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let findings: Vec<_> = findings.iter().filter(|finding| finding.concerns_result()).collect();
-    Err(Failure::Failed(match findings.as_slice() {
+    Err(CommandError::Failed(match findings.as_slice() {
         [] if loss.is_empty() => return Ok(()),
         [] if loss.has_all_changes() => format!("values in {name} may be wrong"),
         [] => format!("{name} is damaged: the result has only what could be read"),
@@ -181,7 +181,7 @@ pub(super) fn conclude_with(
 
 /// Fails if values may be wrong because of the alarm CORRUPT, unless the person has accepted
 /// damage.
-pub(super) fn refuse_corrupt(file: &SnapshotFile) -> Result<(), Failure> {
+pub(super) fn refuse_corrupt(file: &SnapshotFile) -> Result<(), CommandError> {
     if file.salvage.is_none() && file.findings.iter().any(DataFinding::is_about_values) {
         return Err(failed(
             "nothing was written, because of the alarm CORRUPT: to use these values anyway, add \

@@ -11,7 +11,7 @@ use crate::backup::scratch::Scratch;
 use crate::base::text::in_shell;
 use crate::cli::output::print_as_is;
 use crate::cli::progress::{end_progress, show_bytes};
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 
 const AUTHENTICATION_WARNING: &str = "the snapshot has authentication enabled, so clients need a \
     user. An Etcd that restores it needs spec.security.authentication, or isn't ready. That \
@@ -38,7 +38,7 @@ pub(super) struct Args {
     wal: WalArgs,
 }
 
-pub(super) async fn import(args: Args) -> Result<(), Failure> {
+pub(super) async fn import(args: Args) -> Result<(), CommandError> {
     if args.store.file().is_some() {
         return Err(usage(
             "the second argument is a file or a data directory: give the snapshot file first, and \

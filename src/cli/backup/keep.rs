@@ -11,7 +11,7 @@ use crate::backup::plan::{DEFAULT, RecoveryPlan, plan};
 use crate::backup::snapshot::now_in_seconds;
 use crate::base::util::moment::Moment;
 use crate::cli::output::{confirm, print_as_is};
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 
 /// The flags of `backup keep`.
 #[derive(Debug, clap::Args)]
@@ -35,7 +35,7 @@ pub(super) struct Args {
     yes: bool,
 }
 
-pub(super) async fn keep(args: Args) -> Result<(), Failure> {
+pub(super) async fn keep(args: Args) -> Result<(), CommandError> {
     let store = args.store.open_existing().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
 

@@ -17,7 +17,7 @@ use crate::backup::readiness::Undecryptable;
 use crate::backup::runs::Period;
 use crate::backup::timeline::Timeline;
 use crate::base::text::{counted, size};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 
 /// Periods that are at most this far apart are printed as one line.
 const SHORT_GAP_MAX: SignedDuration = SignedDuration::from_mins(1);
@@ -38,7 +38,7 @@ pub(super) struct Args {
     monitor: MonitorArgs,
 }
 
-pub(super) async fn list(args: Args) -> Result<(), Failure> {
+pub(super) async fn list(args: Args) -> Result<(), CommandError> {
     let mut report = MonitorReport::default();
     let result = check_store(&args, &mut report).await;
     args.monitor.print("list", report, result)
@@ -46,7 +46,7 @@ pub(super) async fn list(args: Args) -> Result<(), Failure> {
 
 /// Describes the store in `report`. Fails if a restore with these flags wouldn't return the
 /// newest state, or if that is too old.
-async fn check_store(args: &Args, report: &mut MonitorReport) -> Result<(), Failure> {
+async fn check_store(args: &Args, report: &mut MonitorReport) -> Result<(), CommandError> {
     let store = args.store.open_existing().await?.impatient();
     let mut catalog = Catalog::read(&store).await.map_err(failed)?;
     let planned = plan(&catalog, DEFAULT).map(|planned| match planned {

@@ -17,7 +17,7 @@ use crate::backup::plan::PlanBlocker;
 use crate::backup::runs::Period;
 use crate::backup::search::{Applied, find_requests, parts_of};
 use crate::base::text::{printable, quoted};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::output::print_as_is;
 use crate::cli::values::duration;
 
@@ -61,7 +61,7 @@ pub(super) struct Args {
     key: OsString,
 }
 
-pub(super) async fn log(args: Args) -> Result<(), Failure> {
+pub(super) async fn log(args: Args) -> Result<(), CommandError> {
     let store = args.store.open_existing().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
 
@@ -145,7 +145,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
             None => String::new(),
         };
 
-        return Err(Failure::Failed(format!(
+        return Err(CommandError::Failed(format!(
             "the log has no request{key} from {from} to {until} (UTC){why}"
         )));
     }

@@ -31,7 +31,7 @@ pub(super) use self::recover::describe_plan;
 use super::progress::{end_progress, show_progress};
 use super::values::time;
 use super::which::ClusterAccess;
-use super::{Failure, failed, run_until_done};
+use super::{CommandError, failed, run_until_done};
 use crate::admin::remote::Named;
 use crate::backup::cipher::Keys;
 use crate::backup::data_dir::search::locate;
@@ -99,7 +99,7 @@ enum Command {
 }
 
 /// Runs the subcommand.
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     // A store in a directory receives every Secret of the cluster, so only the owner may read new
     // files.
     rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
@@ -212,9 +212,9 @@ impl StoreArgs {
     }
 
     /// Opens a store to read its backups.
-    async fn open_existing(&self) -> Result<Store, Failure> {
+    async fn open_existing(&self) -> Result<Store, CommandError> {
         match self.files().as_slice() {
-            files @ [_, ..] if self.file().is_none() => Err(Failure::Failed(format!(
+            files @ [_, ..] if self.file().is_none() => Err(CommandError::Failed(format!(
                 "that directory is no store, but has {}: backup get and undo read such a file, and \
                  backup import puts it into a store",
                 source::list_files(files)
@@ -224,18 +224,17 @@ impl StoreArgs {
     }
 
     /// Reads the Etcd that the argument names. A failure mentions a file of that name.
-    async fn find_etcd(&self, name: &str) -> Result<(Named, Etcd), Failure> {
-        let named =
-            self.cluster.connect(name).await.map_err(|failure| add_path_hint(failure, name))?;
+    async fn find_etcd(&self, name: &str) -> Result<(Named, Etcd), CommandError> {
+        let named = self.cluster.connect(name).await.map_err(|error| add_path_hint(error, name))?;
         let etcd = named.etcd().await.map_err(|error| add_path_hint(error.into(), name))?;
         Ok((named, etcd))
     }
 
-    async fn open(&self) -> Result<Store, Failure> {
+    async fn open(&self) -> Result<Store, CommandError> {
         if let Some(file) = self.file()
             && !self.may_be_etcd()
         {
-            return Err(Failure::Usage(format!(
+            return Err(CommandError::Usage(format!(
                 "{} is a file, and this command needs a store: backup import puts a snapshot into \
                  one",
                 file.display()
@@ -247,7 +246,7 @@ impl StoreArgs {
             StoreName::Of(name) => name,
         };
         if self.access.endpoint_url.is_some() {
-            return Err(Failure::Usage(format!(
+            return Err(CommandError::Usage(format!(
                 "--endpoint-url needs a store's URL, such as s3://BUCKET/PREFIX: the Etcd {name} \
                  names its own endpoint"
             )));
@@ -259,16 +258,16 @@ impl StoreArgs {
                 "{name} is backed up to a directory of its nodes, which this machine can't see: \
                  run the command on a node, with that directory as the store"
             );
-            Failure::Failed(message)
+            CommandError::Failed(message)
         })
     }
 }
 
 /// Adds advice to the failure to find an Etcd, if a file or a directory has the Etcd's name.
-fn add_path_hint(failure: Failure, name: &str) -> Failure {
-    match failure {
-        Failure::Failed(why) if std::path::Path::new(name).exists() => {
-            Failure::Failed(format!("{why}. For the file or the directory, write ./{name}"))
+fn add_path_hint(error: CommandError, name: &str) -> CommandError {
+    match error {
+        CommandError::Failed(why) if std::path::Path::new(name).exists() => {
+            CommandError::Failed(format!("{why}. For the file or the directory, write ./{name}"))
         }
         other => other,
     }

@@ -3,7 +3,7 @@
 use super::{STORE, time};
 use crate::base::member::ClusterId;
 use crate::base::util::moment::{Moment, TIMELINES_MAX, Target, TimelineId};
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 
 pub(super) const MOMENT: &str = "Moment";
 
@@ -55,7 +55,7 @@ pub(crate) struct MomentArgs {
 }
 
 impl MomentArgs {
-    pub(crate) fn moment(&self) -> Result<Moment, Failure> {
+    pub(crate) fn moment(&self) -> Result<Moment, CommandError> {
         let cluster = merge_cluster_ids(self.at, self.cluster.id())?;
         Ok(Moment { target: self.target().unwrap_or(Target::Latest), cluster })
     }
@@ -95,7 +95,7 @@ impl IntervalArgs {
         Some(self.to?.0?.target)
     }
 
-    pub(super) fn cluster(&self) -> Result<Option<ClusterId>, Failure> {
+    pub(super) fn cluster(&self) -> Result<Option<ClusterId>, CommandError> {
         merge_cluster_ids(self.to.and_then(|until| until.0), self.from.moment()?.cluster)
     }
 }
@@ -103,7 +103,7 @@ impl IntervalArgs {
 fn merge_cluster_ids(
     moment: Option<Moment>,
     other: Option<ClusterId>,
-) -> Result<Option<ClusterId>, Failure> {
+) -> Result<Option<ClusterId>, CommandError> {
     match (moment.and_then(|moment| moment.cluster), other) {
         (Some(one), Some(other)) if one != other => {
             Err(usage("the flags name two clusters or timelines: name one, and only once"))

@@ -11,7 +11,7 @@ use prometheus_client::registry::Registry;
 use serde_json::Value;
 
 use super::{failed, shown};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::print_as_is;
 use crate::cli::values::duration;
@@ -53,13 +53,13 @@ pub(super) struct MonitorReport {
 
 impl MonitorArgs {
     /// Fails if a state is too old.
-    pub(super) fn check_age(&self, newest: Timestamp) -> Result<(), Failure> {
+    pub(super) fn check_age(&self, newest: Timestamp) -> Result<(), CommandError> {
         let age = Timestamp::now().duration_since(newest);
         if self.max_age.is_none_or(|most| age.is_negative() || age.unsigned_abs() <= most) {
             return Ok(());
         }
 
-        Err(Failure::Failed(format!(
+        Err(CommandError::Failed(format!(
             "the newest backup is of {} UTC, {} s ago, which exceeds --max-age: check that backup \
              run is running",
             shown(newest),
@@ -72,8 +72,8 @@ impl MonitorArgs {
         &self,
         command: &str,
         report: MonitorReport,
-        result: Result<(), Failure>,
-    ) -> Result<(), Failure> {
+        result: Result<(), CommandError>,
+    ) -> Result<(), CommandError> {
         let MonitorReport { text, mut json, newest } = report;
         let text = match self.output {
             Output::Text => text,
@@ -105,7 +105,7 @@ fn encode_metrics(
     command: &str,
     newest: Option<Timestamp>,
     is_ok: bool,
-) -> Result<String, Failure> {
+) -> Result<String, CommandError> {
     let mut registry = Registry::with_prefix(format!("etcd_warden_backup_{command}"));
     for (name, help, value) in [
         ("success", "Whether the command has succeeded", i64::from(is_ok)),

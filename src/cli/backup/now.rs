@@ -5,7 +5,7 @@ use crate::backup::catalog::Catalog;
 use crate::backup::on_demand::{NO_ANSWER, SnapshotRequest};
 use crate::backup::plan::PlanBlocker;
 use crate::backup::timeline::Timeline;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::output::print_as_is;
 
 /// The flags of `backup now`.
@@ -24,7 +24,7 @@ pub(super) struct Args {
     cluster: TimelineArgs,
 }
 
-pub(super) async fn now(args: Args) -> Result<(), Failure> {
+pub(super) async fn now(args: Args) -> Result<(), CommandError> {
     let store = args.store.open().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
 
@@ -43,7 +43,7 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     }
 
     let Some(new) = request.wait().await.map_err(failed)? else {
-        return Err(Failure::Failed(describe_no_answer(timeline)));
+        return Err(CommandError::Failed(describe_no_answer(timeline)));
     };
 
     let text =

@@ -7,11 +7,11 @@ use crate::backup::supervisor::{confine, exec, is_supervised, supervise};
 use crate::backup::tools::EXEC;
 use crate::base::telemetry;
 use crate::base::util::signals::Signals;
-use crate::cli::{Failure, run_until_done};
+use crate::cli::{CommandError, run_until_done};
 
 /// Runs the commands that must not depend on their flags being valid. Returns `None` for all
 /// others.
-pub(crate) fn intercept(arguments: &[OsString]) -> Option<Result<(), Failure>> {
+pub(crate) fn intercept(arguments: &[OsString]) -> Option<Result<(), CommandError>> {
     let [_, backup, command, rest @ ..] = arguments else { return None };
     if backup != "backup" {
         return None;
@@ -21,7 +21,10 @@ pub(crate) fn intercept(arguments: &[OsString]) -> Option<Result<(), Failure>> {
         && let [_, program, arguments @ ..] = rest
     {
         let error = exec(program, arguments);
-        return Some(Err(Failure::Failed(format!("can't run {}: {error}", program.display()))));
+        return Some(Err(CommandError::Failed(format!(
+            "can't run {}: {error}",
+            program.display()
+        ))));
     }
 
     if command != "run" || !rest.iter().any(|flag| flag == "--report") {
@@ -40,16 +43,16 @@ pub(crate) fn intercept(arguments: &[OsString]) -> Option<Result<(), Failure>> {
 /// Runs a recovery. A signal drops the future, which kills the child processes and deletes the
 /// scratch files.
 pub(super) async fn until_signal(
-    work: impl Future<Output = Result<(), Failure>>,
-) -> Result<(), Failure> {
+    work: impl Future<Output = Result<(), CommandError>>,
+) -> Result<(), CommandError> {
     until_signal_with("nothing was created", work).await
 }
 
 /// Runs work until a signal arrives. `left` tells the user what the interruption has left behind.
 pub(super) async fn until_signal_with(
     left: &str,
-    work: impl Future<Output = Result<(), Failure>>,
-) -> Result<(), Failure> {
+    work: impl Future<Output = Result<(), CommandError>>,
+) -> Result<(), CommandError> {
     let mut signals = Signals::listen().map_err(failed)?;
     let number = tokio::select! {
         done = Box::pin(work) => return done,
@@ -58,5 +61,5 @@ pub(super) async fn until_signal_with(
 
     end_progress();
     telemetry::write(format!("error: interrupted; {left}\n").as_bytes());
-    Err(Failure::Reported(128 + number))
+    Err(CommandError::Reported(128 + number))
 }

@@ -22,7 +22,7 @@ use crate::backup::timeline::Timeline;
 use crate::backup::tools::{Member, Tools, ToolsError};
 use crate::base::text::size;
 use crate::base::util::moment::Target;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::output::print_as_is;
 
 /// etcd's default peer URL, which only suits a single-member cluster on this machine.
@@ -55,13 +55,15 @@ pub(super) struct ToolsArgs {
 }
 
 impl ToolsArgs {
-    pub(super) async fn find(&self) -> Result<Tools, Failure> {
+    pub(super) async fn find(&self) -> Result<Tools, CommandError> {
         let search = self.etcd_dir.clone().map(OsString::from).or_else(|| std::env::var_os("PATH"));
         match (Tools::find(&search.unwrap_or_default()).await, &self.etcd_dir) {
-            (Err(ToolsError::Missing(name)), Some(directory)) => Err(Failure::Failed(format!(
-                "--etcd-dir {} has no {name}: it needs etcd and etcdutl",
-                directory.display()
-            ))),
+            (Err(ToolsError::Missing(name)), Some(directory)) => {
+                Err(CommandError::Failed(format!(
+                    "--etcd-dir {} has no {name}: it needs etcd and etcdutl",
+                    directory.display()
+                )))
+            }
             (found, _) => found.map(Tools::tied_to_this_process).map_err(failed),
         }
     }
@@ -121,12 +123,12 @@ fn parse_peer_urls(text: &str) -> Result<String, &'static str> {
         .ok_or("write a URL with its scheme and port, such as https://10.0.0.1:2380")
 }
 
-pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
+pub(super) async fn restore(args: RestoreArgs) -> Result<(), CommandError> {
     let directory = &args.directory;
     let exists = fs::symlink_metadata(directory).is_ok();
     if exists && !is_empty(directory) {
         let name = directory.display();
-        return Err(Failure::Usage(format!(
+        return Err(CommandError::Usage(format!(
             "{name} exists: give the store first, and then a new or an empty directory; nothing is \
              overwritten"
         )));
@@ -179,7 +181,7 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     print_as_is(text.as_bytes())
 }
 
-pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
+pub(super) async fn export(args: ExportArgs) -> Result<(), CommandError> {
     let file = &args.file;
     must_be_new(file)?;
     let Some(RecoveredMoment { outcome, description, scratch: _scratch, .. }) =
@@ -205,25 +207,25 @@ pub(super) fn describe_bump(file: &Path, bump: u64) -> String {
     )
 }
 
-pub(super) fn must_be_new(file: &Path) -> Result<(), Failure> {
+pub(super) fn must_be_new(file: &Path) -> Result<(), CommandError> {
     if fs::symlink_metadata(file).is_err() {
         return Ok(());
     }
-    Err(Failure::Usage(format!(
+    Err(CommandError::Usage(format!(
         "{} exists: give a new file, nothing is overwritten",
         file.display()
     )))
 }
 
 /// Moves a finished snapshot to `file`, which must still be new, and syncs its directory.
-pub(super) fn move_snapshot(snapshot: &Path, file: &Path) -> Result<(), Failure> {
+pub(super) fn move_snapshot(snapshot: &Path, file: &Path) -> Result<(), CommandError> {
     must_be_new(file)?;
     let moved = fs::rename(snapshot, file).and_then(|()| fs::File::open(parent(file))?.sync_all());
     moved.map_err(|error| unwritten(file, &error))
 }
 
-pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
-    Failure::Failed(format!("can't write {}: {error}", path.display()))
+pub(super) fn unwritten(path: &Path, error: &io::Error) -> CommandError {
+    CommandError::Failed(format!("can't write {}: {error}", path.display()))
 }
 
 /// Whether a directory has nothing but what a new file system and a killed recovery leave.
@@ -326,7 +328,7 @@ struct RecoveredMoment {
 
 impl SourceArgs {
     /// Recovers the moment in a scratch directory within `place`. Returns `None` after a dry run.
-    async fn recover(&self, place: &Path) -> Result<Option<RecoveredMoment>, Failure> {
+    async fn recover(&self, place: &Path) -> Result<Option<RecoveredMoment>, CommandError> {
         let store = self.store.open_existing().await?;
         let planner = if self.etcd_druid { plan_druid } else { plan };
         let prepared =

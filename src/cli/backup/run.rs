@@ -26,7 +26,7 @@ use crate::base::util::signals::Signals;
 use crate::cli::etcd_access::with_default_scheme;
 use crate::cli::logs::LogArgs;
 use crate::cli::values::duration;
-use crate::cli::{Failure, run_until_done, usage};
+use crate::cli::{CommandError, run_until_done, usage};
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
@@ -200,12 +200,12 @@ fn parse_fulls(text: &str) -> Result<Fulls, String> {
     }
 }
 
-pub(super) fn run(args: Args) -> Result<(), Failure> {
+pub(super) fn run(args: Args) -> Result<(), CommandError> {
     args.logs.start()?;
     run_until_done(back_up(args))
 }
 
-async fn back_up(args: Args) -> Result<(), Failure> {
+async fn back_up(args: Args) -> Result<(), CommandError> {
     let signals = Signals::listen().map_err(failed)?;
     let state = watch::Sender::new(State { error: earlier_error(), ..State::default() });
     let stop = CancellationToken::new();
@@ -250,8 +250,8 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     tokio::select! {
         ended = Box::pin(session.run(connect, &state, &stop, is_fatal)) => ended.map_err(failed),
         () = reports => Ok(()),
-        failure = Box::pin(late_check) => failure,
-        number = signals.end(|| stop.cancel()) => Err(Failure::Signal(number)),
+        ended = Box::pin(late_check) => ended,
+        number = signals.end(|| stop.cancel()) => Err(CommandError::Signal(number)),
     }
 }
 
@@ -331,7 +331,7 @@ impl Args {
     }
 
     /// Fails if the flags can't reach any member.
-    fn check_endpoint(&self) -> Result<(), Failure> {
+    fn check_endpoint(&self) -> Result<(), CommandError> {
         let url = self.url();
         let has_tls = url.starts_with("https://");
         let is_origin = Url::parse(&url).is_ok_and(|parsed| {
@@ -373,7 +373,7 @@ impl Args {
 }
 
 /// Fails if the store rejects the bucket or the credentials. A store that is down may come back.
-async fn check_store(store: &Store) -> Result<(), Failure> {
+async fn check_store(store: &Store) -> Result<(), CommandError> {
     // This directory is empty, however large the store is.
     match timeout(STORE_TIMEOUT, store.list_after(&format!("{OWN}/none"), "")).await {
         Ok(Err(error)) if error.is_rejection() => Err(failed(error)),
@@ -383,7 +383,7 @@ async fn check_store(store: &Store) -> Result<(), Failure> {
 
 /// Fails if the flags don't fit the member. Returns the error of a member that doesn't answer, and
 /// so may still be starting.
-async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, Failure> {
+async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, CommandError> {
     let endpoint = &backup.endpoint;
     let mut rejections = 0;
     let status = loop {
@@ -392,7 +392,7 @@ async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, Failure> {
             Err(error) => error,
         };
 
-        let failure = if is_rejected(&error) {
+        let error = if is_rejected(&error) {
             failed(error)
         } else if expects_tls(endpoint.url()).await {
             usage(
@@ -404,7 +404,7 @@ async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, Failure> {
 
         rejections += 1;
         if rejections == REJECTIONS_MAX {
-            return Err(failure);
+            return Err(error);
         }
         sleep(CHECK_DELAY).await;
     };
@@ -413,7 +413,7 @@ async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, Failure> {
         return Ok(None);
     }
     let Some((holds, _)) = wal::read_in(&backup.wal).map_err(failed)? else {
-        return Err(Failure::Usage(format!(
+        return Err(CommandError::Usage(format!(
             "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has one",
             backup.wal.display()
         )));

@@ -26,7 +26,7 @@ use crate::backup::restore::next_revision;
 use crate::backup::scratch::{Scratch, parent};
 use crate::backup::tools::Tools;
 use crate::base::text::{counted, escaped};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::output::print_as_is;
 
 /// The flags of `backup salvage`.
@@ -55,13 +55,13 @@ pub(super) struct Args {
     tools: ToolsArgs,
 }
 
-pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
+pub(super) async fn salvage(args: Args) -> Result<(), CommandError> {
     let source = find_file(&args.source)?;
     must_be_new(&args.file)?;
 
     let files = args.wal.member_files(&source);
     if files.contain(parent(&args.file)) {
-        return Err(Failure::Usage(format!(
+        return Err(CommandError::Usage(format!(
             "{} is among the member's own files: give a file elsewhere",
             args.file.display()
         )));
@@ -101,7 +101,7 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
             || USE_ANOTHER.to_owned(),
             |why| format!("The WAL can be replayed, but {why}"),
         );
-        return Err(Failure::Failed(format!("{why}. {advice}")));
+        return Err(CommandError::Failed(format!("{why}. {advice}")));
     };
 
     let bump = save(&rescued, &args.file).await?;
@@ -134,9 +134,12 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
 impl Args {
     /// Finds etcd and etcdutl. Fails only if `--etcd-dir` names unusable programs. Otherwise, the
     /// inner error says why the WAL isn't replayed.
-    async fn find_tools(&self, bases: &[Base]) -> Result<Result<Tools, Failure>, Failure> {
+    async fn find_tools(
+        &self,
+        bases: &[Base],
+    ) -> Result<Result<Tools, CommandError>, CommandError> {
         let found = self.tools.find().await.and_then(|tools| match needed_minor(bases) {
-            Some(needed) if tools.release.minor < needed => Err(Failure::Failed(format!(
+            Some(needed) if tools.release.minor < needed => Err(CommandError::Failed(format!(
                 "etcd {} is older than the member's: give the directory of etcd {needed} or later \
                  with --etcd-dir",
                 tools.release
@@ -148,7 +151,7 @@ impl Args {
 }
 
 /// Turns the database into the snapshot `file`. Returns the value for etcdutl's `--bump-revision`.
-async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, Failure> {
+async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, CommandError> {
     let last_change = database::last_change(&rescued.database).map_err(failed)?;
     let path = rescued.database.clone();
     let appended =

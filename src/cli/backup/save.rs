@@ -16,7 +16,7 @@ use crate::base::text::{escaped, size};
 use crate::cli::output::print_as_is;
 use crate::cli::progress::{end_progress, show_bytes};
 use crate::cli::which::{ClusterAccess, etcd_name};
-use crate::cli::{Failure, etcdctl};
+use crate::cli::{CommandError, etcdctl};
 use crate::controller::Etcd;
 use crate::etcd_client::Endpoint;
 
@@ -42,7 +42,7 @@ pub(super) struct Args {
     cluster: ClusterAccess,
 }
 
-pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(), Failure> {
+pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(), CommandError> {
     must_be_new(&file)?;
     let scratch = Scratch::create(parent(&file)).map_err(failed)?;
 
@@ -67,7 +67,7 @@ pub(super) async fn fetch(
     (cluster, named, etcd): (&ClusterAccess, &Named, &Etcd),
     member: Option<&str>,
     scratch: &Scratch,
-) -> Result<(SnapshotFile, String), Failure> {
+) -> Result<(SnapshotFile, String), CommandError> {
     let chosen = etcdctl::ordinal(etcd, member)?;
     let clients = as_root(named, etcd).await?;
 
@@ -95,7 +95,7 @@ pub(super) async fn fetch(
     let Some((status, tunnel, name)) =
         answers.into_iter().flatten().max_by_key(|(status, ..)| status.raft_applied_index)
     else {
-        return Err(Failure::Failed(format!(
+        return Err(CommandError::Failed(format!(
             "{errors}. For the next step, see etcd-warden status {} -n {}",
             named.name, named.namespace
         )));
@@ -115,7 +115,7 @@ pub(super) async fn fetch(
     Ok((SnapshotFile::open(&path, &scratch.path).map_err(failed)?, name))
 }
 
-async fn download(endpoint: &Endpoint, path: &Path, size: u64) -> Result<(), Failure> {
+async fn download(endpoint: &Endpoint, path: &Path, size: u64) -> Result<(), CommandError> {
     let unwritten = |error| unwritten(path, &error);
     let mut file = File::create_new(path).map_err(unwritten)?;
     let mut snapshot = endpoint.snapshot().await.map_err(failed)?;

@@ -20,7 +20,7 @@ use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
 use crate::base::text::{escaped, in_shell};
 use crate::base::util::moment::{Moment, Target};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 
 /// The file that `-` stands for.
 pub(super) const STDIN: &str = "/dev/stdin";
@@ -63,7 +63,7 @@ impl BackupSource {
 }
 
 impl KeysSource {
-    pub(super) fn scratch(&self) -> Result<Scratch, Failure> {
+    pub(super) fn scratch(&self) -> Result<Scratch, CommandError> {
         Scratch::create_in(self.scratch_dir.as_deref()).map_err(failed)
     }
 
@@ -78,7 +78,7 @@ impl KeysSource {
         &self,
         scratch: &Scratch,
         damage: SalvageArgs,
-    ) -> Result<BackupSource, Failure> {
+    ) -> Result<BackupSource, CommandError> {
         let open = |path: &Path| {
             open_file(path, scratch, damage, &self.wal).map(|file| BackupSource::File(file.into()))
         };
@@ -96,7 +96,7 @@ impl KeysSource {
             | StoreName::At(Location { provider: Provider::Directory, container: path, .. })
                 if self.etcd().is_none() && !Path::new(path).is_dir() =>
             {
-                Err(Failure::Failed(describe_missing(path.as_ref())))
+                Err(CommandError::Failed(describe_missing(path.as_ref())))
             }
             StoreName::At(Location { provider: Provider::Directory, container, .. })
                 if locate_lost(container.as_ref()).is_some() =>
@@ -113,7 +113,7 @@ impl KeysSource {
         }
     }
 
-    pub(super) fn refuse_flags_for_files(&self, damage: SalvageArgs) -> Result<(), Failure> {
+    pub(super) fn refuse_flags_for_files(&self, damage: SalvageArgs) -> Result<(), CommandError> {
         let flag = match self.wal.wal_dir {
             _ if damage.salvage => "--salvage",
             Some(_) => "--wal-dir",
@@ -123,20 +123,22 @@ impl KeysSource {
             Some(name) if Path::new(name).is_dir() => format!("for the directory, write ./{name}"),
             _ => "leave it out".to_owned(),
         };
-        Err(Failure::Usage(format!("{flag} is for a snapshot file or a data directory: {fix}")))
+        Err(CommandError::Usage(format!(
+            "{flag} is for a snapshot file or a data directory: {fix}"
+        )))
     }
 }
 
 /// Returns the path of the database that an argument stands for. In a data directory, that file may
 /// be missing.
-pub(super) fn find_file(path: &Path) -> Result<PathBuf, Failure> {
+pub(super) fn find_file(path: &Path) -> Result<PathBuf, CommandError> {
     let path = if path == "-" { Path::new(STDIN) } else { path };
     match locate(path).or_else(|| locate_lost(path)) {
         Some(file) => Ok(file),
         None if let files @ [_, ..] = search_files(path).as_slice() => {
             choose_only_file(files).map(Path::to_owned)
         }
-        None => Err(Failure::Failed(describe_missing(path))),
+        None => Err(CommandError::Failed(describe_missing(path))),
     }
 }
 
@@ -146,7 +148,7 @@ pub(super) fn open_file(
     scratch: &Scratch,
     damage: SalvageArgs,
     wal: &WalArgs,
-) -> Result<SnapshotFile, Failure> {
+) -> Result<SnapshotFile, CommandError> {
     let path = find_file(path)?;
     let opened = if damage.salvage {
         SnapshotFile::salvage(&path, &scratch.path, suspects(damage.keep_suspect))
@@ -162,7 +164,7 @@ pub(super) fn open_file(
 
     if file.is_lost() {
         let advice = if has_more { &format!("{USE_THE_REST} {command}") } else { USE_ANOTHER };
-        return Err(Failure::Failed(format!("{}. {advice}", describe_lost(&file))));
+        return Err(CommandError::Failed(format!("{}. {advice}", describe_lost(&file))));
     }
 
     file.add_findings(check.findings(Replay::No));
@@ -179,9 +181,9 @@ pub(super) fn search_files(directory: &Path) -> Vec<PathBuf> {
     search(directory, &[OWN, "v2"])
 }
 
-fn choose_only_file(files: &[PathBuf]) -> Result<&Path, Failure> {
+fn choose_only_file(files: &[PathBuf]) -> Result<&Path, CommandError> {
     let [file] = files else {
-        return Err(Failure::Failed(format!(
+        return Err(CommandError::Failed(format!(
             "that directory has {}: give one of them",
             list_files(files)
         )));
@@ -212,14 +214,14 @@ fn describe_missing(path: &Path) -> String {
     }
 }
 
-pub(super) async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, Failure> {
+pub(super) async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, CommandError> {
     Prepared::read(store, moment).await.map_err(|error| unprepared(error, moment.target))
 }
 
-pub(super) fn unprepared(error: RecoveryError, target: Target) -> Failure {
+pub(super) fn unprepared(error: RecoveryError, target: Target) -> CommandError {
     let is_recent = matches!(target, Target::Time(time) if Timestamp::now().duration_since(time).as_mins().abs() < 6);
     match error {
-        RecoveryError::Refused(_) if is_recent => Failure::Failed(format!(
+        RecoveryError::Refused(_) if is_recent => CommandError::Failed(format!(
             "{error}. If that time isn't uploaded yet, try again in a minute"
         )),
         _ => failed(error),

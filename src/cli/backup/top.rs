@@ -29,7 +29,7 @@ use crate::base::text::{escaped, printable, size};
 use crate::base::util::moment::{Moment, Target};
 use crate::cli::format::Output;
 use crate::cli::values::duration;
-use crate::cli::{Failure, run_until_done, usage};
+use crate::cli::{CommandError, run_until_done, usage};
 use crate::controller::render::backup_store;
 
 const ROWS: &str = "Rows";
@@ -112,7 +112,7 @@ struct DatabaseUsage {
     file: Option<Box<SnapshotFile>>,
 }
 
-pub(crate) fn run(args: Args) -> Result<(), Failure> {
+pub(crate) fn run(args: Args) -> Result<(), CommandError> {
     run_until_done(until_signal(async move {
         let found = args.read(&args.source.scratch()?).await?;
         if args.sort_by == TopColumn::Writes && found.period.is_none() {
@@ -157,7 +157,7 @@ impl Args {
         Grouping { by_kind, by_namespace, by_plane, depth: self.depth.map_or(1, NonZero::get) }
     }
 
-    async fn read(&self, scratch: &Scratch) -> Result<DatabaseUsage, Failure> {
+    async fn read(&self, scratch: &Scratch) -> Result<DatabaseUsage, CommandError> {
         let newest = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let access = &self.source.store.cluster;
         if let Some(name) = self.source.etcd() {
@@ -172,7 +172,7 @@ impl Args {
                 };
                 count
                     .await
-                    .unwrap_or_else(|failure| warn(&format!("writes aren't counted: {failure}")));
+                    .unwrap_or_else(|error| warn(&format!("writes aren't counted: {error}")));
             }
 
             return Ok(found);
@@ -219,7 +219,7 @@ impl Args {
         found: &mut DatabaseUsage,
         store: &Store,
         prepared: &Prepared,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         let Some(history) = prepared.timeline().filter(|history| !history.parts.is_empty()) else {
             return Ok(());
         };
@@ -289,7 +289,7 @@ impl DatabaseUsage {
         item
     }
 
-    fn print(&self, groups: &[(Group<'_>, Usage)], args: &Args) -> Result<(), Failure> {
+    fn print(&self, groups: &[(Group<'_>, Usage)], args: &Args) -> Result<(), CommandError> {
         let shown_rows = if args.limit == 0 { groups.len() } else { args.limit.min(groups.len()) };
         let (first, rest) = groups.split_at(shown_rows);
         let rows = first.iter().map(|(group, usage)| {

@@ -30,7 +30,7 @@ use crate::backup::tools::Tools;
 use crate::backup::verified::Verified;
 use crate::base::text::counted;
 use crate::base::util::moment::{Moment, Target};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 
 const NOT_COMPARED: &str = "It has no hash to be compared with, so no verification is recorded.\n";
 
@@ -60,7 +60,7 @@ pub(super) struct Args {
     monitor: MonitorArgs,
 }
 
-pub(super) async fn verify(args: Args) -> Result<(), Failure> {
+pub(super) async fn verify(args: Args) -> Result<(), CommandError> {
     let mut report = MonitorReport::default();
     let result = args.verify(&mut report).await;
     end_progress();
@@ -68,7 +68,7 @@ pub(super) async fn verify(args: Args) -> Result<(), Failure> {
 }
 
 impl Args {
-    async fn verify(&self, report: &mut MonitorReport) -> Result<(), Failure> {
+    async fn verify(&self, report: &mut MonitorReport) -> Result<(), CommandError> {
         let tools = self.tools.find().await?;
         let store = self.store.open_existing().await?;
         let scratch = Scratch::create(&self.scratch_dir).map_err(failed)?;

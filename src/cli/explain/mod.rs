@@ -7,7 +7,7 @@ mod markdown;
 mod search;
 mod text;
 
-use super::Failure;
+use super::CommandError;
 use super::format::Output;
 use super::ids::TextParser;
 use super::output::{self, ColorArgs};
@@ -56,7 +56,7 @@ enum Explained {
 
 /// Prints the explanation of a rule or a part of the manual, or lists the reasons and rules that
 /// the words name.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let width = output::reading_width();
     let found = if args.reasons {
         Explained::Several(explanations().collect(), Vec::new())
@@ -86,7 +86,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     output::print(&text, args.color)
 }
 
-fn look_up(words: &str) -> Result<Explained, Failure> {
+fn look_up(words: &str) -> Result<Explained, CommandError> {
     if words.is_empty() {
         return Ok(Explained::Several(Vec::new(), entries().collect()));
     }
@@ -97,7 +97,7 @@ fn look_up(words: &str) -> Result<Explained, Failure> {
         return reference
             .excerpt()
             .map(Explained::Manual)
-            .map_err(|unknown| Failure::Usage(unknown.to_string()));
+            .map_err(|unknown| CommandError::Usage(unknown.to_string()));
     }
 
     let unknown = match find(words) {
@@ -125,7 +125,7 @@ fn look_up(words: &str) -> Result<Explained, Failure> {
         } else {
             ""
         };
-        return Err(Failure::Usage(format!("{unknown}{hint}")));
+        return Err(CommandError::Usage(format!("{unknown}{hint}")));
     }
 
     Ok(Explained::Several(reasons, rules))

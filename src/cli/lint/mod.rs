@@ -5,8 +5,8 @@ mod output;
 use super::cluster::AllowanceArgs;
 use super::ids::IdParser;
 use super::output::ColorArgs;
-use super::rules::{LevelArgs, NamesNothing, given, names_nothing};
-use super::{Failure, usage};
+use super::rules::{EmptyFlagError, LevelArgs, given, names_nothing};
+use super::{CommandError, usage};
 use crate::etcd::is_rfc1123_label;
 use crate::lint::batch::{BatchResult, Before, validate};
 use crate::lint::discovery::{files, git};
@@ -129,7 +129,7 @@ enum Format {
 
 /// Validates the inputs that the flags name, and prints the findings. The error contains the exit
 /// status.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let paths = [args.filename.as_slice(), &args.paths].concat();
     let mut inputs = files::find_inputs(&paths);
     if matches!(args.format, Format::Sarif | Format::Github) {
@@ -144,15 +144,15 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let lint = build_linter(args)?;
     let before = match read_before(args, &lint, &inputs) {
         Ok(before) => before,
-        Err(failure) => {
+        Err(error) => {
             // A CI job uploads the SARIF document also after a failure, and must not find an empty
             // file.
             if args.format == Format::Sarif {
                 let name = inputs.first().map_or(".", |input| input.name.as_str());
-                let files = vec![Linted::unreadable(name, &failure.to_string())];
+                let files = vec![Linted::unreadable(name, &error.to_string())];
                 output::print(args, &BatchResult { files, ..BatchResult::default() })?;
             }
-            return Err(failure);
+            return Err(error);
         }
     };
 
@@ -160,19 +160,19 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     output::print(args, &found)?;
     match exit_status(&found) {
         0 => Ok(()),
-        status => Err(Failure::Reported(status)),
+        status => Err(CommandError::Reported(status)),
     }
 }
 
 /// Reads the stored objects or the revision that the flags name.
-fn read_before(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Before, Failure> {
+fn read_before(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Before, CommandError> {
     match (&args.old, &args.against) {
         (None, None) => Ok(Before::Nothing),
         (Some(old), _) => Before::read_old(old, args.complete, lint)
-            .map_err(|why| Failure::Usage(format!("--old {}: {why}", old.display()))),
+            .map_err(|why| CommandError::Usage(format!("--old {}: {why}", old.display()))),
         (None, Some(revision)) => git::GitRevision::read(revision, inputs)
             .map(Before::At)
-            .map_err(|error| Failure::Usage(error.to_string())),
+            .map_err(|error| CommandError::Usage(error.to_string())),
     }
 }
 
@@ -196,10 +196,10 @@ pub(super) fn namespace(text: &str) -> Result<String, NamespaceError> {
     }
 }
 
-fn build_linter(args: &Args) -> Result<Lint, Failure> {
+fn build_linter(args: &Args) -> Result<Lint, CommandError> {
     let filter = Filter::new(&args.rule, &args.skip);
     if names_nothing(&args.allowed_images) {
-        return Err(usage(NamesNothing("--allowed-images")));
+        return Err(usage(EmptyFlagError("--allowed-images")));
     }
 
     let settings = Settings {

@@ -2,7 +2,7 @@
 
 use super::{Args, Format};
 use crate::base::text::{counted, escaped};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::print_as_is;
 use crate::lint::batch::BatchResult;
@@ -60,7 +60,7 @@ pub(super) fn count_findings(found: &BatchResult, level: Level) -> usize {
 }
 
 /// Prints the findings and the summary on standard output.
-pub(super) fn print(args: &Args, found: &BatchResult) -> Result<(), Failure> {
+pub(super) fn print(args: &Args, found: &BatchResult) -> Result<(), CommandError> {
     let summary = || format_summary(&summarize(found));
     let text = match args.format {
         Format::Text => {

@@ -4,15 +4,15 @@ use super::WaitArgs;
 use super::watch::watch;
 use crate::admin::remote::operations::{with_all_operations, withdraw_request};
 use crate::base::text::escaped;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::which::EtcdArgs;
 use crate::controller::Etcd;
 use crate::controller::operation::{awaits_effect, check_cancellable};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpState;
 
-fn too_late(title: &str, why: &dyn std::fmt::Display) -> Failure {
-    Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why.to_string())))
+fn too_late(title: &str, why: &dyn std::fmt::Display) -> CommandError {
+    CommandError::Failed(format!("{title} can't be cancelled: {}", escaped(&why.to_string())))
 }
 
 /// Checks that a cancellation can still succeed. Only a command that waits learns whether a step
@@ -28,11 +28,11 @@ pub(super) async fn cancel(
     etcd: &EtcdArgs,
     which: Option<&str>,
     wait: &WaitArgs,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let named = etcd.connect().await?;
     let (etcd, new) = with_all_operations(&named).await?;
     if !new.is_empty() {
-        return Err(Failure::Failed(escaped(&format!(
+        return Err(CommandError::Failed(escaped(&format!(
             "no controller has taken a request yet: to take it back, run \
              kubectl delete etcdopstasks {} -n {}",
             new.into_iter().map(|task| task.name).collect::<Vec<_>>().join(" "),
@@ -64,7 +64,7 @@ pub(super) async fn cancel(
     // The rest of a committed operation may wait for the person who runs this command.
     let check_active = |latest: &Operation| {
         check_in_time(latest, wait).map_err(|why| {
-            Failure::Failed(format!(
+            CommandError::Failed(format!(
                 "the request is taken back, but {title} goes on to its next safe step: {}",
                 escaped(&why)
             ))
@@ -82,7 +82,10 @@ pub(super) async fn cancel(
 }
 
 /// Finds the one operation that a person means.
-fn choose_operation<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Operation, Failure> {
+fn choose_operation<'a>(
+    etcd: &'a Etcd,
+    which: Option<&str>,
+) -> Result<&'a Operation, CommandError> {
     let active = || etcd.status.operations.iter().filter(|operation| operation.is_active());
     let titles = escaped(&active().map(Operation::title).collect::<Vec<_>>().join(", "));
 
@@ -90,9 +93,9 @@ fn choose_operation<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Opera
     match meant.collect::<Vec<_>>()[..] {
         [only] => Ok(only),
         [] if titles.is_empty() => {
-            Err(Failure::Failed(format!("no operation of {} is queued or running", etcd.name)))
+            Err(CommandError::Failed(format!("no operation of {} is queued or running", etcd.name)))
         }
-        _ => Err(Failure::Usage(format!(
+        _ => Err(CommandError::Usage(format!(
             "name one of these operations, by its type or by what is in brackets: {titles}"
         ))),
     }

@@ -17,7 +17,7 @@ use serde_json::json;
 use super::format::Output;
 use super::values::{duration, image};
 use super::which::EtcdArgs;
-use super::{Failure, run_until_done};
+use super::{CommandError, run_until_done};
 use crate::admin::remote::Named;
 use crate::base::member::ClusterId;
 use crate::controller::Etcd;
@@ -228,7 +228,7 @@ pub(super) struct Common {
 }
 
 impl Common {
-    async fn connect(&self) -> Result<(Named, Etcd), Failure> {
+    async fn connect(&self) -> Result<(Named, Etcd), CommandError> {
         let named = self.etcd.connect().await?;
         let etcd = named.etcd().await?;
         Ok((named, etcd))
@@ -259,7 +259,7 @@ pub(super) struct WaitArgs {
     output: Output,
 }
 
-pub(super) fn run(command: Command) -> Result<(), Failure> {
+pub(super) fn run(command: Command) -> Result<(), CommandError> {
     let (common, kind, parameters) = match command {
         Command::Restart(common) => (common, "restart", json!({})),
         Command::RescueVolumes(common) => (common, "rescueVolumes", json!({})),
@@ -306,7 +306,7 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
     })
 }
 
-async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Failure> {
+async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), CommandError> {
     let (named, etcd) = flags.common.connect().await?;
     // An earlier CRD drops the second parameter. The operation then waits for a person to delete
     // the PVC.
@@ -317,7 +317,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
     submit::admit(&etcd, &request)?;
 
     if !etcd.status.holds(ConditionType::Ready) {
-        return Err(Failure::Failed(format!(
+        return Err(CommandError::Failed(format!(
             "{0} has no quorum, so the volume of {member} may have data that no other member has: \
              see etcd-warden status {0} -n {1}",
             etcd.name, etcd.namespace

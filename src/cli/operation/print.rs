@@ -8,7 +8,7 @@ use super::WaitArgs;
 use crate::admin::remote::Named;
 use crate::base::telemetry;
 use crate::base::text::escaped;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::format::Output;
 use crate::cli::output::print_as_is;
 
@@ -22,7 +22,7 @@ const MESSAGE_LASTING_MIN: Duration = Duration::from_secs(5);
 impl WaitArgs {
     /// Prints text for a person. With JSON or YAML, standard output is reserved for the result, and
     /// the text goes to standard error.
-    pub(super) fn say(&self, text: &str) -> Result<(), Failure> {
+    pub(super) fn say(&self, text: &str) -> Result<(), CommandError> {
         if self.output == Output::Text {
             return print_as_is(text.as_bytes());
         }
@@ -37,7 +37,7 @@ impl WaitArgs {
         task: Option<&str>,
         state: &str,
         message: &str,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         let result = json!({
             "namespace": named.namespace,
             "name": named.name,

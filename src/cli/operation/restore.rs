@@ -12,7 +12,7 @@ use crate::backup::prepared::{Prepared, Source};
 use crate::backup::timeline::Timeline;
 use crate::base::util::moment::{Moment, Target as Wanted};
 use crate::cli::backup::{MomentArgs, describe_plan};
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 use crate::controller::Etcd;
 use crate::controller::operation::OpRequest;
 use crate::etcd::Minor;
@@ -32,7 +32,7 @@ pub(crate) struct Args {
     member: Option<String>,
 }
 
-pub(super) async fn restore(args: Args) -> Result<(), Failure> {
+pub(super) async fn restore(args: Args) -> Result<(), CommandError> {
     let (named, etcd) = args.confirmed.common.connect().await?;
     let moment = args.moment.moment()?;
     admit(&etcd, &args.request(&Moment { target: Wanted::Latest, ..moment }.to_string()))?;
@@ -55,7 +55,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
 
     let until = timeline.and_then(Timeline::newest);
     let newest = until.map_or_default(|until| format!(" (that timeline reaches {until:.0})"));
-    let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails \
+    let caveat = "- The store wasn't checked from here. If it lacks that moment, the restore fails \
                   and changes nothing.\n";
     let warning = format!(
         "Etcd {}/{} goes back to {}{newest}.\n- What was written later is not in the new cluster.\n\
@@ -63,7 +63,7 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
         named.namespace,
         named.name,
         describe_moment(moment),
-        prepared.as_ref().map_or_else(|| unseen.to_owned(), describe_plan)
+        prepared.as_ref().map_or_else(|| caveat.to_owned(), describe_plan)
     );
     request(&named, &etcd, &args.confirmed, &restore, &warning).await
 }
@@ -91,14 +91,14 @@ async fn check_backup(
     named: &Named,
     etcd: &Etcd,
     moment: Moment,
-) -> Result<Option<Prepared>, Failure> {
+) -> Result<Option<Prepared>, CommandError> {
     let Some(store) = named.store(etcd).await? else { return Ok(None) };
     let checked = async {
         let prepared = Prepared::read(&store, moment).await?;
         prepared.check_revision(&store).await.map(|()| prepared)
     };
     let prepared = checked.await.map_err(|error| {
-        Failure::Failed(format!(
+        CommandError::Failed(format!(
             "{error}\nNothing was changed. If only this machine can't reach the store, add \
              --unchecked"
         ))
@@ -106,7 +106,7 @@ async fn check_backup(
 
     let runs = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
     match (prepared.least_minor(&store).await, runs) {
-        (Some(written), Some(runs)) if runs < written => Err(Failure::Failed(format!(
+        (Some(written), Some(runs)) if runs < written => Err(CommandError::Failed(format!(
             "that backup is of etcd {written}, and etcd {runs} can't replay it. Nothing was \
              changed.\nName an image of etcd {written} in spec.etcd.image, restore, and then \
              downgrade again"

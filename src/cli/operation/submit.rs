@@ -11,7 +11,7 @@ use crate::admin::remote::operations::{
 use crate::base::text::escaped;
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 use crate::controller::CollectError;
 use crate::controller::operation::{NO_MEMBER, OpRequest, annotation_of};
 use crate::controller::{Etcd, find_blocker};
@@ -20,41 +20,49 @@ use crate::etcd::operation::OpState;
 use crate::etcd::{ConditionStatus, ConditionType};
 
 /// Checks what the controller would reject at once. Returns what would happen.
-pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, Failure> {
+pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, CommandError> {
     if !etcd.has_finalizer() {
         let Etcd { name, namespace, .. } = etcd;
-        return Err(Failure::Failed(format!(
+        return Err(CommandError::Failed(format!(
             "{name} isn't run by etcd-warden's controller, which carries operations out: see \
              etcd-warden status {name} -n {namespace}"
         )));
     }
 
-    request.admit(etcd).map_err(|fault| {
-        let message = escaped(&fault.message);
-        if fault.code == NO_MEMBER { Failure::Usage(message) } else { Failure::Failed(message) }
+    request.admit(etcd).map_err(|error| {
+        let message = escaped(&error.message);
+        if error.code == NO_MEMBER {
+            CommandError::Usage(message)
+        } else {
+            CommandError::Failed(message)
+        }
     })
 }
 
 /// Fails if another request replaces the cluster already, before a person reads a plan.
-pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(), Failure> {
+pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(), CommandError> {
     match earlier_request(named, request).await? {
-        Some(Earlier::Rival(why)) => Err(Failure::Failed(escaped(&why))),
+        Some(Earlier::Rival(why)) => Err(CommandError::Failed(escaped(&why))),
         Some(Earlier::Operation(_) | Earlier::Task(_)) | None => Ok(()),
     }
 }
 
 /// A dry run doesn't reach the controller, so the command runs the controller's checks itself.
-async fn check_preflight(named: &Named, etcd: &Etcd, request: &OpRequest) -> Result<(), Failure> {
+async fn check_preflight(
+    named: &Named,
+    etcd: &Etcd,
+    request: &OpRequest,
+) -> Result<(), CommandError> {
     match find_blocker(&named.cluster.client, etcd, request).await {
         Ok(None) => Ok(()),
-        Ok(Some(fault)) => Err(Failure::Failed(escaped(&fault.message))),
+        Ok(Some(error)) => Err(CommandError::Failed(escaped(&error.message))),
         Err(CollectError::Call(error)) if error.is_forbidden() => {
             crate::base::telemetry::warn(&format!(
                 "the controller may still reject this, since not all was checked: {error}"
             ));
             Ok(())
         }
-        Err(error) => Err(Failure::Failed(escaped(&error.to_string()))),
+        Err(error) => Err(CommandError::Failed(escaped(&error.to_string()))),
     }
 }
 
@@ -62,7 +70,7 @@ async fn store_request(
     named: &Named,
     request: &OpRequest,
     dry_run: bool,
-) -> Result<Submitted, Failure> {
+) -> Result<Submitted, CommandError> {
     match create_task(named, request, dry_run).await {
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
         // A user may have no permission for tasks, and etcd-druid's CRD for tasks only knows
@@ -71,7 +79,7 @@ async fn store_request(
             Some(annotation) => Ok(annotate(named, request, annotation, dry_run).await?),
             None if error.is_not_found() => {
                 let remedy = "apply manifests/crd/etcdopstasks.yaml of this release";
-                Err(Failure::Failed(format!("{}: {remedy}", escaped(&error.to_person()))))
+                Err(CommandError::Failed(format!("{}: {remedy}", escaped(&error.to_person()))))
             }
             None => Err(error.into()),
         },
@@ -86,7 +94,7 @@ pub(super) async fn submit_confirmed(
     flags: &Confirmed,
     request: &OpRequest,
     warning: &str,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     admit(etcd, request)?;
     // A dry run shows whether the API server would accept the request.
     store_request(named, request, /* dry_run */ true).await?;
@@ -103,11 +111,11 @@ pub(super) async fn submit_confirmed(
 }
 
 /// Fails if the plan that a person has confirmed was for an Etcd or a cluster that is gone by now.
-fn check_same_cluster(shown: &Etcd, present: &Etcd) -> Result<(), Failure> {
+fn check_same_cluster(shown: &Etcd, present: &Etcd) -> Result<(), CommandError> {
     let was_known = |id: &str| shown.status.former_clusters.iter().any(|former| former.id == id);
     let is_replaced = present.status.former_clusters.iter().any(|former| !was_known(&former.id));
     if is_replaced || present.uid != shown.uid {
-        return Err(Failure::Failed(format!(
+        return Err(CommandError::Failed(format!(
             "the cluster of {} was replaced after this plan was made. Nothing was changed: run the \
              command again for a new plan",
             shown.name
@@ -121,12 +129,12 @@ pub(super) async fn submit(
     etcd: &Etcd,
     common: &Common,
     request: &OpRequest,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let effect = admit(etcd, request)?;
     let wait = &common.wait;
 
     let submitted = match earlier_request(named, request).await? {
-        Some(Earlier::Rival(why)) => return Err(Failure::Failed(escaped(&why))),
+        Some(Earlier::Rival(why)) => return Err(CommandError::Failed(escaped(&why))),
         Some(Earlier::Operation(first)) => {
             let title = escaped(&first.title());
             wait.say(&format!("{title} is under way already, and isn't requested again\n"))?;
@@ -172,12 +180,12 @@ fn conclude_ended(
     title: &str,
     task: Option<&str>,
     (state, message): (OpState, String),
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     wait.conclude(named, task, state.name(), &message)?;
     if state == OpState::Succeeded {
         Ok(())
     } else {
-        Err(Failure::Failed(format!("{title}: {message}")))
+        Err(CommandError::Failed(format!("{title}: {message}")))
     }
 }
 

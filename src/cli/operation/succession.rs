@@ -13,7 +13,7 @@ use crate::backup::prepared::Prepared;
 use crate::base::member::{ClusterId, MEMBER_REPORT, Report, Volume};
 use crate::base::text::escaped;
 use crate::base::util::moment::{Moment, Target};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::controller::operation::OpRequest;
 use crate::controller::render::backup_store;
 use crate::controller::{Etcd, how_to_fence, lost_node};
@@ -41,13 +41,13 @@ pub(super) async fn request(
     flags: &Confirmed,
     request: &OpRequest,
     warning: &str,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     // The controller refuses this case, but a dry run doesn't reach the controller.
     if flags.common.dry_run
         && let Some(deleted) =
             etcd.status.conditions.iter().find(|condition| condition.reason == Reason::ClaimDeleted)
     {
-        return Err(failure_from_lines(&[format!(
+        return Err(error_from_lines(&[format!(
             "the cluster can't be replaced, since {}",
             deleted.message
         )]));
@@ -83,7 +83,7 @@ pub(super) async fn recover(
     flags: &Confirmed,
     from: Option<&str>,
     lost_voters: &[String],
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let (named, etcd) = flags.common.connect().await?;
     let parameters = if lost_voters.is_empty() { json!({}) } else { json!({"lost": lost_voters}) };
     let recovery = OpRequest::new("recover", with_member(parameters, from));
@@ -107,7 +107,7 @@ pub(super) async fn recover(
         may_have_data |= !is_empty;
 
         if from == Some(&member) && is_empty {
-            return Err(Failure::Failed(format!(
+            return Err(CommandError::Failed(format!(
                 "{member} has no readable data, since {EMPTY_VOLUME}: leave --from out"
             )));
         }
@@ -129,7 +129,7 @@ pub(super) async fn recover(
              command again."
                 .to_owned(),
         );
-        return Err(failure_from_lines(&lines));
+        return Err(error_from_lines(&lines));
     }
 
     lines.push(format!("  the backup: {}", describe_backup(&named, &etcd).await));
@@ -139,7 +139,7 @@ pub(super) async fn recover(
              etcd-warden explain docs/recover.md"
                 .to_owned(),
         );
-        return Err(failure_from_lines(&lines));
+        return Err(error_from_lines(&lines));
     }
 
     lines.push(format!(
@@ -163,8 +163,8 @@ pub(super) async fn recover(
     request(&named, &etcd, flags, &recovery, &warning).await
 }
 
-fn failure_from_lines(lines: &[String]) -> Failure {
-    Failure::Failed(lines.iter().map(|line| escaped(line)).collect::<Vec<_>>().join("\n"))
+fn error_from_lines(lines: &[String]) -> CommandError {
+    CommandError::Failed(lines.iter().map(|line| escaped(line)).collect::<Vec<_>>().join("\n"))
 }
 
 /// Describes a member's data, according to the member's last report.
@@ -186,18 +186,18 @@ async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
         return "there is none".to_owned();
     }
 
-    let unseen = |why: &dyn std::fmt::Display| format!("can't be read from here: {why}");
+    let unreadable = |why: &dyn std::fmt::Display| format!("can't be read from here: {why}");
     let store = match named.store(etcd).await {
         Ok(Some(store)) => store,
-        Ok(None) => return unseen(&"it is on the nodes"),
-        Err(failure) => return unseen(&failure),
+        Ok(None) => return unreadable(&"it is on the nodes"),
+        Err(error) => return unreadable(&error),
     };
 
     let latest = Moment { target: Target::Latest, cluster: None };
     let read = Prepared::read(&store, latest);
     match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
-        Err(_) => unseen(&"the store doesn't answer"),
-        Ok(Err(error)) => unseen(&error),
+        Err(_) => unreadable(&"the store doesn't answer"),
+        Ok(Err(error)) => unreadable(&error),
         Ok(Ok(prepared)) => match prepared
             .timeline()
             .and_then(|timeline| Some((timeline.id, timeline.indices()?.1, timeline.newest()?)))
@@ -217,7 +217,7 @@ pub(super) async fn revert(
     flags: &Confirmed,
     cluster: Option<ClusterId>,
     from: Option<&str>,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let (named, etcd) = flags.common.connect().await?;
     let FormerCluster { id, ended_at, .. } = find_former_cluster(&etcd, cluster)?;
     let warning = format!(
@@ -232,7 +232,10 @@ pub(super) async fn revert(
     request(&named, &etcd, flags, &reversal, &warning).await
 }
 
-pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Result<(), Failure> {
+pub(super) async fn discard(
+    flags: &Confirmed,
+    cluster: Option<ClusterId>,
+) -> Result<(), CommandError> {
     let (named, etcd) = flags.common.connect().await?;
     if cluster.is_none() && etcd.status.former_clusters.iter().all(|former| former.discarded) {
         let warning = format!(
@@ -257,11 +260,17 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
 }
 
 /// Returns the former cluster with this id or, without an id, the only former cluster.
-fn find_former_cluster(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&FormerCluster, Failure> {
+fn find_former_cluster(
+    etcd: &Etcd,
+    cluster: Option<ClusterId>,
+) -> Result<&FormerCluster, CommandError> {
     let kept: Vec<&FormerCluster> =
         etcd.status.former_clusters.iter().filter(|former| !former.discarded).collect();
     if kept.is_empty() {
-        return Err(Failure::Failed(format!("{} keeps no data of a former cluster", etcd.name)));
+        return Err(CommandError::Failed(format!(
+            "{} keeps no data of a former cluster",
+            etcd.name
+        )));
     }
 
     let is_meant = |id: &str| cluster.map_or(kept.len() == 1, |cluster| id == cluster.to_string());
@@ -272,5 +281,5 @@ fn find_former_cluster(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&Forme
     let all: Vec<String> =
         kept.iter().map(|former| format!("{} (until {})", former.id, former.ended_at)).collect();
     let message = format!("name one of the former clusters of {}: {}", etcd.name, all.join(", "));
-    Err(Failure::Usage(escaped(&message)))
+    Err(CommandError::Usage(escaped(&message)))
 }

@@ -13,7 +13,7 @@ use crate::admin::remote::Named;
 use crate::admin::remote::operations::patch;
 use crate::admin::remote::takeover::{checks_of_cluster, release_secrets, survey, webhook};
 use crate::base::text::escaped;
-use crate::cli::{Failure, failed};
+use crate::cli::{CommandError, failed};
 use crate::controller::render::backup_store;
 use crate::controller::takeover::{
     KeptSetting, TakeoverCheck, TakeoverState, check_external_members,
@@ -40,7 +40,7 @@ const HAND_BACK_STEPS: [&str; 4] = [
     "you start etcd-druid, which replaces one pod after the other",
 ];
 
-pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<(), Failure> {
+pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<(), CommandError> {
     let (named, etcd) = common.connect().await?;
     let name = &etcd.name;
     let (change, steps): (Value, &[&str]) = match TakeoverState::from_etcd(&etcd) {
@@ -48,13 +48,13 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
             (check_takeover(common, &named, &etcd, image).await?, &TAKEOVER_STEPS)
         }
         Some(TakeoverState::DruidRuns) => {
-            return Err(Failure::Failed(format!(
+            return Err(CommandError::Failed(format!(
                 "etcd-druid hasn't created the cluster of {name}: stop etcd-druid, and the \
                  controller runs it"
             )));
         }
         Some(TakeoverState::HandingBack) => {
-            return Err(Failure::Failed(format!(
+            return Err(CommandError::Failed(format!(
                 "{name} is being handed back: wait until that has ended"
             )));
         }
@@ -66,10 +66,10 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
             (json!({"metadata": {"annotations": {HAND_BACK: null}}}), &[])
         }
         None if etcd.has_finalizer() => {
-            return Err(Failure::Failed(format!("etcd-warden runs {name} already")));
+            return Err(CommandError::Failed(format!("etcd-warden runs {name} already")));
         }
         None => {
-            return Err(Failure::Failed(format!(
+            return Err(CommandError::Failed(format!(
                 "{name} has no condition TakenOver: install etcd-warden's controller, which \
                  says whether it is etcd-druid's"
             )));
@@ -98,7 +98,7 @@ async fn check_takeover(
     named: &Named,
     etcd: &Etcd,
     image: Option<String>,
-) -> Result<Value, Failure> {
+) -> Result<Value, CommandError> {
     print_checks(common, check_external_members(etcd).as_slice())?;
 
     let survey = survey(|| common.etcd.cluster.kubectl(), named, etcd).await;
@@ -165,7 +165,7 @@ async fn check_takeover(
     Ok(change)
 }
 
-fn print_kept(common: &Common, settings: &[KeptSetting]) -> Result<(), Failure> {
+fn print_kept(common: &Common, settings: &[KeptSetting]) -> Result<(), CommandError> {
     if !settings.is_empty() {
         common.wait.say("the spec gets the settings that the members run with:\n")?;
     }
@@ -180,15 +180,16 @@ fn image_for_druid(etcd: &Etcd) -> Option<String> {
     etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_none())
 }
 
-fn print_checks(common: &Common, checks: &[TakeoverCheck]) -> Result<(), Failure> {
-    for (what, fault) in checks {
-        let line = fault
-            .as_ref()
-            .map_or_else(|| format!("ok      {what}"), |fault| format!("FAILED  {what}: {fault}"));
+fn print_checks(common: &Common, checks: &[TakeoverCheck]) -> Result<(), CommandError> {
+    for (what, blocker) in checks {
+        let line = blocker.as_ref().map_or_else(
+            || format!("ok      {what}"),
+            |blocker| format!("FAILED  {what}: {blocker}"),
+        );
         common.wait.say(&(escaped(&line) + "\n"))?;
     }
 
-    if checks.iter().all(|(_, fault)| fault.is_none()) {
+    if checks.iter().all(|(_, blocker)| blocker.is_none()) {
         return Ok(());
     }
     Err(failed("a check has failed, and nothing was changed"))
@@ -200,7 +201,7 @@ async fn store_request(
     named: &Named,
     change: &Value,
     steps: &[&str],
-) -> Result<bool, Failure> {
+) -> Result<bool, CommandError> {
     patch(named, change, common.dry_run).await?;
     if common.dry_run {
         let steps = steps.iter().zip(1..).map(|(step, number)| format!("{number}. {step}\n"));
@@ -225,10 +226,10 @@ async fn follow_condition(
     named: &Named,
     wait: &WaitArgs,
     is_done: impl Fn(&Etcd) -> bool,
-) -> Result<Etcd, Failure> {
-    /// How long a refusal must last to count, since the state may be from before the request. A
+) -> Result<Etcd, CommandError> {
+    /// How long a blocker must last to count, since the state may be from before the request. A
     /// failover of the controller takes less time.
-    const REFUSAL_TIMEOUT: Duration = Duration::from_mins(1);
+    const BLOCKER_TIMEOUT: Duration = Duration::from_mins(1);
 
     let began = Instant::now();
     let mut at_work = Instant::now();
@@ -249,8 +250,8 @@ async fn follow_condition(
                 at_work = Instant::now();
             }
             Some(TakeoverState::Complete) if !is_requested => at_work = Instant::now(),
-            _ if at_work.elapsed() > REFUSAL_TIMEOUT => {
-                return Err(Failure::Failed(escaped(&format!(
+            _ if at_work.elapsed() > BLOCKER_TIMEOUT => {
+                return Err(CommandError::Failed(escaped(&format!(
                     "the controller doesn't begin, and the request stays stored: {message}"
                 ))));
             }
@@ -268,7 +269,7 @@ async fn follow_condition(
     }
 }
 
-pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<(), Failure> {
+pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<(), CommandError> {
     let (named, etcd) = common.connect().await?;
     let Etcd { name, namespace, .. } = &etcd;
     let preview = preview_takeover(&named.cluster.client, &etcd).await?;

@@ -11,7 +11,7 @@ use crate::admin::remote::{Named, RemoteError};
 use crate::base::telemetry;
 use crate::base::text::escaped;
 use crate::base::util::signals::Signals;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::controller::Etcd;
 use crate::etcd::Operation;
 use crate::etcd::operation::{OpStage, OpState};
@@ -28,19 +28,19 @@ pub(super) async fn watch(
     named: &Named,
     etcd: &Etcd,
     is_watched: impl Fn(&Operation) -> bool,
-    check_active: impl Fn(&Operation) -> Result<(), Failure>,
+    check_active: impl Fn(&Operation) -> Result<(), CommandError>,
     submitted: Option<&Submitted>,
     wait: &WaitArgs,
-) -> Result<(OpState, String), Failure> {
+) -> Result<(OpState, String), CommandError> {
     let mut signals = Signals::listen()
-        .map_err(|error| Failure::Failed(format!("can't listen for signals: {error}")))?;
+        .map_err(|error| CommandError::Failed(format!("can't listen for signals: {error}")))?;
     let number = tokio::select! {
         end = Box::pin(poll(named, etcd, is_watched, check_active, submitted, wait)) => return end,
         number = signals.next() => number,
     };
 
     telemetry::write(format!("error: interrupted, and {}\n", describe_sequel(named)).as_bytes());
-    Err(Failure::Reported(128 + number))
+    Err(CommandError::Reported(128 + number))
 }
 
 /// Says what goes on once the command stops waiting.
@@ -55,10 +55,10 @@ async fn poll(
     named: &Named,
     etcd: &Etcd,
     is_watched: impl Fn(&Operation) -> bool,
-    check_active: impl Fn(&Operation) -> Result<(), Failure>,
+    check_active: impl Fn(&Operation) -> Result<(), CommandError>,
     submitted: Option<&Submitted>,
     wait: &WaitArgs,
-) -> Result<(OpState, String), Failure> {
+) -> Result<(OpState, String), CommandError> {
     let began = Instant::now();
     let mut seen = Instant::now();
     let mut progress = PrintedProgress::default();
@@ -100,14 +100,14 @@ async fn poll(
         }
 
         if seen.elapsed() > UNRECORDED_TIMEOUT {
-            return Err(Failure::Failed(format!(
+            return Err(CommandError::Failed(format!(
                 "no controller has taken the request, which stays stored: see \
                  etcd-warden status {commands}"
             )));
         }
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             let sequel = describe_sequel(named);
-            return Err(Failure::Failed(format!("--timeout is over, and {sequel}")));
+            return Err(CommandError::Failed(format!("--timeout is over, and {sequel}")));
         }
     }
 }
@@ -128,7 +128,7 @@ impl PrintedProgress {
         &mut self,
         operation: &Operation,
         wait: &WaitArgs,
-    ) -> Result<Option<(OpState, String)>, Failure> {
+    ) -> Result<Option<(OpState, String)>, CommandError> {
         let results: Vec<String> = operation
             .results
             .iter()

@@ -192,9 +192,9 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
 #[test]
 fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
     let has_level = |id: &&str| !WITHOUT_LEVEL.contains(id) && *id != CANONICAL_URL;
-    let mut unseen: BTreeSet<&str> =
+    let mut untested: BTreeSet<&str> =
         WARNINGS.iter().map(|warning| warning.id).filter(has_level).collect();
-    let raised: Vec<String> = unseen.iter().map(|id| format!("{id}=reject")).collect();
+    let raised: Vec<String> = untested.iter().map(|id| format!("{id}=reject")).collect();
     let raised = Levels::new(Setting::parse_all(&raised.join(",")).unwrap()).unwrap();
     let mut errors = 0;
     visit_fixtures(|server, name, review| {
@@ -217,13 +217,13 @@ fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
                 error.message()
             );
 
-            unseen.remove(error.id);
+            untested.remove(error.id);
             errors += 1;
         }
     });
 
-    assert!(errors > 1000, "{errors} errors, and none of {unseen:?}");
-    assert!(unseen.is_empty(), "{errors} errors, and none of {unseen:?}");
+    assert!(errors > 1000, "{errors} errors, and none of {untested:?}");
+    assert!(untested.is_empty(), "{errors} errors, and none of {untested:?}");
 }
 
 #[test]

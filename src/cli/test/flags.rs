@@ -11,7 +11,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use crate::admin::fixtures::{FLAGS, FixtureError, Folder};
 use crate::cli::cluster::AllowanceArgs;
 use crate::cli::rules::{EnforcementArgs, RULES, RulesArgs};
-use crate::cli::{Failure, stored, usage};
+use crate::cli::{CommandError, stored, usage};
 use crate::webhook::admission::{Policy, Stored};
 use crate::webhook::server::Rules;
 use crate::webhook::stored_etcds::{Etcds, Metrics};
@@ -38,7 +38,7 @@ impl ServerFlags {
     }
 
     /// Returns the rules of a server with these flags.
-    pub(super) fn to_rules(&self) -> Result<Rules, Failure> {
+    pub(super) fn to_rules(&self) -> Result<Rules, CommandError> {
         self.rules.check().map_err(usage)?;
         let policy = self.enforcing.apply(self.rules.levels.policy(&self.allowed)?);
         let policy = Policy { rules: self.rules.settings(None), ..policy };

@@ -10,7 +10,7 @@ use url::Url;
 use super::output::print_as_is;
 use super::registration::server_url;
 use super::values::host;
-use super::{Failure, run_until_done, usage};
+use super::{CommandError, run_until_done, usage};
 use crate::admin::fixtures::{self, Answers, FLAGS, FixtureError, Folder, Remote, Server};
 use crate::base::telemetry;
 use crate::base::text::file::FileText;
@@ -76,7 +76,7 @@ impl Counts {
     }
 }
 
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     run_until_done(async {
         let remote = args.url.clone().map(|url| connect(args, url)).transpose()?;
         let mut counts = Counts::default();
@@ -97,24 +97,25 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         print_as_is(format!("{passed} passed, {failed} failed{more}\n").as_bytes())?;
         match (errors, failed) {
             (0, 0) => Ok(()),
-            (0, _) => Err(Failure::Reported(1)),
-            _ => Err(Failure::Reported(2)),
+            (0, _) => Err(CommandError::Reported(1)),
+            _ => Err(CommandError::Reported(2)),
         }
     })
 }
 
-fn connect(args: &Args, url: Url) -> Result<Remote, Failure> {
+fn connect(args: &Args, url: Url) -> Result<Remote, CommandError> {
     if let Some(flag) = args.given.first() {
         return Err(usage(format!(
             "the server at --url has its own flags: leave out {flag} and its variable"
         )));
     }
 
-    let unusable = |why: String| Failure::Unreadable(format!("--ca {}: {why}", args.ca.display()));
+    let unusable =
+        |why: String| CommandError::Unreadable(format!("--ca {}: {why}", args.ca.display()));
     let text = FileText::read_pem(&args.ca).map_err(|error| unusable(error.to_string()))?;
     let authorities = pem::certificates(&text).map_err(|error| unusable(error.to_string()))?;
     Remote::new(url, authorities, args.tls_server_name.as_deref()).map_err(|error| {
-        Failure::Unreadable(format!("can't make a client for --url: {}", causes(&*error)))
+        CommandError::Unreadable(format!("can't make a client for --url: {}", causes(&*error)))
     })
 }
 
@@ -124,7 +125,7 @@ async fn run_folder(
     remote: Option<&Remote>,
     folder: &Folder,
     counts: &mut Counts,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let flags = match args.given.for_folder(folder) {
         Ok(flags) => flags,
         Err(error) => {
@@ -150,10 +151,10 @@ async fn run_folder(
         Some(remote) => Server::Remote(remote.clone()),
         None => match flags.to_rules() {
             Ok(rules) => Server::Local(Box::new(rules)),
-            Err(failure) if folder.flags.is_none() => return Err(failure),
-            Err(failure) => {
+            Err(error) if folder.flags.is_none() => return Err(error),
+            Err(error) => {
                 let file = folder.path.join(FLAGS);
-                counts.report_error(&FixtureError::file(&file, failure.to_string()));
+                counts.report_error(&FixtureError::file(&file, error.to_string()));
                 return Ok(());
             }
         },
@@ -173,7 +174,7 @@ async fn run_folder(
                 counts.failed += 1;
             }
             Err(FixtureError::Server(why)) => {
-                return Err(Failure::Unreadable(format!("{}: {why}", shown(&fixture.path))));
+                return Err(CommandError::Unreadable(format!("{}: {why}", shown(&fixture.path))));
             }
             Err(error) => counts.report_error(&error),
         }

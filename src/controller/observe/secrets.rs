@@ -8,11 +8,11 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::inputs::Inputs;
-use crate::base::member::security::UnusablePassword;
+use crate::base::member::security::PasswordSecretError;
 use crate::base::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::base::member::users::Users;
 use crate::base::member::{Config, PasswordRef};
-use crate::base::pki::check::{Flaw, KeyMaterial};
+use crate::base::pki::check::{CertificateFinding, KeyMaterial};
 use crate::base::pki::cluster::ClusterCa;
 use crate::base::pki::fingerprints;
 use crate::base::text::sha256;
@@ -38,15 +38,15 @@ pub(crate) enum SecretError {
     MissingKey { secret: String, key: String },
     #[error("the Secret {secret} has a certificate that no CA in the Secret {ca} has signed")]
     Untrusted { secret: String, ca: String },
-    #[error("the Secret {secret} {flaw}")]
-    Certificate { secret: String, flaw: Flaw },
+    #[error("the Secret {secret} {finding}")]
+    Certificate { secret: String, finding: CertificateFinding },
     #[error(
         "the Secret {secret} has a wildcard certificate that etcd rejects from a peer: add the \
          name of each pod, such as {host}"
     )]
     Wildcard { secret: String, host: String },
-    #[error("the Secret {secret} {flaw}, the host in the bindings: add that name")]
-    BindingHost { secret: String, flaw: Flaw },
+    #[error("the Secret {secret} {finding}, the host in the bindings: add that name")]
+    BindingHost { secret: String, finding: CertificateFinding },
     #[error(
         "members wouldn't trust each other while they change over: add the CA of the Secret \
          {secret} to the Secret {ca} first, or switch TLS off in between, with the \
@@ -63,15 +63,15 @@ pub(crate) enum SecretError {
     #[error(transparent)]
     Users(InvalidUser),
     #[error(transparent)]
-    Password(UnusablePassword),
+    Password(PasswordSecretError),
 }
 
 impl SecretError {
-    fn from_flaw(secret: &str, names: &SecretNames, flaw: Flaw) -> Self {
+    fn from_finding(secret: &str, names: &SecretNames, finding: CertificateFinding) -> Self {
         let secret = secret.to_owned();
-        match flaw {
-            Flaw::Untrusted => Self::Untrusted { secret, ca: names.ca.clone() },
-            flaw => Self::Certificate { secret, flaw },
+        match finding {
+            CertificateFinding::Untrusted => Self::Untrusted { secret, ca: names.ca.clone() },
+            finding => Self::Certificate { secret, finding },
         }
     }
 }
@@ -190,7 +190,7 @@ impl<'a> Secrets<'a> {
         let members: Vec<Vec<String>> = (0..config.replicas.max(1)).map(hosts).collect();
         server
             .check_servers(&members, now)
-            .map_err(|flaw| SecretError::from_flaw(&names.server, names, flaw))?;
+            .map_err(|finding| SecretError::from_finding(&names.server, names, finding))?;
 
         let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
         let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
@@ -204,7 +204,7 @@ impl<'a> Secrets<'a> {
         let client = names.client.as_ref().unwrap_or(&names.server);
         self.pair(client, names)?
             .check_client(now)
-            .map_err(|flaw| SecretError::from_flaw(client, names, flaw))
+            .map_err(|finding| SecretError::from_finding(client, names, finding))
     }
 
     /// Says why applications with a binding would reject the certificate of the client port,
@@ -214,10 +214,10 @@ impl<'a> Secrets<'a> {
         let names = clients.secrets()?;
         if etcd.status.binding.is_some()
             && let Ok(server) = self.pair(&names.server, names)
-            && let Err(flaw @ Flaw::OtherNames(_)) =
+            && let Err(finding @ CertificateFinding::OtherNames(_)) =
                 server.check_server(&[binding_host(etcd)], *now)
         {
-            return Some(SecretError::BindingHost { secret: names.server.clone(), flaw });
+            return Some(SecretError::BindingHost { secret: names.server.clone(), finding });
         }
 
         None
@@ -231,9 +231,9 @@ impl<'a> Secrets<'a> {
         }
 
         let names = clients.secrets()?;
-        let flaw = self.pair(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
+        let finding = self.pair(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
         Some(format!(
-            "the Secret {} {flaw}, so the JSON gateway fails: issue it with clientAuth too, or set \
+            "the Secret {} {finding}, so the JSON gateway fails: issue it with clientAuth too, or set \
              spec.etcd.enableGRPCGateway to false",
             names.server
         ))
@@ -248,7 +248,7 @@ impl<'a> Secrets<'a> {
     ) -> Result<(), SecretError> {
         for (own, trusted) in [(one, other), (other, one)] {
             let Ok(pair) = self.pair(&own.server, trusted) else { continue };
-            if pair.check_client(self.inputs.now) == Err(Flaw::Untrusted) {
+            if pair.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted) {
                 return Err(SecretError::NoMutualTrust {
                     secret: own.server.clone(),
                     ca: trusted.ca.clone(),
@@ -267,7 +267,7 @@ impl<'a> Secrets<'a> {
             fingerprints(&all).partition(|(hash, _)| read.contains(hash));
         let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
         let pair = KeyMaterial { authorities: known.as_bytes(), ..pair };
-        !new.is_empty() && pair.check_client(self.inputs.now) == Err(Flaw::Untrusted)
+        !new.is_empty() && pair.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted)
     }
 
     /// Returns a text that changes with the CAs of a port, and with the issuer of the port's

@@ -7,7 +7,7 @@ use crate::base::text::quoted;
 use crate::controller::etcd::Etcd;
 use crate::etcd::MemberUrl;
 use crate::etcd::desired::{Binding, OwnSecret};
-use crate::etcd::users::faults;
+use crate::etcd::users::check_users;
 
 /// Names the Secret of a binding at the source, if the source looks like an Etcd in the same
 /// namespace. That Secret has the password that the cluster knows.
@@ -37,7 +37,7 @@ pub(crate) struct InvalidUser {
 /// Returns the wanted users, without a revision. A list that admission would have rejected must
 /// delete no user.
 pub(crate) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Result<Users, InvalidUser> {
-    if let Some(error) = faults(etcd.desired().users()).first() {
+    if let Some(error) = check_users(etcd.desired().users()).first() {
         return Err(InvalidUser {
             field: error.field.clone(),
             value: error.value.clone(),

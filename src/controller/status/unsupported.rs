@@ -13,7 +13,7 @@ use crate::controller::render::Target;
 use crate::etcd::desired::{FORMER_PEER_URLS, FurtherUrls, Port};
 use crate::etcd::effects;
 use crate::etcd::extras::reserved;
-use crate::etcd::settings::faults;
+use crate::etcd::settings::check_settings;
 
 /// Returns why the controller ignores a field, such as `spec.backup.port`. Returns `None` if the
 /// controller acts on the field.
@@ -43,7 +43,7 @@ pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let ignored = ignored.into_iter().map(|(field, why)| (field, why.to_string()));
     let fields = ignored.chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
-    let settings = faults(&etcd.spec.etcd.settings, None).into_iter();
+    let settings = check_settings(&etcd.spec.etcd.settings, None).into_iter();
     let settings = settings.map(|(name, why)| format!("spec.etcd.settings.{name}: {why}"));
 
     fields

@@ -1,7 +1,7 @@
 //! Fields that accept one of a few values.
 
 use super::{CheckResult, reject};
-use crate::base::text::phrase::{Mistake, Phrase, choice, phrase};
+use crate::base::text::phrase::{InputFinding, Phrase, choice, phrase};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 
@@ -35,7 +35,11 @@ pub(super) fn unsupported(
     words: &[&'static str],
 ) -> validator::ValidationError {
     let listed = Phrase::list(words.iter().map(|word| choice(phrase!("\"{}\"", *word))));
-    reject(rule, "FieldValueNotSupported", &Mistake::new("", phrase!("write one of {}", listed)))
+    reject(
+        rule,
+        "FieldValueNotSupported",
+        &InputFinding::new("", phrase!("write one of {}", listed)),
+    )
 }
 
 pub(crate) fn metrics(text: &Field<Text<'_>>) -> CheckResult {

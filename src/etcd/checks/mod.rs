@@ -29,7 +29,7 @@ pub(super) use store::{container, endpoint_override, provider};
 
 use super::json::field::Field;
 use super::json::scalar::{Int, Int32};
-use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, removal, value};
+use crate::base::text::phrase::{InputFinding, Phrase, phrase, plain, removal, value};
 use std::borrow::Cow;
 use validator::ValidationError;
 
@@ -42,9 +42,9 @@ type CheckResult = Result<(), ValidationError>;
 /// Creates the error for a value that violates a rule. The mistake doesn't repeat the value.
 ///
 /// The error's message is the mistake as JSON, which is much cheaper than a parameter's tree.
-fn reject(rule: &'static str, cause: &'static str, mistake: &Mistake) -> ValidationError {
+fn reject(rule: &'static str, cause: &'static str, why: &InputFinding) -> ValidationError {
     let mut error = ValidationError::new(rule);
-    error.message = serde_json::to_string(mistake).ok().map(Cow::Owned);
+    error.message = serde_json::to_string(why).ok().map(Cow::Owned);
     error.params.insert(Cow::Borrowed(CAUSE), cause.into());
     error
 }
@@ -54,13 +54,13 @@ fn invalid(
     problem: impl Into<Phrase>,
     fix: impl Into<Phrase>,
 ) -> ValidationError {
-    reject(rule, "FieldValueInvalid", &Mistake::new(problem, fix))
+    reject(rule, "FieldValueInvalid", &InputFinding::new(problem, fix))
 }
 
 /// Returns problem and fix of an error that one of these checks has created.
-pub(crate) fn mistake_of(error: &ValidationError) -> Mistake {
-    let mistake = error.message.as_ref().and_then(|json| serde_json::from_str(json).ok());
-    mistake.unwrap_or_else(|| Mistake::new("", plain(error)))
+pub(crate) fn finding_of(error: &ValidationError) -> InputFinding {
+    let why = error.message.as_ref().and_then(|json| serde_json::from_str(json).ok());
+    why.unwrap_or_else(|| InputFinding::new("", plain(error)))
 }
 
 fn advise_default() -> Phrase {

@@ -1,7 +1,7 @@
 //! Quantities in the format of Kubernetes: `8Gi`, `500m`, `1e9`, `8589934592`.
 
 use super::{CheckResult, advise_default, invalid};
-use crate::base::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
+use crate::base::text::phrase::{InputFinding, Phrase, phrase, quote, string, value};
 use crate::etcd::DEFAULT_CAPACITY;
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
@@ -230,16 +230,16 @@ fn check_size(size: &Field<IntOrText<'_>>, example: &'static str) -> CheckResult
 /// The largest quota with which etcd starts.
 pub(crate) const QUOTA_MAX: Quantity = Quantity::gibibytes(16 << 10);
 
-pub(crate) fn above_quota_max() -> Mistake {
+pub(crate) fn above_quota_max() -> InputFinding {
     let problem = "is above \"16Ti\", and etcd maps its whole quota into memory";
-    Mistake::new(problem, phrase!("write a size such as {}", string("8Gi")))
+    InputFinding::new(problem, phrase!("write a size such as {}", string("8Gi")))
 }
 
 /// Checks that a field is a quota with which etcd starts.
 pub(crate) fn quota(size: &Field<IntOrText<'_>>) -> CheckResult {
     check_size(size, "8Gi")?;
     if parse_size(size).is_some_and(|size| size > QUOTA_MAX) {
-        let Mistake { problem, fix } = above_quota_max();
+        let InputFinding { problem, fix } = above_quota_max();
         return Err(invalid("quantities", problem, fix));
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! The table of constraints that the schema puts on fields, apart from their types and defaults.
 
-use super::node::{self, NoSuchField};
+use super::node::{self, SchemaPathError};
 use super::{In, Strength};
 use crate::etcd::checks::words;
 use crate::etcd::json::declaration::ValueCheck;
@@ -70,7 +70,7 @@ impl Keyword {
     }
 }
 
-pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuchField> {
+pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), SchemaPathError> {
     let periods = declared().iter().filter(|field| field.check.is_some_and(is_period_check));
     let all = BOUNDS.iter().copied().chain(periods.map(|field| full(&field.path, PERIOD_LENGTH)));
     for bound in all.filter(|bound| bound.stands.applies_to(strength)) {

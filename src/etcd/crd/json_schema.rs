@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::{EnvVar, Volume, VolumeMount};
 use serde_json::{Map, Value, json};
 
-use super::node::{self, NoSuchField};
+use super::node::{self, SchemaPathError};
 use super::{Strength, schema};
 use crate::etcd::json::raw::items_of;
 use crate::etcd::json::schema::Schema;
@@ -11,7 +11,7 @@ use crate::etcd::{GROUP, KIND, VERSION, settings};
 
 /// Returns the JSON Schema, which also describes what the CRD leaves open, and allows no unknown
 /// field.
-pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
+pub(crate) fn json_schema() -> Result<Value, SchemaPathError> {
     let mut root = schema(Strength::Full, /* with_cel */ false)?;
     let mut volume = Volume::schema();
     let metadata = node::at(&mut volume, "ephemeral.volumeClaimTemplate.metadata")?.clone();

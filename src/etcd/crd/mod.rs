@@ -11,7 +11,7 @@ mod node;
 
 use super::json::schema::{Schema as _, object, property};
 use super::{GROUP, KIND, OwnedSpec, OwnedStatus, RESOURCE, VERSION};
-use node::NoSuchField;
+use node::SchemaPathError;
 use serde_json::{Value, json};
 
 pub use bounds::BOUNDS;
@@ -72,7 +72,7 @@ impl In {
 /// Returns the CRD for `apiextensions.k8s.io/v1`. Omit CEL for API servers that lack CEL (before
 /// 1.29) or lack functions that are used here (before 1.31). Returns an error if a path in a table
 /// doesn't exist in the schema.
-pub fn definition(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> {
+pub fn definition(strength: Strength, with_cel: bool) -> Result<Value, SchemaPathError> {
     Ok(json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -140,7 +140,7 @@ impl Enforcement {
 }
 
 /// Returns the schema of the object.
-pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, NoSuchField> {
+pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, SchemaPathError> {
     let mut schema = object(vec![
         property(
             "apiVersion",

@@ -7,11 +7,11 @@ use serde_json::Value;
 /// The error for a path that doesn't exist in the schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the schema has no field {0:?}")]
-pub struct NoSuchField(String);
+pub struct SchemaPathError(String);
 
 /// Returns the schema at a path.
-pub(super) fn at<'s>(schema: &'s mut Value, path: &str) -> Result<&'s mut Value, NoSuchField> {
-    let no_such_field = || NoSuchField(path.to_owned());
+pub(super) fn at<'s>(schema: &'s mut Value, path: &str) -> Result<&'s mut Value, SchemaPathError> {
+    let path_error = || SchemaPathError(path.to_owned());
     path_segments(path).try_fold(schema, |schema, segment| {
         match segment {
             PathSegment::Property(name) => {
@@ -20,7 +20,7 @@ pub(super) fn at<'s>(schema: &'s mut Value, path: &str) -> Result<&'s mut Value,
             PathSegment::Items => schema.get_mut("items"),
             PathSegment::Values => schema.get_mut("additionalProperties"),
         }
-        .ok_or_else(no_such_field)
+        .ok_or_else(path_error)
     })
 }
 
@@ -30,8 +30,8 @@ pub(super) fn set(
     path: &str,
     keyword: &str,
     value: Value,
-) -> Result<(), NoSuchField> {
-    let node = at(schema, path)?.as_object_mut().ok_or_else(|| NoSuchField(path.to_owned()))?;
+) -> Result<(), SchemaPathError> {
+    let node = at(schema, path)?.as_object_mut().ok_or_else(|| SchemaPathError(path.to_owned()))?;
     node.insert(keyword.to_owned(), value);
     Ok(())
 }
@@ -41,7 +41,7 @@ pub(super) fn describe(
     schema: &mut Value,
     path: &str,
     description: &str,
-) -> Result<(), NoSuchField> {
+) -> Result<(), SchemaPathError> {
     set(schema, path, "description", description.into())
 }
 

@@ -95,7 +95,7 @@ impl<'a> Desired<'a> {
             .filter_map(|(name, value)| Some((name.clone(), settings::text(value)?.into())))
             .collect();
 
-        for (name, _) in settings::faults(written, None) {
+        for (name, _) in settings::check_settings(written, None) {
             let is_time = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
             usable.retain(|other, _| other != name && !(is_time(name) && is_time(other)));
         }

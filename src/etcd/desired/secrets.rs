@@ -4,7 +4,7 @@ use strum::{AsRefStr, EnumIter, IntoEnumIterator as _};
 
 use super::Desired;
 use crate::etcd::resource::security::{DEFAULT_PASSWORD_KEY, OwnedIssuerRef};
-use crate::etcd::users::{OwnedUser, USERS_MAX, faults};
+use crate::etcd::users::{OwnedUser, USERS_MAX, check_users};
 
 /// A Secret of an Etcd, apart from the Secrets with a certificate or with the CAs.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
@@ -103,10 +103,10 @@ impl<'a> Desired<'a> {
     /// Lists the binding for all keys, and the bindings of the declared users whose entries are
     /// valid.
     pub(crate) fn bindings(self) -> impl Iterator<Item = Binding<'a>> {
-        let faults = faults(self.users());
+        let findings = check_users(self.users());
         let users = self.users().iter().enumerate().take(USERS_MAX);
         let valid =
-            users.filter(move |(index, _)| faults.iter().all(|fault| fault.entry != *index));
+            users.filter(move |(index, _)| findings.iter().all(|finding| finding.entry != *index));
         std::iter::once(Binding { user: None })
             .chain(valid.map(|(_, user)| Binding::from_user(user)))
     }

@@ -25,7 +25,7 @@ pub(crate) enum Shape {
 }
 
 /// How a value differs from its schema.
-pub(crate) enum Misfit<'m> {
+pub(crate) enum ShapeFinding<'m> {
     Type(Box<Wrong>),
     /// A required field is absent.
     Missing,
@@ -63,31 +63,31 @@ impl Shape {
         }
     }
 
-    /// Calls `visit` for each misfit in a value. As in the API server, a field that is `null` is
+    /// Calls `visit` for each finding in a value. As in the API server, a field that is `null` is
     /// absent.
-    pub(crate) fn find_misfits(
+    pub(crate) fn check_value(
         &self,
         value: &Value,
         path: &Path<'_>,
-        visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>),
+        visit: &mut dyn FnMut(&Path<'_>, ShapeFinding<'_>),
     ) {
         match (self, value) {
             (Self::List(shape), Value::Array(items)) => {
                 for (index, item) in items.iter().enumerate() {
-                    shape.find_misfits(item, &Path::Index(path, index), visit);
+                    shape.check_value(item, &Path::Index(path, index), visit);
                 }
             }
             (Self::Map(shape), Value::Object(entries)) => {
                 for (key, entry) in entries.iter().filter(|(_, entry)| !entry.is_null()) {
-                    shape.find_misfits(entry, &Path::Entry(path, key), visit);
+                    shape.check_value(entry, &Path::Entry(path, key), visit);
                 }
             }
             (Self::Object { fields, required }, Value::Object(given)) => {
                 for name in required {
                     match &value[name] {
-                        Value::Null => visit(&Path::Field(path, name), Misfit::Missing),
+                        Value::Null => visit(&Path::Field(path, name), ShapeFinding::Missing),
                         field if field == "" || field.as_array().is_some_and(Vec::is_empty) => {
-                            visit(&Path::Field(path, name), Misfit::Empty);
+                            visit(&Path::Field(path, name), ShapeFinding::Empty);
                         }
                         _ => {}
                     }
@@ -96,14 +96,14 @@ impl Shape {
                 for (name, field) in given.iter().filter(|(_, field)| !field.is_null()) {
                     match fields.iter().find(|(known, _)| known == name) {
                         Some((name, shape)) => {
-                            shape.find_misfits(field, &Path::Field(path, name), visit);
+                            shape.check_value(field, &Path::Field(path, name), visit);
                         }
-                        None => visit(path, Misfit::Unknown(name, fields)),
+                        None => visit(path, ShapeFinding::Unknown(name, fields)),
                     }
                 }
             }
             _ if let Some(expected) = self.expected(value) => {
-                visit(path, Misfit::Type(Wrong::new(expected, &outline(value))));
+                visit(path, ShapeFinding::Type(Wrong::new(expected, &outline(value))));
             }
             _ => {}
         }

@@ -1,6 +1,6 @@
 //! Finds and reads the files to validate.
 
-use crate::lint::manifest::{self, Encrypted};
+use crate::lint::manifest::{self, GitCryptError};
 use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::fs;
@@ -42,7 +42,7 @@ pub(crate) enum ReadError {
     #[error("has more than {LINES_MAX} lines: split it into several files")]
     TooManyLines,
     #[error(transparent)]
-    Encrypted(#[from] Encrypted),
+    Encrypted(#[from] GitCryptError),
 }
 
 impl ReadError {

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::lint::manifest::Encrypted;
+use crate::lint::manifest::GitCryptError;
 
 /// Advice for a file whose former content isn't known.
 const COMPARE_WITH_OLD: &str = "what it held isn't known; compare with --old";
@@ -112,7 +112,7 @@ impl AgainstError {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FormerTextError {
     #[error("at {revision}, this file {cause}")]
-    Encrypted { revision: String, cause: Encrypted },
+    Encrypted { revision: String, cause: GitCryptError },
     #[error("was a link to {target} at {revision}, out of the repository: {COMPARE_WITH_OLD}")]
     LinkOutOfRepository { revision: String, target: String },
     #[error("was a link at {revision} that leads to no file there: {COMPARE_WITH_OLD}")]

@@ -5,7 +5,7 @@ use crate::base::text::file::FileText;
 /// A file that git-crypt has encrypted. The message follows the file's name.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("is encrypted by git-crypt: run `git-crypt unlock` first, or leave the file out")]
-pub(crate) struct Encrypted;
+pub(crate) struct GitCryptError;
 
 /// Whether git-crypt has encrypted a file.
 pub(crate) fn is_git_crypt(bytes: &[u8]) -> bool {
@@ -13,9 +13,9 @@ pub(crate) fn is_git_crypt(bytes: &[u8]) -> bool {
 }
 
 /// Decodes a file, unless git-crypt has encrypted it. Invalid bytes become U+FFFD.
-pub(crate) fn decode(bytes: &[u8]) -> Result<String, Encrypted> {
+pub(crate) fn decode(bytes: &[u8]) -> Result<String, GitCryptError> {
     if is_git_crypt(bytes) {
-        return Err(Encrypted);
+        return Err(GitCryptError);
     }
     Ok(FileText::decode(bytes).lossy())
 }

@@ -21,7 +21,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use encoding::{Encrypted, decode, is_git_crypt};
+pub(crate) use encoding::{GitCryptError, decode, is_git_crypt};
 pub use locate::Location;
 pub(crate) use locate::Part;
 pub use node::Span;

@@ -2,7 +2,7 @@
 
 use std::fmt::{Debug, Display};
 
-use crate::base::text::phrase::{Mistake, phrase, plain};
+use crate::base::text::phrase::{InputFinding, phrase, plain};
 use crate::etcd::druid::crd::LIMITED_LISTS;
 use crate::etcd::raw::items_of;
 use crate::etcd::{Field, Operator};
@@ -54,13 +54,13 @@ pub(crate) fn check_length_for_druid(
         return None;
     }
 
-    let Mistake { problem, fix } = remove_excess(list.len(), limit.entries_max);
+    let InputFinding { problem, fix } = remove_excess(list.len(), limit.entries_max);
     let problem = phrase!("{} for etcd-druid {} and later", problem, plain(limit.since));
     Some(too_many(path, items_of(list.value)).because(problem).fix(fix))
 }
 
-fn remove_excess(length: usize, most: usize) -> Mistake {
-    Mistake::new(
+fn remove_excess(length: usize, most: usize) -> InputFinding {
+    InputFinding::new(
         phrase!("must have at most {} entries", most),
         phrase!("remove {} of them", length - most),
     )

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use crate::base::text::counted;
-use crate::base::text::phrase::{Mistake, bare, phrase, plain, quote, value};
+use crate::base::text::phrase::{InputFinding, bare, phrase, plain, quote, value};
 use crate::etcd::{Field, MemberNames, Text, is_rfc1123_subdomain};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::replicas::REPLICAS;
@@ -49,11 +49,14 @@ pub(crate) fn check_member_name(
     let own = own?;
     let name = name.text()?;
     let replicas = view.replicas().unwrap_or(0);
-    let explain = |mistake: Mistake| {
+    let explain = |why: InputFinding| {
         if view.has_external_members() {
-            return Mistake::new("can't name an externally managed member", "remove the entry");
+            return InputFinding::new(
+                "can't name an externally managed member",
+                "remove the entry",
+            );
         }
-        mistake
+        why
     };
 
     let Some(ordinal) = own.ordinal(name) else {
@@ -70,12 +73,12 @@ pub(crate) fn check_member_name(
         bare(own),
         replicas - 1
     );
-    let mistake = Mistake::new(problem, "remove the entry, or raise spec.replicas");
-    let finding = invalid(field, name).explain(explain(mistake));
+    let why = InputFinding::new(problem, "remove the entry, or raise spec.replicas");
+    let finding = invalid(field, name).explain(explain(why));
     Some(finding.depends_on(replicas).related_to(REPLICAS).reads(&[NAME]))
 }
 
-fn explain_unknown_member(own: MemberNames<'_>, replicas: i64) -> Mistake {
+fn explain_unknown_member(own: MemberNames<'_>, replicas: i64) -> InputFinding {
     let member = |ordinal: i64| phrase!("{}-{}", bare(own), ordinal);
     let members = match replicas {
         ..=0 => phrase!("they will be called {} and so on", member(0)),
@@ -84,7 +87,7 @@ fn explain_unknown_member(own: MemberNames<'_>, replicas: i64) -> Mistake {
         _ => phrase!("they are called {} to {}", member(0), member(replicas - 1)),
     };
     let names = if replicas == 1 { "that name" } else { "one of these names" };
-    Mistake::new(
+    InputFinding::new(
         phrase!("is no member of this Etcd: {}", members),
         phrase!("write {}, or remove the entry", names),
     )

@@ -4,7 +4,7 @@ use super::nodes::required_by_kubernetes;
 use crate::base::text::phrase::{Phrase, bare, key, phrase, plain, quote, removal, value};
 use crate::base::text::typos::nearest;
 use crate::etcd::checks::Quantity;
-use crate::etcd::shape::{Misfit, QUANTITY, Shape};
+use crate::etcd::shape::{QUANTITY, Shape, ShapeFinding};
 use crate::etcd::{Decode as _, Int32, Int64, IntOrText, Operator, Path, Text, Wrong};
 use crate::rules::finding::{Cause, Finding, FindingDraft, Report, forbidden, required};
 use crate::rules::input::Settings;
@@ -60,16 +60,18 @@ pub(crate) fn check_shape(
     settings: &Settings,
     report: &mut Report,
 ) {
-    shape.find_misfits(entry.value, &entry.path, &mut |path, misfit| match misfit {
-        Misfit::Type(wrong) if wrong.expected == Text::EXPECTED && wrong.is_scalar() => {
+    shape.check_value(entry.value, &entry.path, &mut |path, finding| match finding {
+        ShapeFinding::Type(wrong) if wrong.expected == Text::EXPECTED && wrong.is_scalar() => {
             let problem = phrase!("is read as {}", wrong.found);
             report.add(type_draft(path, &wrong).because(problem).fix("write it in quotes"));
         }
-        Misfit::Type(wrong) => report.add(wrong_type(path, &wrong)),
-        Misfit::Missing | Misfit::Empty => report.add(required_by_kubernetes(required(path))),
+        ShapeFinding::Type(wrong) => report.add(wrong_type(path, &wrong)),
+        ShapeFinding::Missing | ShapeFinding::Empty => {
+            report.add(required_by_kubernetes(required(path)))
+        }
         // etcd-druid may know the fields of a later Kubernetes.
-        Misfit::Unknown(..) if settings.operator() == Operator::Druid => {}
-        Misfit::Unknown(name, known) => {
+        ShapeFinding::Unknown(..) if settings.operator() == Operator::Druid => {}
+        ShapeFinding::Unknown(name, known) => {
             let draft = forbidden(format_args!("{path}.{name}"))
                 .because("the controller knows no such field");
             report.add(draft.fix(fix_unknown_field(name, known)));

@@ -1,8 +1,8 @@
 //! Explains a URL that can't be parsed, by what its author has probably meant.
 
-use crate::base::text::phrase::{Mistake, Phrase, phrase, quote, value};
+use crate::base::text::phrase::{InputFinding, Phrase, phrase, quote, value};
 use crate::base::text::placeholder::find_unfilled;
-use crate::etcd::{Address, Fault};
+use crate::etcd::{Address, UrlError};
 
 const FILL_IN: &str = "render the template before you apply it, or write the real value";
 
@@ -40,48 +40,48 @@ impl UrlForm {
 }
 
 /// Explains a placeholder in a text, if there is one.
-pub(crate) fn explain_template(text: &str) -> Option<Mistake> {
+pub(crate) fn explain_template(text: &str) -> Option<InputFinding> {
     let placeholder = find_unfilled(text)?;
-    Some(Mistake::new(
+    Some(InputFinding::new(
         phrase!("contains the placeholder {}, which no tool has filled in", quote(placeholder)),
         FILL_IN,
     ))
 }
 
-pub(super) fn explain_syntax(text: &str, fault: &Fault, form: UrlForm) -> Mistake {
-    let mistake = fault.explain(form.usual_port);
-    if matches!(fault, Fault::Long(_)) {
-        return mistake;
+pub(super) fn explain_syntax(text: &str, error: &UrlError, form: UrlForm) -> InputFinding {
+    let why = error.explain(form.usual_port);
+    if matches!(error, UrlError::Long(_)) {
+        return why;
     }
 
     // No message may quote a part of a password or a query.
     if text.contains('@') {
-        let fix = fix_url_with_user(text, fault, form).unwrap_or(mistake.fix);
-        return Mistake { fix, ..mistake };
+        let fix = fix_url_with_user(text, error, form).unwrap_or(why.fix);
+        return InputFinding { fix, ..why };
     }
     let whole = text;
     let text = text.split(['?', '#']).next().unwrap_or_default();
     if find_unfilled(text).is_none() && text.contains(['$', '<']) && find_unfilled(whole).is_some()
     {
-        return Mistake::new("contains a placeholder, which no tool has filled in", FILL_IN);
+        return InputFinding::new("contains a placeholder, which no tool has filled in", FILL_IN);
     }
 
-    if let Some(mistake) = explain_template(text).or_else(|| explain_several_urls(text, form)) {
-        return mistake;
+    if let Some(why) = explain_template(text).or_else(|| explain_several_urls(text, form)) {
+        return why;
     }
-    match fix_whole_url(text, fault, form) {
-        Some(fix) => Mistake { fix, ..mistake },
-        None => mistake,
+    match fix_whole_url(text, error, form) {
+        Some(fix) => InputFinding { fix, ..why },
+        None => why,
     }
 }
 
 /// Describes the whole URL, if removing the user isn't enough.
-fn fix_url_with_user(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
+fn fix_url_with_user(text: &str, error: &UrlError, form: UrlForm) -> Option<Phrase> {
     let scheme = text.split("://").next()?;
     let (_, after_user) = text.rsplit_once('@')?;
-    let is_only_fault =
-        *fault == Fault::UserInfo && form.accepts(&format!("{scheme}://{after_user}"));
-    if is_only_fault {
+    let is_only_error =
+        *error == UrlError::UserInfo && form.accepts(&format!("{scheme}://{after_user}"));
+    if is_only_error {
         return None;
     }
 
@@ -93,7 +93,7 @@ fn fix_url_with_user(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase>
     ))
 }
 
-fn explain_several_urls(text: &str, form: UrlForm) -> Option<Mistake> {
+fn explain_several_urls(text: &str, form: UrlForm) -> Option<InputFinding> {
     let parts = text.split(|c: char| c.is_whitespace() || ",;".contains(c));
     let urls: Vec<&str> = parts.filter(|part| part.contains(['.', ':'])).collect();
     let first = read_leniently(urls.first()?)?;
@@ -115,12 +115,12 @@ fn explain_several_urls(text: &str, form: UrlForm) -> Option<Mistake> {
     } else {
         phrase!("{}, in the form {}", how, quote(&form.complete(first).to_string()))
     };
-    Some(Mistake::new("contains several URLs", fix))
+    Some(InputFinding::new("contains several URLs", fix))
 }
 
-/// Returns a fix that corrects all mistakes at once, if the fault's own fix doesn't.
-fn fix_whole_url(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
-    if text.starts_with("unix") && matches!(fault, Fault::Scheme(_)) {
+/// Returns a fix that corrects all mistakes at once, if the error's own fix doesn't.
+fn fix_whole_url(text: &str, error: &UrlError, form: UrlForm) -> Option<Phrase> {
+    if text.starts_with("unix") && matches!(error, UrlError::Scheme(_)) {
         return Some(describe_reachable_url(form.has_tls == Some(true), form));
     }
 
@@ -131,20 +131,22 @@ fn fix_whole_url(text: &str, fault: &Fault, form: UrlForm) -> Option<Phrase> {
 
     let has_wrong_scheme = form.has_wrong_scheme(&address);
     let lacks_port =
-        form.lacks_port(&address) || (address.port.is_none() && *fault == Fault::NoScheme);
+        form.lacks_port(&address) || (address.port.is_none() && *error == UrlError::NoScheme);
     address.https ^= has_wrong_scheme;
     if lacks_port {
         address.port = Some(form.usual_port);
     }
 
     let url = value(quote(&address.to_string()));
-    match fault {
-        Fault::NoPort(_) if has_wrong_scheme => Some(phrase!(
+    match error {
+        UrlError::NoPort(_) if has_wrong_scheme => Some(phrase!(
             "write the port, and the scheme that the TLS settings need, as in {}",
             url
         )),
-        Fault::NoPort(_) => None,
-        Fault::NoScheme | Fault::Scheme(_) | Fault::Comma => Some(phrase!("write {}", url)),
+        UrlError::NoPort(_) => None,
+        UrlError::NoScheme | UrlError::Scheme(_) | UrlError::Comma => {
+            Some(phrase!("write {}", url))
+        }
         _ => (has_wrong_scheme || lacks_port).then(|| phrase!("write {}", url)),
     }
 }

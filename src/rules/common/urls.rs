@@ -9,7 +9,7 @@ use std::collections::hash_map::Entry;
 use std::fmt::Display;
 
 use super::url_syntax::{UrlForm, explain_syntax, guess_address};
-use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote, value};
+use crate::base::text::phrase::{InputFinding, Phrase, phrase, plain, quote, value};
 use crate::etcd::desired::Port;
 use crate::etcd::{Address, CLIENT_PORT, PEER_PORT, Place};
 use crate::rules::finding::{Report, duplicate, invalid};
@@ -80,26 +80,26 @@ pub(crate) fn check_syntax(
     report: &mut Report,
 ) {
     for url in urls {
-        let Err(fault) = &url.read else { continue };
+        let Err(error) = &url.read else { continue };
         let form = UrlForm {
             usual_port: if kind.are_for_clients() { CLIENT_PORT } else { PEER_PORT },
             needs_port: kind != UrlKind::SourceClients,
             has_tls: view.tls(kind.port()).is_on,
             is_of_source_member: kind == UrlKind::SourcePeers,
         };
-        let mut mistake = explain_syntax(url.text, fault, form);
-        if drops_tls(url.text, &mistake)
+        let mut why = explain_syntax(url.text, error, form);
+        if drops_tls(url.text, &why)
             && let Some(with_tls) = fix_with_tls(view, kind)
         {
-            mistake.fix = phrase!("correct the URL, {}, or else {}", with_tls, mistake.fix);
+            why.fix = phrase!("correct the URL, {}, or else {}", with_tls, why.fix);
         }
-        report.add(invalid(&url.place, url.text).explain(mistake));
+        report.add(invalid(&url.place, url.text).explain(why));
     }
 }
 
 /// Whether a fix advises `http` for a URL with `https`.
-fn drops_tls(text: &str, mistake: &Mistake) -> bool {
-    text.to_ascii_lowercase().contains("https") && mistake.fix.as_str().contains("http://")
+fn drops_tls(text: &str, why: &InputFinding) -> bool {
+    text.to_ascii_lowercase().contains("https") && why.fix.as_str().contains("http://")
 }
 
 /// Returns the way to join a source with TLS, if the manifest lacks the settings for that.

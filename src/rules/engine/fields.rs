@@ -6,7 +6,7 @@ use serde_json::Value;
 use validator::{Validate, ValidationError, ValidationErrors, ValidationErrorsKind};
 
 use crate::base::text::phrase::{bare, quote};
-use crate::etcd::checks::{CAUSE, mistake_of};
+use crate::etcd::checks::{CAUSE, finding_of};
 use crate::etcd::{Etcd, json_name};
 use crate::rules::finding::{Cause, FindingDraft, Report};
 
@@ -50,7 +50,7 @@ fn report_error(path: &str, error: &ValidationError, report: &mut Report) {
         other => bare(other),
     };
     report.begin(rule);
-    report.add(FindingDraft::new(cause(error), path, shown, value).explain(mistake_of(error)));
+    report.add(FindingDraft::new(cause(error), path, shown, value).explain(finding_of(error)));
 }
 
 fn cause(error: &ValidationError) -> Cause {

@@ -5,7 +5,7 @@ use std::fmt::{Debug, Display, Write as _};
 use super::filter::filter_field;
 use super::identity::{ViolationKey, fingerprint};
 use super::{Cause, Finding, FindingOrigin, RuleLevel};
-use crate::base::text::phrase::{Mistake, Phrase, bare, plain, quote};
+use crate::base::text::phrase::{InputFinding, Phrase, bare, plain, quote};
 
 /// Room for nearly any field path, in bytes.
 const USUAL_PATH_BYTES: usize = 80;
@@ -69,8 +69,8 @@ impl FindingDraft {
     }
 
     /// Says what is wrong, and what to do.
-    pub(crate) fn explain(self, mistake: Mistake) -> Finding {
-        self.because(mistake.problem).fix(mistake.fix)
+    pub(crate) fn explain(self, why: InputFinding) -> Finding {
+        self.because(why.problem).fix(why.fix)
     }
 
     /// Completes a warning that only says what the server has done, and so has no level.

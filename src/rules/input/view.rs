@@ -5,8 +5,8 @@ use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::druid::crd::EXTERNAL_ADDRESSES;
 use crate::etcd::{
     Address, Backup, BackupPlace, Bootstrap, ConditionType, DRUID_FINALIZER, Etcd, EtcdConfig,
-    ExternalMembers, Fault, Field, LEAVE_FINALIZER, MemberNames, Place, SourceMember, Spec, Status,
-    Store, StoreType, Text, is_rfc1123_label,
+    ExternalMembers, Field, LEAVE_FINALIZER, MemberNames, Place, SourceMember, Spec, Status, Store,
+    StoreType, Text, UrlError, is_rfc1123_label,
 };
 use std::fmt;
 use std::sync::{LazyLock, OnceLock};
@@ -81,7 +81,7 @@ pub(crate) struct UrlAt<'a, P = UrlPlace> {
     /// The URL as written.
     pub(crate) text: &'a str,
     /// The parsed URL, or the reason why the text is invalid.
-    pub(crate) read: Result<Address, Fault>,
+    pub(crate) read: Result<Address, UrlError>,
 }
 
 impl<P> UrlAt<'_, P> {
@@ -404,11 +404,11 @@ fn is_written_by_druid(status: &Status<'_>) -> bool {
     has(ConditionType::Ready) && !has(ConditionType::Writable)
 }
 
-fn parse_source_peer_url(url: &str) -> Result<Address, Fault> {
+fn parse_source_peer_url(url: &str) -> Result<Address, UrlError> {
     Address::with_underscores(url, Address::with_port)
 }
 
-fn parse_client_endpoint(url: &str) -> Result<Address, Fault> {
+fn parse_client_endpoint(url: &str) -> Result<Address, UrlError> {
     Address::with_underscores(url, Address::read)
 }
 
@@ -417,7 +417,7 @@ fn parse_client_endpoint(url: &str) -> Result<Address, Fault> {
 fn parse_urls<'a>(
     list: &'a Field<Vec<Field<Text<'a>>>>,
     place: impl Fn(usize) -> UrlPlace,
-    read: fn(&str) -> Result<Address, Fault>,
+    read: fn(&str) -> Result<Address, UrlError>,
 ) -> impl Iterator<Item = UrlAt<'a>> {
     items(list).map(move |(index, text)| UrlAt { place: place(index), text, read: read(text) })
 }

@@ -1,7 +1,7 @@
 //! The response: an AdmissionReview v1.
 
 use super::review::{API_VERSION, KIND};
-use crate::base::text::phrase::{Mistake, phrase, plain};
+use crate::base::text::phrase::{InputFinding, phrase, plain};
 use crate::base::text::{escaped, shortened};
 use crate::etcd::{self, GROUP};
 use crate::rules::{Finding, Findings, MORE_WARNINGS, RuleLevel, Warning};
@@ -32,14 +32,14 @@ pub(crate) struct Rejection {
     pub(super) code: u16,
     /// The `reason` of Kubernetes' `Status`, such as `Timeout`.
     reason: &'static str,
-    pub(crate) why: Mistake,
+    pub(crate) why: InputFinding,
     /// Seconds after which the client should retry, if a retry can help.
     retry_after: Option<u16>,
 }
 
 impl Rejection {
     /// Rejects a request that the webhook configuration shouldn't send.
-    pub(super) const fn bad_request(why: Mistake) -> Self {
+    pub(super) const fn bad_request(why: InputFinding) -> Self {
         Self { code: 400, reason: "BadRequest", why, retry_after: None }
     }
 
@@ -51,7 +51,7 @@ impl Rejection {
         Self {
             code: 504,
             reason: "Timeout",
-            why: Mistake::new(problem, "try again"),
+            why: InputFinding::new(problem, "try again"),
             retry_after: None,
         }
     }
@@ -59,8 +59,10 @@ impl Rejection {
     /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as
     /// `Retry-After`, and Kubernetes' clients retry by themselves.
     pub(super) fn not_yet(why: String) -> Self {
-        let why =
-            Mistake::new(phrase!("the Scale can't be validated yet: {}", plain(why)), "try again");
+        let why = InputFinding::new(
+            phrase!("the Scale can't be validated yet: {}", plain(why)),
+            "try again",
+        );
         Self { code: 503, reason: "ServiceUnavailable", why, retry_after: Some(1) }
     }
 }

@@ -9,7 +9,7 @@
 //! A tolerated request has a second record in three cases. `/validate` finds a further mistake,
 //! which a generated name or another webhook has added. The request is a Scale or a status update,
 //! which `/mutate` records as `found`. Or the sender has written a mark, or a server of 0.7.0 has
-//! answered one of the calls. Without `--audit-after-mutation`, each faulty request has a record
+//! answered one of the calls. Without `--audit-after-mutation`, each invalid request has a record
 //! `found`.
 
 use json_patch::{AddOperation, PatchOperation, RemoveOperation};

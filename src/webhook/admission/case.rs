@@ -2,7 +2,7 @@
 
 use super::review::{Boxed, GroupVersionKind, Request};
 use super::target::{RequestTarget, explain_unknown_target};
-use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote};
+use crate::base::text::phrase::{InputFinding, Phrase, phrase, plain, quote};
 use crate::base::text::quoted;
 use crate::etcd::json::audit::content::IDENTIFIER;
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
@@ -39,7 +39,7 @@ impl<'a> Case<'a> {
     pub(super) fn from_request(
         request: Request<'a>,
         target: RequestTarget,
-    ) -> Result<Self, Mistake> {
+    ) -> Result<Self, InputFinding> {
         let reader = ObjectReader { request_kind: &request.kind, operation: target.operation };
         match (target.operation, target.resource) {
             ("CREATE", "etcds") => reader.read(request.object, ETCD, "object").map(Self::Create),
@@ -78,7 +78,7 @@ impl<'a> ObjectReader<'_, 'a> {
         value: Field<Boxed<'a>>,
         kind: ExpectedKind,
         field: &str,
-    ) -> Result<Boxed<'a>, Mistake> {
+    ) -> Result<Boxed<'a>, InputFinding> {
         check_request_kind(self.request_kind, kind)?;
         let object = require_object(value, kind, field, self.operation)?;
         check_object_kind(&object, kind, field)?;
@@ -90,7 +90,7 @@ impl<'a> ObjectReader<'_, 'a> {
         new: Field<Boxed<'a>>,
         old: Field<Boxed<'a>>,
         kind: ExpectedKind,
-    ) -> Result<UpdatePair<'a>, Mistake> {
+    ) -> Result<UpdatePair<'a>, InputFinding> {
         let new = self.read(new, kind, "object")?;
         let old = self.read(old, kind, "oldObject")?;
         Ok(UpdatePair { old, new })
@@ -111,7 +111,7 @@ const SCALE: ExpectedKind = ExpectedKind { group: "autoscaling", version: "v1", 
 fn check_request_kind(
     requested: &Field<GroupVersionKind<'_>>,
     expected: ExpectedKind,
-) -> Result<(), Mistake> {
+) -> Result<(), InputFinding> {
     let ExpectedKind { group, version, name: kind } = expected;
     if let Some(requested) = requested.get()
         && (differs(&requested.group, group)
@@ -129,7 +129,7 @@ fn check_request_kind(
             "remove request.kind, and write \"apiVersion\": \"{group}/{version}\" and \"kind\": \
              \"{kind}\" in each object"
         );
-        return Err(Mistake::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
+        return Err(InputFinding::new(plain(problem), fix_kind(&requested.kind, plain(fix))));
     }
 
     Ok(())
@@ -140,7 +140,7 @@ fn require_object<'a>(
     expected: ExpectedKind,
     field: &str,
     operation: &str,
-) -> Result<Boxed<'a>, Mistake> {
+) -> Result<Boxed<'a>, InputFinding> {
     let kind = expected.name;
     match value {
         Field::Set(object) => Ok(object),
@@ -149,11 +149,11 @@ fn require_object<'a>(
                 format!("request.{field} is missing, but a review of {operation} needs it");
             let state = if field == "object" { "is to be stored" } else { "is stored now" };
             let fix = format!("add \"{field}\" with the {kind} as it {state}");
-            Err(Mistake::new(plain(problem), plain(fix)))
+            Err(InputFinding::new(plain(problem), plain(fix)))
         }
         Field::Wrong(wrong) => {
             let problem = format!("request.{field} is {}, not an object", wrong.found);
-            Err(Mistake::new(plain(problem), SEND_THE_OBJECT))
+            Err(InputFinding::new(plain(problem), SEND_THE_OBJECT))
         }
     }
 }
@@ -162,7 +162,7 @@ fn check_object_kind(
     object: &Etcd<'_>,
     expected: ExpectedKind,
     field: &str,
-) -> Result<(), Mistake> {
+) -> Result<(), InputFinding> {
     let ExpectedKind { group, version, name: kind } = expected;
     let api_version = object.api_version.text().and_then(|text| text.split_once('/'));
     let has_other_version =
@@ -182,7 +182,7 @@ fn check_object_kind(
         } else {
             fix_kind(&object.kind, SEND_THE_OBJECT.into())
         };
-        return Err(Mistake::new(problem, fix));
+        return Err(InputFinding::new(problem, fix));
     }
 
     Ok(())

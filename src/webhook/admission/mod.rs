@@ -77,4 +77,4 @@ pub(crate) use review::{BODY_BYTES, VALUES_MAX, is_manifest};
 pub(crate) use scan::{Neighbours, Scanned};
 pub(crate) use stored::{Asked, Lookup, Stored};
 pub(crate) use typed::find_mistyped_status;
-pub(crate) use validate::{Unchecked, check_review, validate_write};
+pub(crate) use validate::{CheckError, check_review, validate_write};

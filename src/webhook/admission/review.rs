@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use super::shape::shape;
-use crate::base::text::phrase::{Mistake, phrase, plain};
+use crate::base::text::phrase::{InputFinding, phrase, plain};
 use crate::base::text::replace_ranges;
 use crate::etcd::annotations::ANNOTATION_BYTES_MAX;
 use crate::etcd::fields::{Walk, read};
@@ -64,34 +64,34 @@ pub enum NoReview {
 }
 
 impl NoReview {
-    pub(crate) fn explain(&self) -> Mistake {
+    pub(crate) fn explain(&self) -> InputFinding {
         const POST: &str = "post an AdmissionReview (admission.k8s.io/v1)";
         match self {
-            Self::Empty => Mistake::new("the body is empty", phrase!("{} as JSON", POST)),
-            Self::Long => Mistake::new(
+            Self::Empty => InputFinding::new("the body is empty", phrase!("{} as JSON", POST)),
+            Self::Long => InputFinding::new(
                 phrase!("the body is longer than {} bytes", BODY_BYTES),
                 "send at most two objects that an API server would store",
             ),
-            Self::NotUtf8(at) => Mistake::new(
+            Self::NotUtf8(at) => InputFinding::new(
                 phrase!("the body is not UTF-8 from byte {} on, and so no JSON", *at),
                 POST,
             ),
-            Self::Deep => Mistake::new(
+            Self::Deep => InputFinding::new(
                 phrase!("the body nests arrays and objects deeper than {}", DEPTH_MAX),
                 "remove the value that is nested so deeply",
             ),
-            Self::Crowded => Mistake::new(
+            Self::Crowded => InputFinding::new(
                 phrase!("the body has more than {} values", VALUES_MAX),
                 "shorten its longest list",
             ),
             Self::NotJson(error) => {
-                Mistake::new(phrase!("the body is not JSON ({})", plain(error)), POST)
+                InputFinding::new(phrase!("the body is not JSON ({})", plain(error)), POST)
             }
-            Self::NotObject(found) => Mistake::new(
+            Self::NotObject(found) => InputFinding::new(
                 phrase!("the body is {}", *found),
                 phrase!("{}, which is an object", POST),
             ),
-            Self::OtherKind { kind, version } => Mistake::new(
+            Self::OtherKind { kind, version } => InputFinding::new(
                 phrase!(
                     "the body's apiVersion is {} and its kind is {}",
                     plain(version),
@@ -104,14 +104,15 @@ impl NoReview {
                     KIND
                 ),
             ),
-            Self::NoRequest => {
-                Mistake::new("the AdmissionReview has no request", "add the request to validate")
-            }
-            Self::NoUid => Mistake::new(
+            Self::NoRequest => InputFinding::new(
+                "the AdmissionReview has no request",
+                "add the request to validate",
+            ),
+            Self::NoUid => InputFinding::new(
                 "the AdmissionReview has no request.uid",
                 "add one, such as \"uid\": \"1\", so that the answer can be matched with it",
             ),
-            Self::LongUid(bytes) => Mistake::new(
+            Self::LongUid(bytes) => InputFinding::new(
                 phrase!("the AdmissionReview's request.uid has {} bytes", *bytes),
                 phrase!("write one of at most {}", UID_MAX),
             ),
@@ -121,7 +122,7 @@ impl NoReview {
 
 impl fmt::Display for NoReview {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Mistake { problem, fix } = self.explain();
+        let InputFinding { problem, fix } = self.explain();
         write!(formatter, "{problem}: {fix}")
     }
 }

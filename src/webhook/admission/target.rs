@@ -2,7 +2,7 @@
 //! doesn't validate.
 
 use super::review::{Request, shown};
-use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote};
+use crate::base::text::phrase::{InputFinding, Phrase, phrase, plain, quote};
 use crate::base::text::quoted;
 use crate::etcd::json::audit::content::IDENTIFIER;
 use crate::etcd::{self, Field, GROUP, VERSION};
@@ -53,9 +53,9 @@ fn resource(request: &Request<'_>) -> &'static str {
 
 /// Explains a request with another operation or resource. The webhook configuration is only to
 /// blame for a request that an API server may have sent.
-pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarget) -> Mistake {
+pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarget) -> InputFinding {
     if let Some(problem) = describe_missing_resource(request) {
-        return Mistake::new(problem, suggest_resource());
+        return InputFinding::new(problem, suggest_resource());
     }
     if target.operation == "other" && request.operation.text() != Some("CONNECT") {
         return explain_operation(request);
@@ -71,7 +71,7 @@ pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarge
         "other" => suggest_resource(),
         _ => "write \"operation\": \"UPDATE\"".into(),
     };
-    Mistake::new(plain(describe_target(request, target)), fix)
+    InputFinding::new(plain(describe_target(request, target)), fix)
 }
 
 fn suggest_resource() -> Phrase {
@@ -101,7 +101,7 @@ fn describe_missing_resource(request: &Request<'_>) -> Option<Phrase> {
     ))
 }
 
-fn explain_operation(request: &Request<'_>) -> Mistake {
+fn explain_operation(request: &Request<'_>) -> InputFinding {
     let found = shown(&request.operation);
     let in_upper_case = request.operation.text().unwrap_or_default().to_ascii_uppercase();
     let meant = match in_upper_case.as_str() {
@@ -111,7 +111,7 @@ fn explain_operation(request: &Request<'_>) -> Mistake {
         _ => "UPDATE",
     };
 
-    Mistake::new(
+    InputFinding::new(
         plain(format!("request.operation is {found}, and must be CREATE, UPDATE or DELETE")),
         plain(format!("write \"operation\": \"{meant}\"")),
     )
@@ -129,7 +129,7 @@ fn describe_target(request: &Request<'_>, target: RequestTarget) -> String {
         subresource => format!("{group}/{version} {name}/{subresource}"),
     };
 
-    let fault = if target.resource == "other" {
+    let message = if target.resource == "other" {
         format!("the webhook was asked about {}", quoted(&requested))
     } else {
         format!(
@@ -139,7 +139,7 @@ fn describe_target(request: &Request<'_>, target: RequestTarget) -> String {
         )
     };
     format!(
-        "{fault}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE of \
+        "{message}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE of \
          etcds/status and etcds/scale"
     )
 }

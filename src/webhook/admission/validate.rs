@@ -17,7 +17,7 @@ use crate::rules::{self, EffectiveLevels, Finding, Findings, View};
 use crate::webhook::audit::Stage;
 
 /// Why the rules have not run on a body.
-pub(crate) enum Unchecked {
+pub(crate) enum CheckError {
     NoReview(NoReview),
     /// The review is rejected without a rule.
     Rejected(Rejection),
@@ -29,11 +29,11 @@ pub(crate) fn check_review(
     body: &[u8],
     policy: &Policy,
     stored: Option<&dyn Stored>,
-) -> Result<Findings, Unchecked> {
-    let body = Body::read(body).map_err(Unchecked::NoReview)?;
+) -> Result<Findings, CheckError> {
+    let body = Body::read(body).map_err(CheckError::NoReview)?;
     let (request, mut context) =
-        ReviewContext::read(stage, &body, policy).map_err(Unchecked::NoReview)?;
-    validate(request, &mut context, policy, stored).map_err(Unchecked::Rejected)
+        ReviewContext::read(stage, &body, policy).map_err(CheckError::NoReview)?;
+    validate(request, &mut context, policy, stored).map_err(CheckError::Rejected)
 }
 
 /// Mutates the object at `/mutate`, and validates the request.
@@ -64,8 +64,8 @@ pub(super) fn validate(
     }
 
     let mut found = run_rules(&case, context, policy, stored)?;
-    let is_faulty = found.violations().next().is_some();
-    if context.stage == Stage::Mutate && !(context.call.decides() && is_faulty) {
+    let has_violation = found.violations().next().is_some();
+    if context.stage == Stage::Mutate && !(context.call.decides() && has_violation) {
         // The call that decides returns the other warnings, so that each is given once.
         found.all.retain(Finding::is_violation);
         found.overrides.clear();

@@ -12,7 +12,7 @@ use prometheus_client::metrics::family::Family;
 /// is late, not broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[allow(non_camel_case_types, reason = "the names are the metric's label values")]
-pub(crate) enum Failure {
+pub(crate) enum SinkError {
     /// The queue has no space: the writer hangs, or the disk has been full for a long time. The
     /// record is lost.
     queue_full,
@@ -29,7 +29,7 @@ pub(crate) enum Failure {
     closed,
 }
 
-impl Failure {
+impl SinkError {
     /// Every reason, so that each has a time series from the start.
     pub(crate) const ALL: [Self; 6] = [
         Self::queue_full,
@@ -43,8 +43,8 @@ impl Failure {
 
 /// The label of the failure counter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct FailureLabel {
-    reason: Failure,
+pub(crate) struct SinkErrorLabel {
+    reason: SinkError,
 }
 
 /// The counters of an audit log. The writer, the sink and the metrics endpoint share one set.
@@ -53,7 +53,7 @@ pub(crate) struct Counters {
     /// Records that are in the log.
     pub written: Counter,
     /// Records that were not in the log when the response was sent.
-    pub failed: Family<FailureLabel, Counter>,
+    pub failed: Family<SinkErrorLabel, Counter>,
     /// Rotations of the file.
     pub rotations: Counter,
     /// Number of the last record that is late; `written_through` is the number of the last written
@@ -70,16 +70,16 @@ impl Counters {
     /// Creates counters at zero, with a time series for every reason.
     pub(crate) fn new() -> Self {
         let counters = Self::default();
-        for reason in Failure::ALL {
-            drop(counters.failed.get_or_create(&FailureLabel { reason }));
+        for reason in SinkError::ALL {
+            drop(counters.failed.get_or_create(&SinkErrorLabel { reason }));
         }
         counters
     }
 
     /// Returns how many records failed for `reason`.
     #[cfg(test)]
-    pub(crate) fn failures(&self, reason: Failure) -> u64 {
-        self.failed.get_or_create(&FailureLabel { reason }).get()
+    pub(crate) fn failures(&self, reason: SinkError) -> u64 {
+        self.failed.get_or_create(&SinkErrorLabel { reason }).get()
     }
 
     /// Whether a record failed and hasn't been written since.
@@ -88,8 +88,8 @@ impl Counters {
     }
 
     /// Counts a failed record.
-    pub(crate) fn failed(&self, reason: Failure) {
-        self.failed.get_or_create(&FailureLabel { reason }).inc();
+    pub(crate) fn failed(&self, reason: SinkError) {
+        self.failed.get_or_create(&SinkErrorLabel { reason }).inc();
     }
 
     /// Marks the record `number` as late: the record should be in the log by now.

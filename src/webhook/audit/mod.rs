@@ -16,7 +16,7 @@ mod writer;
 
 pub use before::Before;
 pub(crate) use before::restored;
-pub(crate) use counters::{Counters, Failure};
+pub(crate) use counters::{Counters, SinkError};
 pub(crate) use file::OpenError;
 pub use file::{Rotation, Target};
 pub use format::Format;

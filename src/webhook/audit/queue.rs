@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::Failure;
+use super::SinkError;
 
 /// The result for the review that waits for a record: written, or why not.
-pub(super) type WriteResult = Result<(), Failure>;
+pub(super) type WriteResult = Result<(), SinkError>;
 
 /// One line with its newline, and the review that waits for the write.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ struct QueueState {
 /// Why a line was rejected.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct PushError {
-    pub(super) failure: Failure,
+    pub(super) cause: SinkError,
     /// Number of the last line that was accepted.
     pub(super) last_accepted: u64,
 }
@@ -71,10 +71,10 @@ impl AuditQueue {
     ) -> Result<u64, PushError> {
         let mut state = self.state();
         if state.closed {
-            return Err(PushError { failure: Failure::closed, last_accepted: state.pushed });
+            return Err(PushError { cause: SinkError::closed, last_accepted: state.pushed });
         }
         if state.bytes + line.len() > self.limit_bytes {
-            return Err(PushError { failure: Failure::queue_full, last_accepted: state.pushed });
+            return Err(PushError { cause: SinkError::queue_full, last_accepted: state.pushed });
         }
 
         state.pushed += 1;
@@ -153,8 +153,8 @@ impl AuditQueue {
 mod tests {
     use super::*;
 
-    fn push(queue: &AuditQueue, bytes: usize) -> Result<u64, Failure> {
-        queue.push(vec![b'x'; bytes], None).map_err(|error| error.failure)
+    fn push(queue: &AuditQueue, bytes: usize) -> Result<u64, SinkError> {
+        queue.push(vec![b'x'; bytes], None).map_err(|error| error.cause)
     }
 
     fn taken(queue: &AuditQueue, batch_bytes: usize) -> usize {
@@ -168,9 +168,9 @@ mod tests {
     fn taken_bytes_count_until_done() {
         let queue = AuditQueue::new(10);
         assert_eq!(push(&queue, 6), Ok(1));
-        assert_eq!(push(&queue, 6), Err(Failure::queue_full));
+        assert_eq!(push(&queue, 6), Err(SinkError::queue_full));
         assert_eq!(taken(&queue, 100), 1);
-        assert_eq!(push(&queue, 6), Err(Failure::queue_full), "taken is not done");
+        assert_eq!(push(&queue, 6), Err(SinkError::queue_full), "taken is not done");
 
         queue.done(6);
         assert_eq!(push(&queue, 6), Ok(2));
@@ -194,7 +194,7 @@ mod tests {
         let queue = AuditQueue::new(100);
         assert_eq!(push(&queue, 4), Ok(1));
         queue.close();
-        assert_eq!(push(&queue, 4), Err(Failure::closed));
+        assert_eq!(push(&queue, 4), Err(SinkError::closed));
         assert!(matches!(queue.take(8, None), TakenLines::Some(_)));
         assert!(matches!(queue.take(8, None), TakenLines::Closed));
     }

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::lines::Medium;
 use super::queue::{AuditQueue, PushError, WriteResult};
 use super::writer::AuditWriter;
-use super::{Counters, Failure};
+use super::{Counters, SinkError};
 
 /// Length of the longest line that is accepted. A review has at most 7 MiB, and the review's
 /// manifest is part of the line.
@@ -63,22 +63,22 @@ impl Sink {
     /// Queues `line` (from [`Format::line`](super::Format::line)) and waits up to `wait` until the
     /// line is written. A returned error is already counted; the server sends its answer in any
     /// case.
-    pub(crate) async fn write(&self, line: Vec<u8>, wait: Duration) -> Result<(), Failure> {
+    pub(crate) async fn write(&self, line: Vec<u8>, wait: Duration) -> Result<(), SinkError> {
         let written = self.enqueue_and_wait(line, wait).await;
-        if let Err(failure) = written {
-            self.counters.failed(failure);
+        if let Err(error) = written {
+            self.counters.failed(error);
         }
         written
     }
 
     async fn enqueue_and_wait(&self, line: Vec<u8>, wait: Duration) -> WriteResult {
         if line.len() > RECORD_BYTES {
-            return Err(Failure::too_large);
+            return Err(SinkError::too_large);
         }
         let Ok(_permit) = self.waiters.try_acquire() else {
             let number = self.enqueue(line, None)?;
             self.counters.mark_late(number);
-            return Err(Failure::waiters_full);
+            return Err(SinkError::waiters_full);
         };
 
         let (sender, receiver) = oneshot::channel();
@@ -86,9 +86,9 @@ impl Sink {
         match timeout(wait, receiver).await {
             Err(_) => {
                 self.counters.mark_late(number);
-                Err(Failure::timeout)
+                Err(SinkError::timeout)
             }
-            Ok(Err(_)) => Err(Failure::closed),
+            Ok(Err(_)) => Err(SinkError::closed),
             Ok(Ok(written)) => written,
         }
     }
@@ -97,10 +97,10 @@ impl Sink {
         &self,
         line: Vec<u8>,
         sender: Option<oneshot::Sender<WriteResult>>,
-    ) -> Result<u64, Failure> {
-        self.queue.push(line, sender).map_err(|PushError { failure, last_accepted }| {
+    ) -> Result<u64, SinkError> {
+        self.queue.push(line, sender).map_err(|PushError { cause, last_accepted }| {
             self.counters.mark_late(last_accepted);
-            failure
+            cause
         })
     }
 
@@ -183,7 +183,7 @@ mod tests {
 
         sink.close();
         assert!(timeout(SOON, end).await.is_ok());
-        assert_eq!(sink.write(b"two\n".to_vec(), SOON).await, Err(Failure::closed));
+        assert_eq!(sink.write(b"two\n".to_vec(), SOON).await, Err(SinkError::closed));
     }
 
     #[tokio::test]
@@ -191,7 +191,7 @@ mod tests {
         let disk = Arc::new(Disk::default());
         disk.full.store(true, Ordering::SeqCst);
         let (sink, _end) = Sink::start(Arc::clone(&disk), BOUNDS, Counters::new()).unwrap();
-        assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Err(Failure::io));
+        assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Err(SinkError::io));
         assert!(sink.counters().degraded());
 
         disk.full.store(false, Ordering::SeqCst);
@@ -203,7 +203,10 @@ mod tests {
 
         assert!(timeout(SOON, recovered).await.is_ok(), "the writer tries again by itself");
         assert_eq!(disk.text(), "one\n");
-        assert_eq!((sink.counters().written.get(), sink.counters().failures(Failure::io)), (1, 1));
+        assert_eq!(
+            (sink.counters().written.get(), sink.counters().failures(SinkError::io)),
+            (1, 1)
+        );
     }
 
     #[tokio::test]
@@ -211,9 +214,9 @@ mod tests {
         let (gate, hung) = mpsc::channel();
         let (sink, _end) = Sink::start(Hung(hung), BOUNDS, Counters::new()).unwrap();
         let short = Duration::from_millis(20);
-        assert_eq!(sink.write(vec![b'a'; 32], short).await, Err(Failure::timeout));
-        assert_eq!(sink.write(vec![b'b'; 32], short).await, Err(Failure::timeout));
-        assert_eq!(sink.write(vec![b'c'; 32], short).await, Err(Failure::queue_full));
+        assert_eq!(sink.write(vec![b'a'; 32], short).await, Err(SinkError::timeout));
+        assert_eq!(sink.write(vec![b'b'; 32], short).await, Err(SinkError::timeout));
+        assert_eq!(sink.write(vec![b'c'; 32], short).await, Err(SinkError::queue_full));
 
         drop(gate);
         while sink.counters().written.get() < 2 {
@@ -240,7 +243,7 @@ mod tests {
             tokio::task::yield_now().await;
         }
 
-        assert_eq!(sink.write(b"y\n".to_vec(), SOON).await, Err(Failure::waiters_full));
+        assert_eq!(sink.write(b"y\n".to_vec(), SOON).await, Err(SinkError::waiters_full));
         for task in waiting {
             task.abort();
         }
@@ -249,7 +252,7 @@ mod tests {
     #[tokio::test]
     async fn oversized_record_is_rejected() {
         let (sink, _end) = Sink::start(Arc::new(Disk::default()), BOUNDS, Counters::new()).unwrap();
-        assert_eq!(sink.write(vec![b'x'; RECORD_BYTES + 1], SOON).await, Err(Failure::too_large));
-        assert_eq!(sink.counters().failures(Failure::too_large), 1);
+        assert_eq!(sink.write(vec![b'x'; RECORD_BYTES + 1], SOON).await, Err(SinkError::too_large));
+        assert_eq!(sink.counters().failures(SinkError::too_large), 1);
     }
 }

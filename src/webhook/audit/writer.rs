@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::lines::{Appended, LineAppender, Medium};
 use super::queue::{AuditQueue, QueuedLine, TakenLines, WriteResult};
-use super::{Counters, Failure};
+use super::{Counters, SinkError};
 
 /// Maximum size of a write(2). Such a write takes a few milliseconds, and hundreds of records share
 /// the cost.
@@ -80,7 +80,7 @@ impl<M: Medium> AuditWriter<M> {
     fn fail_waiting_reviews(&mut self) {
         for entry in &mut self.unwritten {
             self.counters.mark_late(entry.number);
-            notify(entry.waiting.take(), Err(Failure::io));
+            notify(entry.waiting.take(), Err(SinkError::io));
         }
     }
 

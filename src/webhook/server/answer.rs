@@ -17,7 +17,7 @@ const WRAP_MANIFEST: &str = "wrap it with `etcd-warden review FILE | curl -d @- 
 
 /// Why a request gets no review. Each variant has a distinct status or message.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum HttpRejection {
+pub(super) enum HttpError {
     #[error(transparent)]
     NoReview(#[from] NoReview),
     #[error("the body is a manifest, not an AdmissionReview: {WRAP_MANIFEST}")]
@@ -58,7 +58,7 @@ pub(super) enum HttpRejection {
     Overloaded,
 }
 
-impl HttpRejection {
+impl HttpError {
     /// Names the usual mistakes of people who post a file.
     pub(super) fn explain_by(self, body: &[u8]) -> Self {
         if !matches!(self, Self::NoReview(_)) {
@@ -95,7 +95,7 @@ impl HttpRejection {
     }
 }
 
-impl IntoResponse for HttpRejection {
+impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         let mut response = text(self.status(), format!("{self}\n"));
         let headers = response.headers_mut();
@@ -112,7 +112,7 @@ impl IntoResponse for HttpRejection {
 
 /// Returns the text of the HTTP 400 for a body that is no review.
 pub(crate) fn explain_no_review(error: NoReview, body: &[u8]) -> String {
-    HttpRejection::NoReview(error).explain_by(body).to_string()
+    HttpError::NoReview(error).explain_by(body).to_string()
 }
 
 /// Returns a response with an AdmissionReview.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 use crate::webhook::admission::Outcome;
-use crate::webhook::audit::{Bounds, Counters, Failure, Format, OpenError, Recipient, Sink};
+use crate::webhook::audit::{Bounds, Counters, Format, OpenError, Recipient, Sink, SinkError};
 
 use super::Config;
 use super::config::Audit;
@@ -76,7 +76,7 @@ impl AuditLog {
         };
 
         let Ok(Ok(text)) = call.run(encode).await else {
-            self.counters().failed(Failure::io);
+            self.counters().failed(SinkError::io);
             tracing::error!(uid = %outcome.facts.uid, "audit record can't be written as JSON");
             return None;
         };

@@ -7,23 +7,23 @@ use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::answer::HttpRejection;
+use super::answer::HttpError;
 use super::limits::{BODY_BYTES, DISCARD_TIME, DISCARDED_BYTES, LONG_BODY_TIME, SHORT_BODY_BYTES};
 
 /// Checks the content type and the announced length before the server reads the body.
-pub(super) fn check(headers: &HeaderMap, body: &Body) -> Result<(), HttpRejection> {
+pub(super) fn check(headers: &HeaderMap, body: &Body) -> Result<(), HttpError> {
     check_type(headers)?;
-    if announced_length(body) > BODY_BYTES { Err(HttpRejection::LongBody) } else { Ok(()) }
+    if announced_length(body) > BODY_BYTES { Err(HttpError::LongBody) } else { Ok(()) }
 }
 
 /// Checks that the content type is `application/json`, with or without parameters.
-fn check_type(headers: &HeaderMap) -> Result<(), HttpRejection> {
+fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
     let found = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let media_type = found.split(';').next().unwrap_or_default().trim();
     if media_type.eq_ignore_ascii_case("application/json") {
         Ok(())
     } else {
-        Err(HttpRejection::NotJson)
+        Err(HttpError::NotJson)
     }
 }
 
@@ -36,10 +36,7 @@ pub(super) enum ReceivedBody {
 }
 
 /// Reads a short body, or the beginning of a long one.
-pub(super) async fn read(
-    body: &mut Body,
-    deadline: Instant,
-) -> Result<ReceivedBody, HttpRejection> {
+pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<ReceivedBody, HttpError> {
     before_deadline(deadline, async {
         let mut read = BytesMut::new();
         while let Some(data) = next_chunk(body).await? {
@@ -70,12 +67,12 @@ pub(super) async fn read_rest(
     body: &mut Body,
     mut begun: BytesMut,
     deadline: Instant,
-) -> Result<Bytes, HttpRejection> {
+) -> Result<Bytes, HttpError> {
     before_deadline(deadline.min(Instant::now() + LONG_BODY_TIME), async {
         begun.reserve(announced_length(body).min(BODY_BYTES));
         while let Some(data) = next_chunk(body).await? {
             if begun.len() + data.len() > BODY_BYTES {
-                return Err(HttpRejection::LongBody);
+                return Err(HttpError::LongBody);
             }
             begun.extend_from_slice(&data);
         }
@@ -86,14 +83,14 @@ pub(super) async fn read_rest(
 
 async fn before_deadline<T>(
     deadline: Instant,
-    reading: impl Future<Output = Result<T, HttpRejection>>,
-) -> Result<T, HttpRejection> {
-    timeout_at(deadline, reading).await.unwrap_or(Err(HttpRejection::SlowBody))
+    reading: impl Future<Output = Result<T, HttpError>>,
+) -> Result<T, HttpError> {
+    timeout_at(deadline, reading).await.unwrap_or(Err(HttpError::SlowBody))
 }
 
-async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, HttpRejection> {
+async fn next_chunk(body: &mut Body) -> Result<Option<Bytes>, HttpError> {
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(HttpRejection::BrokenBody)?;
+        let frame = frame.map_err(HttpError::BrokenBody)?;
         if let Ok(data) = frame.into_data() {
             return Ok(Some(data));
         }

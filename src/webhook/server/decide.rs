@@ -14,7 +14,7 @@ use crate::rules::Levels;
 use crate::webhook::admission::{self, NoReview, Outcome, Policy, Stored};
 use crate::webhook::audit::Stage;
 
-use super::answer::HttpRejection;
+use super::answer::HttpError;
 use super::limits::SHORT_BODY_BYTES;
 use super::semaphore::Permit;
 
@@ -93,7 +93,7 @@ impl WebhookCall {
     pub(super) async fn decide(
         &self,
         validator: &Arc<dyn Validator>,
-    ) -> Result<TimedOutcome, HttpRejection> {
+    ) -> Result<TimedOutcome, HttpError> {
         let validated = {
             let validator = Arc::clone(validator);
             let call = self.clone();
@@ -102,18 +102,18 @@ impl WebhookCall {
         if let Ok(finished) = timeout_at(self.deadline(), validated).await
             && Instant::now() < self.deadline()
         {
-            let outcome = finished?.map_err(HttpRejection::NoReview)?;
+            let outcome = finished?.map_err(HttpError::NoReview)?;
             return Ok(TimedOutcome { outcome, late: false });
         }
 
         self.give_up(validator).await
     }
 
-    async fn give_up(&self, validator: &Arc<dyn Validator>) -> Result<TimedOutcome, HttpRejection> {
+    async fn give_up(&self, validator: &Arc<dyn Validator>) -> Result<TimedOutcome, HttpError> {
         let validator = Arc::clone(validator);
         let call = self.clone();
         let answered = self.run(move || validator.timed_out(call.stage, &call.body, call.limit));
-        let outcome = answered.await?.map_err(HttpRejection::NoReview)?;
+        let outcome = answered.await?.map_err(HttpError::NoReview)?;
         Ok(TimedOutcome { outcome, late: true })
     }
 
@@ -122,7 +122,7 @@ impl WebhookCall {
     pub(super) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, HttpRejection> {
+    ) -> Result<T, HttpError> {
         if self.body.len() <= SHORT_BODY_BYTES {
             return catch_panic(work);
         }
@@ -132,11 +132,11 @@ impl WebhookCall {
             let _permit = permit;
             catch_panic(work)
         });
-        done.await.unwrap_or(Err(HttpRejection::Panicked))
+        done.await.unwrap_or(Err(HttpError::Panicked))
     }
 }
 
 // Unwind safe: a panic in `work` leaves no half-changed state that other requests share.
-fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, HttpRejection> {
-    catch_unwind(AssertUnwindSafe(work)).map_err(|_| HttpRejection::Panicked)
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, HttpError> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|_| HttpError::Panicked)
 }

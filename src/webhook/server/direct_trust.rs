@@ -12,7 +12,7 @@ use crate::base::pki;
 
 /// Why such a certificate is rejected.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Distrust {
+pub(super) enum TrustError {
     #[error("the client's certificate can't be parsed: issue it again")]
     Unreadable,
     #[error("the client's certificate has expired, or isn't valid yet: issue it again")]
@@ -41,10 +41,10 @@ pub(super) fn verify_directly(
     der: &CertificateDer<'_>,
     trusted: &[CertificateDer<'_>],
     now: UnixTime,
-) -> Result<(), Distrust> {
-    let certificate = pki::parse(der).ok_or(Distrust::Unreadable)?;
-    let now =
-        ASN1Time::from_timestamp(now.as_secs().cast_signed()).map_err(|_| Distrust::NotValidNow)?;
+) -> Result<(), TrustError> {
+    let certificate = pki::parse(der).ok_or(TrustError::Unreadable)?;
+    let now = ASN1Time::from_timestamp(now.as_secs().cast_signed())
+        .map_err(|_| TrustError::NotValidNow)?;
     check_usable(&certificate, now)?;
     if trusted.contains(der) {
         return Ok(());
@@ -52,7 +52,7 @@ pub(super) fn verify_directly(
     if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA]
         .contains(&certificate.signature_algorithm.algorithm)
     {
-        return Err(Distrust::WeakSignature);
+        return Err(TrustError::WeakSignature);
     }
 
     let mut issuers = trusted.iter().filter_map(|der| pki::parse(der));
@@ -60,19 +60,19 @@ pub(super) fn verify_directly(
     {
         return Ok(());
     }
-    Err(Distrust::UnknownIssuer)
+    Err(TrustError::UnknownIssuer)
 }
 
-fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), Distrust> {
+fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), TrustError> {
     if !certificate.validity().is_valid_at(now) {
-        return Err(Distrust::NotValidNow);
+        return Err(TrustError::NotValidNow);
     }
 
     for extension in certificate.extensions() {
         match extension.parsed_extension() {
-            ParsedExtension::ParseError { .. } => return Err(Distrust::Unreadable),
+            ParsedExtension::ParseError { .. } => return Err(TrustError::Unreadable),
             ParsedExtension::ExtendedKeyUsage(usage) if !usage.client_auth && !usage.any => {
-                return Err(Distrust::OtherUsage);
+                return Err(TrustError::OtherUsage);
             }
             ParsedExtension::BasicConstraints(_)
             | ParsedExtension::CertificatePolicies(_)
@@ -80,7 +80,7 @@ fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), 
             | ParsedExtension::KeyUsage(_)
             | ParsedExtension::SubjectAlternativeName(_) => {}
             _ if extension.critical => {
-                return Err(Distrust::UnknownExtension(extension.oid.to_id_string()));
+                return Err(TrustError::UnknownExtension(extension.oid.to_id_string()));
             }
             _ => {}
         }

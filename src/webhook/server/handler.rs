@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::webhook::audit::Stage;
 
-use super::answer::{self, HttpRejection};
+use super::answer::{self, HttpError};
 use super::audit_log::AuditLog;
 use super::body::{self, ReceivedBody};
 use super::deadline::time_for;
@@ -56,7 +56,7 @@ impl Webhooks {
         peer: &Caller,
         request: Request,
         started: Instant,
-    ) -> Result<Response, HttpRejection> {
+    ) -> Result<Response, HttpError> {
         let limit = time_for(request.uri().query());
         let (head, mut body) = request.into_parts();
         let received = match body::check(&head.headers, &body) {
@@ -67,7 +67,7 @@ impl Webhooks {
             Ok(()) => self.receive(peer, &mut body, started, limit).await,
         };
 
-        if received.as_ref().is_err_and(HttpRejection::leaves_a_body) {
+        if received.as_ref().is_err_and(HttpError::leaves_a_body) {
             body::discard(&mut body).await;
         }
 
@@ -84,7 +84,7 @@ impl Webhooks {
         body: &mut Body,
         started: Instant,
         limit: Duration,
-    ) -> Result<(Bytes, Permit), HttpRejection> {
+    ) -> Result<(Bytes, Permit), HttpError> {
         let deadline = started + limit;
         // A client that is rejected after half of its time can try again in the other half.
         let queue_deadline = started + limit / 2;
@@ -103,7 +103,7 @@ impl Webhooks {
         }
     }
 
-    async fn validate(&self, call: WebhookCall) -> Result<Response, HttpRejection> {
+    async fn validate(&self, call: WebhookCall) -> Result<Response, HttpError> {
         let TimedOutcome { mut outcome, late } = call
             .decide(&self.validator)
             .await
@@ -131,8 +131,6 @@ async fn wait_for_permit(
     semaphore: &Arc<FairSemaphore>,
     peer: &Caller,
     deadline: Instant,
-) -> Result<Permit, HttpRejection> {
-    timeout_at(deadline, semaphore.acquire(peer.address()))
-        .await
-        .map_err(|_| HttpRejection::Overloaded)
+) -> Result<Permit, HttpError> {
+    timeout_at(deadline, semaphore.acquire(peer.address())).await.map_err(|_| HttpError::Overloaded)
 }

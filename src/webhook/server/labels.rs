@@ -87,7 +87,7 @@ pub(super) struct WarningLabels {
 /// Why a handshake failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 #[allow(non_camel_case_types, reason = "the names are the metric's label values")]
-pub(super) enum HandshakeFailure {
+pub(super) enum HandshakeError {
     /// The handshake took too long.
     timeout,
     /// The client did not speak TLS, had no TLS version in common with the server, or had no
@@ -99,7 +99,7 @@ pub(super) enum HandshakeFailure {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(super) struct HandshakeLabels {
-    pub(super) reason: HandshakeFailure,
+    pub(super) reason: HandshakeError,
 }
 
 pub(super) fn decision_labels(facts: &Facts) -> DecisionLabels {

@@ -24,7 +24,7 @@ use super::bind::Server;
 use super::connections::{Connections, IdleTimeouts};
 use super::handshake::Acceptor;
 use super::handshake_log::HandshakeLog;
-use super::labels::HandshakeFailure;
+use super::labels::HandshakeError;
 use super::limits::{ATTACHED_EXIT_TIME, AUDIT_WAIT, HEADER_BYTES, Limits};
 use super::listener::{Caller, Closing, Listener};
 use super::metrics::ServerMetrics;
@@ -286,7 +286,7 @@ async fn serve_https(
     let server = server.accept_error_handler(move |peer, error| {
         if let Some(peer) = peer {
             log.failed(peer.address(), error);
-            metrics.count_failed_handshake(failure_reason(error));
+            metrics.count_failed_handshake(classify_handshake_error(error));
         } else {
             tracing::warn!(%error, "a connection can't be accepted");
         }
@@ -321,11 +321,11 @@ fn http_server(listener: Listener, limits: Limits) -> axum_server::Server<Caller
     server
 }
 
-fn failure_reason(error: &io::Error) -> HandshakeFailure {
+fn classify_handshake_error(error: &io::Error) -> HandshakeError {
     match error.kind() {
-        io::ErrorKind::TimedOut => HandshakeFailure::timeout,
-        io::ErrorKind::InvalidData => HandshakeFailure::tls,
-        _ => HandshakeFailure::io,
+        io::ErrorKind::TimedOut => HandshakeError::timeout,
+        io::ErrorKind::InvalidData => HandshakeError::tls,
+        _ => HandshakeError::io,
     }
 }
 

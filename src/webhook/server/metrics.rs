@@ -18,10 +18,10 @@ use crate::rules::{self, Levels, RuleLevel};
 use crate::webhook::admission::Outcome;
 use crate::webhook::audit::{Counters, Decision, Stage};
 
-use super::answer::HttpRejection;
+use super::answer::HttpError;
 use super::attached::Measured;
 use super::labels::{
-    CODES, DecisionLabels, HandshakeFailure, HandshakeLabels, LabelledNamespaces, NamespaceLabels,
+    CODES, DecisionLabels, HandshakeError, HandshakeLabels, LabelledNamespaces, NamespaceLabels,
     ResponseLabels, RuleLabels, RuleLevelLabels, STAGES, WarningLabels, WebhookLabels,
     all_decisions, decision_labels,
 };
@@ -141,7 +141,7 @@ impl ServerMetrics {
         for id in rules::ids() {
             drop(self.warnings.get_or_create(&WarningLabels { id }));
         }
-        for reason in [HandshakeFailure::timeout, HandshakeFailure::tls, HandshakeFailure::io] {
+        for reason in [HandshakeError::timeout, HandshakeError::tls, HandshakeError::io] {
             drop(self.handshakes.get_or_create(&HandshakeLabels { reason }));
         }
     }
@@ -319,14 +319,14 @@ impl ServerMetrics {
         self.body_bytes.observe(bytes as f64);
     }
 
-    pub(super) fn count_rejection(&self, rejection: &HttpRejection) {
+    pub(super) fn count_rejection(&self, rejection: &HttpError) {
         match rejection {
-            HttpRejection::NoReview(_) | HttpRejection::Manifest | HttpRejection::ByteOrderMark => {
+            HttpError::NoReview(_) | HttpError::Manifest | HttpError::ByteOrderMark => {
                 self.malformed.inc();
             }
-            HttpRejection::SlowBody => drop(self.deadline_exceeded.inc()),
-            HttpRejection::Overloaded => drop(self.shed.inc()),
-            HttpRejection::Panicked => drop(self.panics.inc()),
+            HttpError::SlowBody => drop(self.deadline_exceeded.inc()),
+            HttpError::Overloaded => drop(self.shed.inc()),
+            HttpError::Panicked => drop(self.panics.inc()),
             _ => {}
         }
     }
@@ -349,7 +349,7 @@ impl ServerMetrics {
         }
     }
 
-    pub(super) fn count_failed_handshake(&self, reason: HandshakeFailure) {
+    pub(super) fn count_failed_handshake(&self, reason: HandshakeError) {
         self.handshakes.get_or_create(&HandshakeLabels { reason }).inc();
     }
 

@@ -36,7 +36,7 @@ struct KnownFiles {
 struct UnusableFiles {
     /// `None` if the files can't be read.
     files: Option<PemFiles>,
-    fault: Arc<ReloadError>,
+    error: Arc<ReloadError>,
 }
 
 /// Why a reload has failed.
@@ -112,7 +112,7 @@ impl Reloader {
         match spawn_blocking(move || known.read(&tls)).await {
             Ok(ReadOutcome::Unchanged) => self.known.bad = None,
             Ok(ReadOutcome::Good(files, loaded)) => self.serve(files, &loaded),
-            Ok(ReadOutcome::Bad(files, fault)) => self.keep_served(files, fault),
+            Ok(ReadOutcome::Bad(files, error)) => self.keep_served(files, error),
             Err(error) => self.keep_served(None, Arc::new(error.into())),
         }
     }
@@ -127,14 +127,14 @@ impl Reloader {
         }
     }
 
-    fn keep_served(&mut self, files: Option<PemFiles>, fault: Arc<ReloadError>) {
+    fn keep_served(&mut self, files: Option<PemFiles>, error: Arc<ReloadError>) {
         self.metrics.certificate_errors.inc();
 
         // The same log line isn't repeated at every poll.
-        if self.known.bad.as_ref().is_none_or(|bad| bad.fault.to_string() != fault.to_string()) {
-            tracing::error!(%fault, "changed certificate files can't be served: the last good ones are kept");
+        if self.known.bad.as_ref().is_none_or(|bad| bad.error.to_string() != error.to_string()) {
+            tracing::error!(fault = %error, "changed certificate files can't be served: the last good ones are kept");
         }
-        self.known.bad = Some(UnusableFiles { files, fault });
+        self.known.bad = Some(UnusableFiles { files, error });
     }
 
     fn publish_validity(&self, loaded: &LoadedConfig) {
@@ -158,7 +158,7 @@ impl KnownFiles {
         if let Some(bad) = &self.bad
             && bad.files.as_ref() == Some(&files)
         {
-            return ReadOutcome::Bad(Some(files), Arc::clone(&bad.fault));
+            return ReadOutcome::Bad(Some(files), Arc::clone(&bad.error));
         }
 
         match files.check(tls) {

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::webhook::audit::Stage;
 
-use super::answer::{HttpRejection, close};
+use super::answer::{HttpError, close};
 use super::handler::Webhooks;
 use super::listener::Caller;
 
@@ -21,8 +21,8 @@ pub(super) fn router(webhooks: Arc<Webhooks>, draining: CancellationToken) -> Ro
     Router::new()
         .route("/validate", post(validate))
         .route("/mutate", post(mutate))
-        .method_not_allowed_fallback(async || HttpRejection::NotPost)
-        .fallback(async || HttpRejection::NoSuchPath)
+        .method_not_allowed_fallback(async || HttpError::NotPost)
+        .fallback(async || HttpError::NoSuchPath)
         .with_state(webhooks)
         .layer(from_fn_with_state(draining, track_connection))
 }

@@ -124,12 +124,12 @@ struct CacheState {
     /// A list in progress, which replaces `kept` once the list is complete.
     listing: Option<CachedEtcds>,
     synced: bool,
-    fault: Option<WatchFault>,
+    error: Option<WatchError>,
 }
 
 /// Why the watch is interrupted.
 #[derive(Debug)]
-struct WatchFault {
+struct WatchError {
     message: String,
     is_crd_missing: bool,
 }
@@ -312,7 +312,7 @@ impl Etcds {
         }
 
         // A list that has only begun doesn't prove that the watch works again.
-        if state.listing.is_none() && state.fault.take().is_some() {
+        if state.listing.is_none() && state.error.take().is_some() {
             tracing::info!(etcds = state.kept.entries.len(), "Etcds are watched again");
         }
         self.update_metrics(&state);
@@ -331,27 +331,27 @@ impl Etcds {
         self.read().kept.entries.get(&change.key).is_some_and(|it| it.has_reached(&change.version))
     }
 
-    /// Records that a list or watch failed. Returns whether the fault is new.
-    pub(super) fn record_fault(&self, message: String, is_crd_missing: bool) -> bool {
+    /// Records that a list or watch failed. Returns whether the error is new.
+    pub(super) fn record_error(&self, message: String, is_crd_missing: bool) -> bool {
         self.metrics.errors.inc();
         let mut state = self.write();
-        let is_new = state.fault.as_ref().is_none_or(|known| known.message != message);
-        state.fault = Some(WatchFault { message, is_crd_missing });
+        let is_new = state.error.as_ref().is_none_or(|known| known.message != message);
+        state.error = Some(WatchError { message, is_crd_missing });
         is_new
     }
 
     /// Returns whether the cache is complete and up to date.
     pub(crate) fn health(&self) -> Health {
         let state = self.read();
-        match (&state.fault, state.synced) {
+        match (&state.error, state.synced) {
             // Without the CRD there are no Etcds to wait for.
-            (Some(WatchFault { message, is_crd_missing: true }), _) => Health::Degraded(format!(
+            (Some(WatchError { message, is_crd_missing: true }), _) => Health::Degraded(format!(
                 "there are no Etcds in this cluster, install the CRD: {message}"
             )),
-            (Some(fault), false) => Health::Waiting(fault.message.clone()),
+            (Some(error), false) => Health::Waiting(error.message.clone()),
             (None, false) => Health::Waiting("the first list of all Etcds is under way".to_owned()),
-            (Some(fault), true) => {
-                Health::Degraded(format!("the watch is interrupted: {}", fault.message))
+            (Some(error), true) => {
+                Health::Degraded(format!("the watch is interrupted: {}", error.message))
             }
             (None, true) if !state.kept.left_out.is_empty() => {
                 Health::Degraded(self.describe_full(&state.kept))
@@ -476,7 +476,7 @@ impl Stored for Etcds {
                     }
                 };
             }
-            Some(_) if state.fault.is_some() => {
+            Some(_) if state.error.is_some() => {
                 "this server's watch is interrupted, and the Etcd has changed since"
             }
             Some(_) => "this server has not seen the Etcd's last change yet",
@@ -580,8 +580,8 @@ mod tests {
         let etcds = cache(&[etcd("main", "u", "1", "")]);
         assert!(look_up(&etcds, "main", "u", "0").is_ok());
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("last change"));
-        assert!(etcds.record_fault("away".to_owned(), false));
-        assert!(!etcds.record_fault("away".to_owned(), false), "said once");
+        assert!(etcds.record_error("away".to_owned(), false));
+        assert!(!etcds.record_error("away".to_owned(), false), "said once");
         assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("interrupted"));
         assert!(look_up(&etcds, "main", "u", "1").is_ok());
@@ -622,7 +622,7 @@ mod tests {
     #[test]
     fn health_without_the_crd_is_degraded() {
         let etcds = Etcds::new(Metrics::default());
-        etcds.record_fault("404".to_owned(), true);
+        etcds.record_error("404".to_owned(), true);
         assert!(matches!(etcds.health(), Health::Degraded(why) if why.contains("CRD")));
     }
 

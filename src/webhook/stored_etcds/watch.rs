@@ -44,7 +44,7 @@ pub(crate) async fn watch(
                 last_event = Instant::now();
                 match event {
                     Ok(event) => etcds.apply_event(event),
-                    Err(error) => report_failure(&etcds, error),
+                    Err(error) => report_error(&etcds, error),
                 }
             }
             () = &mut missed_change => {
@@ -73,19 +73,19 @@ async fn wait_for_missed_change(etcds: &Etcds) {
 }
 
 fn report_hang(etcds: &Etcds) {
-    let fault = "it lacks a change that a review has shown, and starts again";
-    if etcds.record_fault(fault.to_owned(), false) {
-        tracing::warn!(fault, "the watch of Etcds may hang");
+    let message = "it lacks a change that a review has shown, and starts again";
+    if etcds.record_error(message.to_owned(), false) {
+        tracing::warn!(fault = message, "the watch of Etcds may hang");
     }
 }
 
-fn report_failure(etcds: &Etcds, error: Error) {
-    let fault = watch_failed(error, DEFINITION, None);
-    let no_resource = fault.is_not_found();
-    let fault = fault.to_string();
-    if etcds.record_fault(fault.clone(), no_resource) {
-        tracing::warn!(%fault, "Etcds can't be watched: Scales are validated by what is known, or rejected");
+fn report_error(etcds: &Etcds, error: Error) {
+    let error = watch_failed(error, DEFINITION, None);
+    let no_resource = error.is_not_found();
+    let message = error.to_string();
+    if etcds.record_error(message.clone(), no_resource) {
+        tracing::warn!(fault = %message, "Etcds can't be watched: Scales are validated by what is known, or rejected");
     } else {
-        tracing::debug!(%fault, "Etcds can't be watched");
+        tracing::debug!(fault = %message, "Etcds can't be watched");
     }
 }

@@ -11,9 +11,9 @@
 //! | data | keys, a lease and users, with or without root's password; copied from the WAL or from a snapshot |
 //! | limits | a quota of 64 MiB, 2 GiB or 6 GiB; a raised `--max-request-bytes`, with a value of 1.8 MB |
 //! | strain | a cold database on a slow disk; little room in the quota, also in a fragmented file with large values; a slow link, or a round trip of 80 ms; 200 writes a second; a client port that drops packets; defragmentations |
-//! | flaws | a member with other data; v2 keys; deleted v2 keys, if etcd 3.6 rejects them |
+//! | faults | a member with other data; v2 keys; deleted v2 keys, if etcd 3.6 rejects them |
 //!
-//! A flaw must stop the move before a new member votes. The exception is a member with other data
+//! A fault must stop the join before a new member votes. The exception is a member with other data
 //! that can't be compared: see `docs/migrate.md#nothing-was-compared`.
 //!
 //! A member of 3.4 crashes at some requests that a member of 3.5 accepts. So etcd-warden sends
@@ -48,7 +48,7 @@ pub struct Draw {
     pub has_large_requests: bool,
     /// Whether a new member gets a snapshot, instead of the whole log.
     pub sends_snapshot: bool,
-    pub flaw: Option<Flaw>,
+    pub fault: Option<SourceFault>,
     pub replicas: u32,
     pub is_cancelled: bool,
     pub strain: Strain,
@@ -63,7 +63,7 @@ pub enum Tls {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flaw {
+pub enum SourceFault {
     V2Keys,
     /// A source of 3.5 is then joined with 3.6.
     DeletedV2Keys,
@@ -123,7 +123,7 @@ impl Draw {
             quota: 2 << 30,
             has_large_requests: false,
             sends_snapshot: true,
-            flaw: None,
+            fault: None,
             replicas: if matches!(name, "backlog" | "outrun") { 1 } else { 3 },
             is_cancelled: false,
             strain,
@@ -135,15 +135,16 @@ impl Draw {
         let [minor, next] =
             one_of(random, &[["3.4", "3.5"], ["3.5", "3.6"], ["3.6", "3.7"], ["3.7", "3.7"]]);
         let members = random.u8(1..=5);
-        let flaw = match random.u8(..10) {
-            0 => Some(Flaw::Diverged),
-            1 => Some(Flaw::DivergedAfterImport),
-            2 if minor < "3.6" => Some(Flaw::V2Keys),
-            3 | 4 if minor < "3.6" => Some(Flaw::DeletedV2Keys),
+        let fault = match random.u8(..10) {
+            0 => Some(SourceFault::Diverged),
+            1 => Some(SourceFault::DivergedAfterImport),
+            2 if minor < "3.6" => Some(SourceFault::V2Keys),
+            3 | 4 if minor < "3.6" => Some(SourceFault::DeletedV2Keys),
             _ => None,
         };
 
-        let can_upgrade = members > 1 && !matches!(flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys));
+        let can_upgrade =
+            members > 1 && !matches!(fault, Some(SourceFault::V2Keys | SourceFault::DeletedV2Keys));
         let mut draw = Self {
             minor,
             first_minor: if random.bool() && can_upgrade { next } else { minor },
@@ -161,13 +162,13 @@ impl Draw {
             quota: one_of(random, &[64 << 20, 2 << 30, 6 << 30]),
             has_large_requests: random.bool(),
             sends_snapshot: random.bool(),
-            flaw,
+            fault,
             replicas: random.u32(1..=3),
             is_cancelled: random.u8(..3) == 0,
-            strain: Strain::draw(random, members > 2 && flaw.is_none()),
+            strain: Strain::draw(random, members > 2 && fault.is_none()),
         };
 
-        if flaw.is_none() && random.u8(..8) == 0 {
+        if fault.is_none() && random.u8(..8) == 0 {
             draw.strain = Strain::FRAGMENTED;
             draw.quota = 2 << 30;
         }
@@ -213,10 +214,12 @@ impl Draw {
             return true;
         }
 
-        match self.flaw {
+        match self.fault {
             None => false,
-            Some(Flaw::V2Keys | Flaw::DeletedV2Keys) => message.contains("keys of the v2 API"),
-            Some(Flaw::Diverged | Flaw::DivergedAfterImport) => {
+            Some(SourceFault::V2Keys | SourceFault::DeletedV2Keys) => {
+                message.contains("keys of the v2 API")
+            }
+            Some(SourceFault::Diverged | SourceFault::DivergedAfterImport) => {
                 message.contains("different data") && message.contains(&self.name(self.members))
             }
         }

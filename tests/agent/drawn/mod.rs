@@ -29,7 +29,7 @@ use serde_json::{Value, from_value};
 use crate::certificates::{trust, within};
 use crate::lasting::Lasting;
 use crate::shop::etcd;
-use draw::{Draw, Flaw, NAMED, Tls};
+use draw::{Draw, NAMED, SourceFault, Tls};
 use kubernetes::Kubernetes;
 use source::Site;
 
@@ -39,7 +39,7 @@ const AT_ONCE: usize = 4;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run sources"]
-async fn any_source_moves_whole_or_its_flaw_is_named() {
+async fn any_source_migrates_whole_or_its_fault_is_named() {
     if let Ok(seed) = env::var(INSIDE) {
         return println!("outcome: {}", migrate(Draw::new(&seed)).await);
     }
@@ -72,7 +72,7 @@ fn passes(seed: &str) -> bool {
     command.arg("--net").arg(env::current_exe().unwrap()).args([
         "--ignored",
         "--nocapture",
-        "any_source_moves",
+        "any_source_migrates",
     ]);
 
     let output = command.gid(strain::TEST_GROUP).env(INSIDE, seed).output().unwrap();
@@ -101,7 +101,7 @@ async fn migrate(draw: Draw) -> String {
     if let Err(message) = imported {
         return site.assert_stopped("import", &message) + &noticed;
     }
-    if site.draw.flaw == Some(Flaw::DivergedAfterImport) {
+    if site.draw.fault == Some(SourceFault::DivergedAfterImport) {
         drop(clients);
         site.restart(true);
         clients = site.connect_clients();
@@ -121,7 +121,8 @@ async fn migrate(draw: Draw) -> String {
     };
     site.assert_source_writes();
     // `import` can't compare such members either.
-    let has_diverged = matches!(site.draw.flaw, Some(Flaw::Diverged | Flaw::DivergedAfterImport));
+    let has_diverged =
+        matches!(site.draw.fault, Some(SourceFault::Diverged | SourceFault::DivergedAfterImport));
     if has_diverged && site.draw.needs_consent() {
         return site.find_difference_with_consent().await + &noticed;
     }
@@ -209,7 +210,7 @@ impl Site {
     /// Runs `import`, and follows its manifest and its notes.
     #[allow(
         clippy::unwrap_in_result,
-        reason = "the error is the refusal of `import`, not a fault of the test"
+        reason = "the error is the answer of `import`, not a bug in the test"
     )]
     fn import(&mut self, endpoints: &str) -> Result<(), String> {
         let mut command = self.client.command(&self.shop.program);
@@ -222,7 +223,7 @@ impl Site {
             .arg(format!("--replicas={}", self.draw.replicas))
             .args(self.client.flags.iter().filter(is_needed));
 
-        if self.draw.flaw == Some(Flaw::DeletedV2Keys) && self.draw.minor == "3.5" {
+        if self.draw.fault == Some(SourceFault::DeletedV2Keys) && self.draw.minor == "3.5" {
             command.arg("--image=etcd:v3.6.16");
         }
 
@@ -304,7 +305,7 @@ impl Site {
     }
 
     /// Starts the pods, and records the join. Returns the source that the spec had, or the message
-    /// that names its flaw.
+    /// that names its fault.
     async fn join(&mut self) -> Result<Source, String> {
         let ordinals = 0..self.draw.replicas;
         ordinals.clone().for_each(|ordinal| self.shop.start(ordinal));
@@ -321,7 +322,7 @@ impl Site {
                 cause().is_some_and(|cause| found.set(cause).is_ok())
                     || report.role.is_some_and(|role| role != Role::Learner)
             };
-            self.shop.until(ordinal, "voted, or named the flaw", has_ended).await;
+            self.shop.until(ordinal, "voted, or named the fault", has_ended).await;
 
             if let Some(cause) = found.get() {
                 return Err(cause.clone());

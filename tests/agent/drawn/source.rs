@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use super::client::Client;
-use super::draw::{Draw, Flaw, Tls};
+use super::draw::{Draw, SourceFault, Tls};
 use super::strain::PODS_GROUP;
 use crate::certificates::Authority;
 use crate::lasting::{self, Lasting};
@@ -58,7 +58,7 @@ impl Site {
         }
 
         site.fill();
-        site.restart(site.draw.flaw == Some(Flaw::Diverged));
+        site.restart(site.draw.fault == Some(SourceFault::Diverged));
         site
     }
 
@@ -163,7 +163,8 @@ impl Site {
         command.args(self.disks.is_empty().then_some("--unsafe-no-fsync"));
         command.args(draw.has_large_requests.then_some("--max-request-bytes=8388608"));
         command.args(
-            matches!(draw.flaw, Some(Flaw::V2Keys | Flaw::DeletedV2Keys)).then_some("--enable-v2"),
+            matches!(draw.fault, Some(SourceFault::V2Keys | SourceFault::DeletedV2Keys))
+                .then_some("--enable-v2"),
         );
 
         // After a restart, the log begins at the last snapshot.
@@ -211,9 +212,9 @@ impl Site {
             );
         }
 
-        let methods: &[&str] = match self.draw.flaw {
-            Some(Flaw::V2Keys) => &["-XPUT"],
-            Some(Flaw::DeletedV2Keys) => &["-XPUT", "-XDELETE"],
+        let methods: &[&str] = match self.draw.fault {
+            Some(SourceFault::V2Keys) => &["-XPUT"],
+            Some(SourceFault::DeletedV2Keys) => &["-XPUT", "-XDELETE"],
             _ => &[],
         };
 

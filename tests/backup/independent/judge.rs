@@ -16,10 +16,10 @@ use crate::s3::URL;
 const EXACT: SignedDuration = SignedDuration::from_secs(3);
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
-/// What a refusal says if a person has to choose the default.
+/// What a rejection says if a person has to choose the default.
 const CHOICES: [&str; 2] = ["competing timelines", "belongs to no timeline"];
 
-/// What a refusal may say, and the cause that this names.
+/// What a rejection may say, and the cause that this names.
 const CAUSES: [(&str, &str); 14] = [
     (CHOICES[0], "an object is missing"),
     (CHOICES[1], "an object is missing"),
@@ -73,7 +73,7 @@ fn had(steps: &[Step], state: &State, (from, until): (Timestamp, Timestamp)) -> 
     steps[first..].iter().any(|step| step.sent <= until && step.state == *state)
 }
 
-/// Splits the flags that a refusal names into arguments.
+/// Splits the flags that a rejection names into arguments.
 fn words(flags: &str) -> Vec<String> {
     flags.split_whitespace().map(str::to_owned).collect()
 }
@@ -113,14 +113,14 @@ impl World {
 
     /// Keeps the timeline that was backed up last, if a restore has a reason to ask for that.
     pub fn keep_if_asked(&mut self) {
-        let refusal = String::from_utf8(self.command("list", &[]).stderr).unwrap();
-        if !CHOICES.iter().any(|words| refusal.contains(words)) {
+        let rejection = String::from_utf8(self.command("list", &[]).stderr).unwrap();
+        if !CHOICES.iter().any(|words| rejection.contains(words)) {
             return;
         }
 
         // A backup process that is killed can leave a snapshot without its description.
-        if refusal.contains(CHOICES[0]) && !self.has_forked && !self.is_damaged {
-            self.tally.wrong.push(format!("one history has several heads: {refusal}"));
+        if rejection.contains(CHOICES[0]) && !self.has_forked && !self.is_damaged {
+            self.tally.wrong.push(format!("one history has several heads: {rejection}"));
         }
         self.tally.count("asked to keep a timeline first");
         let Some(last) = self.timelines().pop() else { return };
@@ -230,8 +230,8 @@ impl World {
 
         self.tally.count(if is_offered { "moments: offered by list" } else { "moments: others" });
         let mut result = self.recover_moment(&flags);
-        if let Err(refusal) = &result
-            && refusal.contains("in several timelines")
+        if let Err(rejection) = &result
+            && rejection.contains("in several timelines")
         {
             // A person takes the choice whose period has the time that they mean.
             let meant = match *wanted {
@@ -243,7 +243,7 @@ impl World {
             };
 
             let choices =
-                refusal.lines().filter_map(|line| line.split_once('(')).filter(|(_, period)| {
+                rejection.lines().filter_map(|line| line.split_once('(')).filter(|(_, period)| {
                     let (from, until) = period.trim_end_matches(')').split_once(" to ").unwrap();
                     from.parse::<Timestamp>().unwrap() <= meant && meant <= until.parse().unwrap()
                 });
@@ -259,14 +259,14 @@ impl World {
             Ok(found) => self
                 .judge_state(wanted, &found, is_offered, offered)
                 .map(|how| format!("{how}: by {kind}")),
-            Err(refusal) if is_offered && is_promised => {
-                Err(format!("list offers it, but: {refusal}"))
+            Err(rejection) if is_offered && is_promised => {
+                Err(format!("list offers it, but: {rejection}"))
             }
-            Err(refusal) => match CAUSES.iter().find(|(text, _)| refusal.contains(text)) {
+            Err(rejection) => match CAUSES.iter().find(|(text, _)| rejection.contains(text)) {
                 Some((_, cause)) if self.is_damaged || !cause.starts_with("an object") => {
                     Ok(format!("refused: {cause}"))
                 }
-                _ => Err(format!("the refusal names no true cause: {refusal}")),
+                _ => Err(format!("the refusal names no true cause: {rejection}")),
             },
         };
 

@@ -103,7 +103,7 @@ impl<'a> Etcd<'a> {
         Self { shop, name: name.to_owned(), api: shop.bed.api(), flags: Vec::new() }
     }
 
-    /// Returns its namesake in another namespace.
+    /// Returns the Etcd of the same name in another namespace.
     pub fn in_namespace(&self, shop: &'a Namespace<'a>) -> Self {
         Self { flags: self.flags.clone(), ..Self::named(shop, &self.name) }
     }

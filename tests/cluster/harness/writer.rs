@@ -260,7 +260,7 @@ impl<'a> Writer<'a> {
 
         for (register, operations) in registers {
             assert_eq!(
-                history::fault(&operations),
+                history::find_violation(&operations),
                 None,
                 "what clients saw of {register} is not linearizable"
             );

@@ -43,17 +43,17 @@ fn upgrade(installed: &Installed, chart: &Chart, values: &Value) -> String {
 
     for _ in 0..3 {
         let before = revision();
-        let refusal = match chart.apply(&installed.bed, "upgrade", &arguments).attempt() {
+        let rejection = match chart.apply(&installed.bed, "upgrade", &arguments).attempt() {
             Ok(notes) => {
                 installed.rolled_out();
                 return notes;
             }
-            Err(refusal) => refusal,
+            Err(rejection) => rejection,
         };
 
-        assert!(refusal.contains("repeat this upgrade"), "{refusal}");
-        assert_eq!(revision(), before, "{refusal}");
-        for command in refusal.lines().filter(|line| line.starts_with("  ")) {
+        assert!(rejection.contains("repeat this upgrade"), "{rejection}");
+        assert_eq!(revision(), before, "{rejection}");
+        for command in rejection.lines().filter(|line| line.starts_with("  ")) {
             chart.run(&format!("cd target; {command}"), Some(&installed.bed)).ok();
         }
     }

@@ -68,17 +68,17 @@ fn etcd_with_the_name_of_its_source_is_told_to_take_another() {
     bootstrap["clientEndpoints"] = json!([format!("http://{}:2379", address.ok())]);
     let mut spec = joining(1, IMAGE_3_6, &bootstrap);
     spec["memberNamePrefix"] = json!("new");
-    let namesake = Etcd::create(&shop, "src", &spec);
+    let same_name = Etcd::create(&shop, "src", &spec);
     let status = eventually(SOON, "the status names the source", || {
-        let status = namesake.object()["status"].to_string();
+        let status = same_name.object()["status"].to_string();
         if status.contains("may be the source's") { Ok(status) } else { Err(status) }
     });
     for command in status.split("kubectl delete ").skip(1) {
         assert!(command.starts_with("etcd src "), "{status}");
     }
 
-    namesake.delete();
-    namesake.until_gone();
+    same_name.delete();
+    same_name.until_gone();
     shop.kubectl(&["get", "serviceaccount/src", "service/src-client"]).ok();
     assert_eq!(source.members(), before);
     Etcd::create(&shop, "next", &spec).until_joined();

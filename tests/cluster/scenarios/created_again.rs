@@ -51,9 +51,9 @@ fn too_many_replicas_lose_nothing_by_the_advised_command() {
     });
     assert!(!main.shown().contains("has lost its data"), "{}", main.shown());
     let mut dry_run = main.program(&["recover", "main", "--dry-run", "--namespace", &shop.name]);
-    let refusal = Output::run(&mut dry_run, "").rejected();
-    assert!(refusal.contains("has no cluster yet"), "{refusal}");
-    assert!(refusal.contains("--replicas=1"), "{refusal}");
+    let rejection = Output::run(&mut dry_run, "").rejected();
+    assert!(rejection.contains("has no cluster yet"), "{rejection}");
+    assert!(rejection.contains("--replicas=1"), "{rejection}");
     let words: Vec<&str> =
         advice["command"].as_str().unwrap().strip_prefix("kubectl ").unwrap().split(' ').collect();
     shop.kubectl(&words).ok();
@@ -320,8 +320,8 @@ fn copy_of_a_hibernated_etcd_replaces_nothing() {
     copy.until("BackupReady", "False", &format!("also has backups of cluster {original:x}"));
 
     let list = main.program(&["backup", "list", "main", "--namespace", &shop.name]);
-    let refusal = Output::run(&mut without_proxy(list), "").rejected();
-    assert!(refusal.contains("competing timelines"), "{refusal}");
+    let rejection = Output::run(&mut without_proxy(list), "").rejected();
+    assert!(rejection.contains("competing timelines"), "{rejection}");
 }
 
 #[test]

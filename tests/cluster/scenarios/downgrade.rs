@@ -85,8 +85,8 @@ fn a_single_member_goes_back_from_3_7() {
             "",
         )
     };
-    let refusal = restore("--dry-run").rejected();
-    assert!(refusal.contains("Name an image of etcd 3.7"), "{refusal}");
+    let rejection = restore("--dry-run").rejected();
+    assert!(rejection.contains("Name an image of etcd 3.7"), "{rejection}");
     main.change(&json!({"etcd": {"image": IMAGE_3_7}}));
     main.until_ready();
     restore("--yes").ok();

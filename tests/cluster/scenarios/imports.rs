@@ -12,7 +12,7 @@ const SOON: Duration = Duration::from_mins(2);
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
-fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
+fn each_bootstrap_is_imported_and_blockers_are_named() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let listed = Source::serving(&shop, "listed", 3, IMAGE_3_6);

@@ -14,7 +14,7 @@ const SOON: Duration = Duration::from_secs(60);
 
 /// Returns an Etcd that only the webhook rejects. Its random names keep its record from being
 /// compressed to almost nothing.
-fn faulty(name: &str) -> Value {
+fn invalid(name: &str) -> Value {
     let mut etcd = fixture("bootstrap-peer-url-host/rejected-below-localhost.json");
     etcd["metadata"] = json!({"name": name});
 
@@ -40,7 +40,7 @@ fn list(installed: &Installed, namespace: &str) -> (Vec<String>, String) {
     (records.map(|record| name(record.unwrap())).collect(), note)
 }
 
-/// Sends a hundred faulty Etcds to each server. Returns their names.
+/// Sends a hundred invalid Etcds to each server. Returns their names.
 fn reject_on_both_servers(installed: &Installed, shop: &Namespace<'_>) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for (server, pod) in installed.pods().iter().enumerate() {
@@ -59,7 +59,7 @@ fn reject_on_both_servers(installed: &Installed, shop: &Namespace<'_>) -> BTreeS
 
 fn review(namespace: &str, name: &str) -> Value {
     let group = "druid.gardener.cloud";
-    let mut object = faulty(name);
+    let mut object = invalid(name);
     object["metadata"]["namespace"] = json!(namespace);
     let uid = format!("{:032x}", fastrand::u128(..));
     let request = json!({
@@ -89,7 +89,7 @@ fn records_outlive(installed: &Installed, upgrade: impl FnOnce(), enforce: impl 
 }
 
 fn create(shop: &Namespace<'_>, name: &str) -> Output {
-    shop.kubectl_with(&["create", "--filename=-"], &faulty(name).to_string())
+    shop.kubectl_with(&["create", "--filename=-"], &invalid(name).to_string())
 }
 
 #[test]

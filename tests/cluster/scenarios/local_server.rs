@@ -185,7 +185,7 @@ fn check_names_what_a_registration_lacks() {
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
-fn check_tells_others_rejections_from_our_faults() {
+fn check_tells_others_rejections_from_our_errors() {
     const MUTATES: &str = "[+] mutate.etcd-warden.dev: answers";
     const VALIDATES: &str = "[+] validate.etcd-warden.dev: answers";
     const FOREIGN: &str = "[!] dry run: is rejected, but not by etcd-warden";

@@ -176,8 +176,9 @@ fn repairs_wait_for_no_pod_on_a_lost_node() {
 
     // The member is asked to leave before its loss is noticed. Only two minutes later do the other
     // members' lists prove that it hasn't left.
-    let refusal = refused(replaced, &["replace-member", "main", "main-2", "--yes", "--timeout=3m"]);
-    assert!(refusal.contains("--delete-volume"), "{refusal}");
+    let rejection =
+        refused(replaced, &["replace-member", "main", "main-2", "--yes", "--timeout=3m"]);
+    assert!(rejection.contains("--delete-volume"), "{rejection}");
     starved.until("AllMembersReady", "False", "node node-2");
     println!("the lost node is noticed after {:.0?}", lost_at.elapsed());
     asked(

@@ -246,7 +246,7 @@ fn peer_service_protects_unlabelled_data(shop: &Namespace<'_>, manager: &str) {
 
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
-fn protected_etcd_holds_no_foreign_namesake() {
+fn protected_etcd_holds_no_foreign_object_of_its_name() {
     let shop = Installed::with_controller().namespace();
     create_stateful_set(&shop, "main", "Helm");
     create_claim(&shop, "main-main-0", true);

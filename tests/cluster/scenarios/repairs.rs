@@ -50,8 +50,8 @@ fn member_on_a_read_only_disk_gets_a_new_volume() {
     let writer = Writer::for_etcd(&main, 1);
     Container::for_pod(&shop, "main-2").crash_with(&volumes[2], |volume| volume.remount("ro"));
 
-    let refusal = refused(&main, &["replace-member", "main", "main-2", "--yes", "--timeout=1m"]);
-    assert!(refusal.contains("--delete-volume"), "{refusal}");
+    let rejection = refused(&main, &["replace-member", "main", "main-2", "--yes", "--timeout=1m"]);
+    assert!(rejection.contains("--delete-volume"), "{rejection}");
     until_hindered(&main, "--delete-volume");
     assert!(!main.shown().contains("main: Running\n"));
 
@@ -209,8 +209,8 @@ fn last_copy_on_a_deleted_pvc_is_retained_and_recovered() {
     shop.kubectl(&["delete", "pvc", "--all", "--wait=false"]).ok();
     shop.kubectl(&["delete", "pod", "main-1", "main-2", "--grace-period=1"]).ok();
     assert_one_screen(&main, "all steps: etcd-warden explain docs/deleted-pvc.md");
-    let refusal = refused(&main, &["recover", "main", "--dry-run"]);
-    assert!(refusal.contains("main-main-0"), "{refusal}");
+    let rejection = refused(&main, &["recover", "main", "--dry-run"]);
+    assert!(rejection.contains("main-main-0"), "{rejection}");
 
     let bound = "for _ in {1..120}; do [[ $(kubectl get pvc main-main-0 -n shop) = *Bound* ]] && \
                  break; sleep 1; done";

@@ -109,9 +109,9 @@ fn second_restore_is_refused_and_names_the_first() {
         (is_refused(&dry_run), format!("no refusal names the first: {dry_run:?}")),
         (is_refused(&second), format!("no refusal names the first: {second:?}")),
     ];
-    let faults = checks.into_iter().filter(|(holds, _)| !holds).map(|(_, fault)| fault);
-    let faults: Vec<String> = faults.collect();
-    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    let errors = checks.into_iter().filter(|(holds, _)| !holds).map(|(_, error)| error);
+    let errors: Vec<String> = errors.collect();
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
 
     eventually(SOON, "the first restore succeeds", || {
         let state = get("{.status.state}: {.status.lastOperation.description}").attempt()?;

@@ -362,12 +362,12 @@ fn an_unusable_secret_is_named_and_reaches_no_member() {
     let name = |secret: &str| {
         main.change(&json!({"etcd": {"peerUrlTls": {"serverTLSSecretRef": {"name": secret}}}}));
     };
-    for (secret, fault) in [
+    for (secret, message) in [
         ("missing", "the Secret missing doesn't exist"),
         ("client", "the Secret client has a certificate "),
     ] {
         name(secret);
-        main.until("TLSReady", "False", fault);
+        main.until("TLSReady", "False", message);
     }
     name("server");
     main.until_ready();

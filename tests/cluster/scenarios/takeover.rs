@@ -557,8 +557,8 @@ fn helm_replaces_etcd_druid_as_the_manual_says() {
             bed.kubectl(&["get", "etcds"]).attempt()
         });
 
-        let refusal = chart.apply(bed, "install", &["--create-namespace"]).rejected();
-        assert!(refusal.contains("docs/takeover.md"), "{refusal}");
+        let rejection = chart.apply(bed, "install", &["--create-namespace"]).rejected();
+        assert!(rejection.contains("docs/takeover.md"), "{rejection}");
         if let Some(value) = earlier {
             chart.apply(bed, "install", &["--create-namespace", "--wait", value]).ok();
         }

@@ -86,8 +86,8 @@ fn by_definition(entry: &Entry) -> String {
     let variants =
         if is_in_both { "in both variants" } else { "only with `crd --validation full`" };
     let means = means.join(" and ");
-    let unseen = entry.beyond_crd.map_or_default(|why| format!(", but {why}"));
-    format!("- Also enforced by [etcd-warden's CRD](crd.md), {variants} ({means}){unseen}\n")
+    let exception = entry.beyond_crd.map_or_default(|why| format!(", but {why}"));
+    format!("- Also enforced by [etcd-warden's CRD](crd.md), {variants} ({means}){exception}\n")
 }
 
 #[test]

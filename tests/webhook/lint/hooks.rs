@@ -8,7 +8,8 @@ use super::program::{etcd, folder, git, lint, lint_with, write};
 
 const AGAINST: [&str; 3] = ["--against=HEAD", "--format=github", "k8s"];
 
-/// Commits an Etcd, and a smaller namesake that a mistaken top folder would compare it with.
+/// Commits an Etcd, and a smaller one of the same name that a mistaken top folder would compare it
+/// with.
 fn repository() -> tempfile::TempDir {
     let top = folder();
     write(top.path(), "k8s/etcd.yaml", etcd("main", "5"));

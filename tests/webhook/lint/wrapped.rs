@@ -86,7 +86,7 @@ fn references_and_patches_are_no_etcds() {
 }
 
 #[test]
-fn namesakes_in_different_wrappers_are_told_apart() {
+fn equal_names_in_different_wrappers_are_told_apart() {
     let (eu, us) = (work("eu", &inner(3)).to_string(), work("us", &inner(5)).to_string());
     let both = format!("{eu}\n{us}");
     assert_eq!(compare(&both, &both, &[]).out, "nothing wrong: 2 Etcds (2 updates) in 1 file\n");

@@ -284,7 +284,7 @@ async fn a_half_written_pair_never_replaces_a_good_one() {
     for (file, content) in spoilt {
         let before = server.metric("certwatcher_read_certificate_errors_total").await;
         fs::write(at.join(file), content).unwrap();
-        until("the fault is counted", async || {
+        until("the error is counted", async || {
             server.metric("certwatcher_read_certificate_errors_total").await > before
         })
         .await;

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::embedded::{is_beginning, next_value, parse_rest};
 use super::entry::Entry;
-use super::item::{RECORD_PREFIX, Recorded, Why};
+use super::item::{LineError, RECORD_PREFIX, Recorded};
 use super::lines::{LINE_MAX, Line};
 use super::parts::{JsonPart, JsonSplitter};
 use super::wrapping::{Wrapping, decode, has_users_text, key_of_line, resembles_record};
@@ -23,7 +23,7 @@ const PIECE_MIN: usize = 16_000;
 const LAYERS_MAX: usize = 8;
 
 /// A record, or the number of a skipped line and the reason.
-pub(super) type RecordOrSkip = Result<Recorded, (u64, Why)>;
+pub(super) type RecordOrSkip = Result<Recorded, (u64, LineError)>;
 
 /// Takes lines, and returns the records that the lines contain.
 #[derive(Debug, Default)]
@@ -59,11 +59,11 @@ impl RecordExtractor {
             }
             Line::TooLong(bytes) => {
                 let rest = mem::take(&mut self.long_line).end();
-                self.search_part(rest, Why::Torn);
+                self.search_part(rest, LineError::Torn);
                 if mem::take(&mut self.is_long_line_understood) {
                     Ok(())
                 } else {
-                    Err(Why::TooLong(bytes))
+                    Err(LineError::TooLong(bytes))
                 }
             }
         };
@@ -78,7 +78,7 @@ impl RecordExtractor {
         self.number = number;
         let mut parts = mem::take(&mut self.long_line);
         parts.add(chunk, LINE_MAX, &mut |part| {
-            self.search_part(part, Why::TooLong(LINE_MAX as u64));
+            self.search_part(part, LineError::TooLong(LINE_MAX as u64));
         });
         self.long_line = parts;
     }
@@ -89,7 +89,7 @@ impl RecordExtractor {
         self.abandon_split_line(/* is_stderr */ true);
     }
 
-    fn search_part(&mut self, part: JsonPart, why_cut: Why) {
+    fn search_part(&mut self, part: JsonPart, why_cut: LineError) {
         let searched = match part {
             JsonPart::Whole(json) => self.search_text(&json, Wrapping::default()),
             JsonPart::Cut(beginning) => self.report_if_record(&beginning, why_cut),
@@ -98,7 +98,7 @@ impl RecordExtractor {
     }
 
     /// Searches a line, or a string in a collector's JSON.
-    fn search_text(&mut self, text: &[u8], wrapping: Wrapping) -> Result<(), Why> {
+    fn search_text(&mut self, text: &[u8], wrapping: Wrapping) -> Result<(), LineError> {
         let Err(why) = self.read_record(text) else { return Ok(()) };
         if wrapping.layers >= LAYERS_MAX {
             return self.report_if_record(text, why);
@@ -140,7 +140,7 @@ impl RecordExtractor {
             }
 
             if rest.len() < text.len() {
-                is_understood |= self.report_if_record(rest, Why::Torn).is_ok();
+                is_understood |= self.report_if_record(rest, LineError::Torn).is_ok();
             }
         }
 
@@ -170,13 +170,13 @@ impl RecordExtractor {
     }
 
     fn search_object(&mut self, object: &Map<String, Value>, wrapping: Wrapping) -> bool {
-        let mut fault = None;
+        let mut error = None;
         if object.contains_key("decision") && object.contains_key("stage") {
             let Err(why) = self.read_record(wrapping.restore(object).as_bytes()) else {
                 return true;
             };
             // A collector that extracts some fields may keep the whole line next to those fields.
-            fault = Some(why);
+            error = Some(why);
         }
 
         let target = object.get("target").and_then(Value::as_str).unwrap_or_default();
@@ -192,7 +192,7 @@ impl RecordExtractor {
                 .search_value(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
         }
 
-        match fault {
+        match error {
             Some(why) if !is_understood => {
                 self.report(self.number, why);
                 true
@@ -217,7 +217,7 @@ impl RecordExtractor {
 
         match self.read_record(whole.trim_ascii_end()) {
             Ok(()) => {}
-            Err(Why::Torn | Why::NotJson) if may_continue && whole.len() < LINE_MAX => {
+            Err(LineError::Torn | LineError::NotJson) if may_continue && whole.len() < LINE_MAX => {
                 self.split_lines.insert(wrapping.is_stderr, (first, whole));
             }
             Err(why) => self.report(first, why),
@@ -228,12 +228,12 @@ impl RecordExtractor {
     /// Reports the split line of a stream as torn, if there is one.
     fn abandon_split_line(&mut self, is_stderr: bool) {
         if let Some((first, _)) = self.split_lines.remove(&is_stderr) {
-            self.report(first, Why::Torn);
+            self.report(first, LineError::Torn);
         }
     }
 
     /// Accepts a text that is a record, a line of the server's own log, or blank.
-    fn read_record(&mut self, text: &[u8]) -> Result<(), Why> {
+    fn read_record(&mut self, text: &[u8]) -> Result<(), LineError> {
         match (Recorded::read(Line::Whole(text.to_vec()))?, self.found.back()) {
             // Some collectors keep a line twice: as text, and parsed.
             (Some(recorded), Some(Ok(last))) if is_same_review(&recorded.entry, &last.entry) => {}
@@ -250,15 +250,15 @@ impl RecordExtractor {
     }
 
     fn report_if_reshaped(&mut self, value: &Value) -> bool {
-        let why = Why::NotRecord(
+        let why = LineError::NotRecord(
             "a collector has rearranged its fields: export the original lines".to_owned(),
         );
         self.report_if_record(value.to_string().as_bytes(), why).is_ok()
     }
 
-    fn report_if_record(&mut self, text: &[u8], why: Why) -> Result<(), Why> {
+    fn report_if_record(&mut self, text: &[u8], why: LineError) -> Result<(), LineError> {
         let is_record =
-            resembles_record(text) || (why == Why::Torn && text.starts_with(RECORD_PREFIX));
+            resembles_record(text) || (why == LineError::Torn && text.starts_with(RECORD_PREFIX));
         if !is_record {
             return Err(why);
         }
@@ -266,7 +266,7 @@ impl RecordExtractor {
         Ok(())
     }
 
-    fn report(&mut self, number: u64, why: Why) {
+    fn report(&mut self, number: u64, why: LineError) {
         self.unreadable += 1;
         self.found.push_back(Err((number, why)));
     }

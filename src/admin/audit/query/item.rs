@@ -38,18 +38,18 @@ pub(crate) struct Recorded {
 /// A line that isn't a record.
 #[derive(Debug, thiserror::Error)]
 #[error("{}:{line}: {why}", escaped(.file))]
-pub(crate) struct Skipped {
+pub(crate) struct SkippedLineError {
     /// The file's path; `-` for standard input.
     pub file: String,
     /// The line's number in the file, from 1.
     pub line: u64,
     /// Why the line isn't a record.
-    pub why: Why,
+    pub why: LineError,
 }
 
 /// Why a line isn't a record.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Why {
+pub(crate) enum LineError {
     /// The line is longer than any record; contains its length in bytes.
     #[error("{0} bytes long, which no record is")]
     TooLong(u64),
@@ -72,9 +72,9 @@ impl Recorded {
     /// Reads the record in a line, even after other text: log collectors put the pod or the time
     /// before each line. Returns `None` if the line is blank, or belongs to the server's own log,
     /// which a container's log collector mixes in.
-    pub(crate) fn read(line: Line) -> Result<Option<Self>, Why> {
+    pub(crate) fn read(line: Line) -> Result<Option<Self>, LineError> {
         let mut line = match line {
-            Line::TooLong(bytes) => return Err(Why::TooLong(bytes)),
+            Line::TooLong(bytes) => return Err(LineError::TooLong(bytes)),
             Line::Whole(line) => line,
         };
 
@@ -98,7 +98,7 @@ impl Recorded {
                 let line = rest.to_vec();
                 Ok(entry.map(|entry| Self::new(entry, line, prefix)))
             }
-            Err(Why::Torn) if rest.starts_with(RECORD_PREFIX) => Err(Why::Torn),
+            Err(LineError::Torn) if rest.starts_with(RECORD_PREFIX) => Err(LineError::Torn),
             Err(_) => Err(why),
         }
     }
@@ -188,7 +188,7 @@ impl Recorded {
 }
 
 /// Parses a text that is only JSON. Returns `None` for a line of the server's own log.
-fn parse_entry(text: &[u8]) -> Result<Option<Entry>, Why> {
+fn parse_entry(text: &[u8]) -> Result<Option<Entry>, LineError> {
     match Entry::parse(text) {
         Ok(entry) => Ok(Some(entry)),
         Err(error) if error.is_data() && LogLine::matches(text) => Ok(None),
@@ -223,19 +223,19 @@ impl LogLine<'_> {
     }
 }
 
-fn classify_error(text: &[u8], error: &serde_json::Error) -> Why {
+fn classify_error(text: &[u8], error: &serde_json::Error) -> LineError {
     // First check whether the text is JSON at all: a line that begins with a date begins with a
     // number, and the parser would only report that a number isn't a record.
     let syntax = serde_json::from_slice::<IgnoredAny>(text).err();
     match syntax.as_ref().unwrap_or(error).classify() {
-        serde_json::error::Category::Eof => Why::Torn,
+        serde_json::error::Category::Eof => LineError::Torn,
         serde_json::error::Category::Data => {
             let message = error.to_string();
             // A record is a single line, so only the column is useful.
             let message = message.replace(" at line 1 column ", ", at byte ");
-            Why::NotRecord(shortened(&escaped(&message), SHOWN_LENGTH_MAX))
+            LineError::NotRecord(shortened(&escaped(&message), SHOWN_LENGTH_MAX))
         }
-        serde_json::error::Category::Syntax | serde_json::error::Category::Io => Why::NotJson,
+        serde_json::error::Category::Syntax | serde_json::error::Category::Io => LineError::NotJson,
     }
 }
 
@@ -315,7 +315,7 @@ pub(crate) mod tests {
         let behind = read(b"[pod/a/b] 2026-11-29T16:00:00Z ").unwrap().unwrap();
         assert_eq!((behind.line(), behind.prefix()), (&*whole, "[pod/a/b] 2026-11-29T16:00:00Z"));
         assert_eq!(read(b"  ").unwrap().unwrap().prefix(), "");
-        assert_eq!(read(b"spec=").unwrap_err(), Why::NotJson);
+        assert_eq!(read(b"spec=").unwrap_err(), LineError::NotJson);
 
         let long = read(&[b"x".repeat(1000), b" ".to_vec()].concat()).unwrap().unwrap();
         assert_eq!(long.prefix().chars().count(), SHOWN_LENGTH_MAX);

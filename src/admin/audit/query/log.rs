@@ -13,7 +13,7 @@ use serde::de::IgnoredAny;
 
 use super::batches::{BatchReceiver, Batches, Follow, read_in_thread};
 use super::collected::{RecordExtractor, RecordOrSkip};
-use super::item::{Recorded, Skipped};
+use super::item::{Recorded, SkippedLineError};
 use super::lines::{Line, Lines, ReadStep};
 use super::reflow::{self, Reflow};
 use super::seen::EqualCalls;
@@ -28,7 +28,7 @@ const MARK_BYTES: usize = 1024;
 const ROTATION_TIME: Duration = Duration::from_secs(1);
 
 /// A line of a log: a record, or a skipped line.
-pub(super) type Item = Result<Recorded, Skipped>;
+pub(super) type Item = Result<Recorded, SkippedLineError>;
 
 /// Why a log can't be read.
 #[derive(Debug, thiserror::Error)]
@@ -414,7 +414,7 @@ impl Log {
 
     fn make_item(&mut self, found: RecordOrSkip) -> Item {
         let mut recorded =
-            found.map_err(|(line, why)| Skipped { file: self.file.clone(), line, why })?;
+            found.map_err(|(line, why)| SkippedLineError { file: self.file.clone(), line, why })?;
         self.content = Content::Records;
         if let Some(calls) = &mut self.equal_calls {
             recorded.equal_calls = calls.add(&recorded.entry);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::item::{Recorded, Skipped};
+use super::item::{Recorded, SkippedLineError};
 use super::log::{Log, LogError};
 
 /// Merges the records of several logs, such as those of two servers, by time. Records of the same
@@ -43,7 +43,7 @@ impl Merged {
     /// on the way to `skip`. After an error, the other logs can still be read.
     pub(super) fn next_record(
         &mut self,
-        skip: &mut dyn FnMut(Skipped),
+        skip: &mut dyn FnMut(SkippedLineError),
     ) -> Result<Option<Recorded>, LogError> {
         while let Some(number) = self.to_read.pop_first() {
             if let Some(log) = self.logs.get_mut(&number)
@@ -74,7 +74,7 @@ impl Merged {
 
 fn next_record_of(
     log: &mut Log,
-    skip: &mut dyn FnMut(Skipped),
+    skip: &mut dyn FnMut(SkippedLineError),
 ) -> Result<Option<Recorded>, LogError> {
     loop {
         match log.next_item()? {

@@ -2,7 +2,7 @@
 //! rejected those requests in between. A provisional record proves no rejection, and is never
 //! reported.
 //!
-//! Up to 0.7.0, each faulty request has such a record. Today only a tolerated Scale or status can.
+//! Up to 0.7.0, each invalid request has such a record. Today only a tolerated Scale or status can.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};

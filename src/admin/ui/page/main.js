@@ -8,7 +8,7 @@ const PATIENCE = 20_000;
 const main = document.querySelector('main');
 const banner = document.querySelector('#old');
 let view = new AbortController();
-let faults = new Map();
+let errors = new Map();
 
 async function get(path, signal) {
   const answer = await fetch(`api/${path}`, { signal: AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)]) }).catch(() => {
@@ -18,10 +18,10 @@ async function get(path, signal) {
   return answer.json();
 }
 
-function showFaults() {
-  banner.hidden = faults.size === 0;
+function showErrors() {
+  banner.hidden = errors.size === 0;
   // Several parts of a page can fail for one cause.
-  const byCause = new Map([...faults.values()].map(({ state, cause }) => [cause, `${state}: ${cause}`]));
+  const byCause = new Map([...errors.values()].map(({ state, cause }) => [cause, `${state}: ${cause}`]));
   fill(banner, [...byCause.values()].join(' '));
 }
 
@@ -31,9 +31,9 @@ function poll(element, path, show, interval = 2000) {
   let [timer, shownAt, round] = [0, 0, 0];
   const report = (why) => {
     element.classList.toggle('old', Boolean(why));
-    if (why) faults.set(element, { state: shownAt ? `This picture is old, from ${time(shownAt)} UTC` : 'Nothing could be read', cause: why.replace(/[.\s]*$/, '.') });
-    else faults.delete(element);
-    showFaults();
+    if (why) errors.set(element, { state: shownAt ? `This picture is old, from ${time(shownAt)} UTC` : 'Nothing could be read', cause: why.replace(/[.\s]*$/, '.') });
+    else errors.delete(element);
+    showErrors();
   };
   const ask = async () => {
     clearTimeout(timer);
@@ -67,8 +67,8 @@ const PAGES = {
 
 function route(pages) {
   view.abort();
-  [view, faults] = [new AbortController(), new Map()];
-  showFaults();
+  [view, errors] = [new AbortController(), new Map()];
+  showErrors();
   const [first, ...rest] = location.hash.slice(1).split('/');
   const page = pages.includes(first) ? first : pages[0];
   const name = page === 'etcds' && rest.length === 2 && rest.map(encodeURIComponent).join('/');

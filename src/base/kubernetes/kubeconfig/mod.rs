@@ -22,7 +22,7 @@ use url::Url;
 use zeroize::Zeroizing;
 
 use super::oidc;
-use super::proxy::{InvalidProxy, PROXY_URL_ADVICE, ProxyVariables};
+use super::proxy::{PROXY_URL_ADVICE, ProxyError, ProxyVariables};
 use super::token_file::{TokenFile, bearer_header};
 use crate::base::text::pem;
 use file::{Entry, File};
@@ -134,8 +134,8 @@ fn read_server(cluster: &Entry<'_>) -> Result<Uri, ConnectError> {
 fn choose_proxy(cluster: &Entry<'_>, server: &Uri) -> Result<Option<Uri>, ConnectError> {
     let proxy = ProxyVariables::read().choose_proxy(server, cluster.text("proxy-url")?);
     proxy.map_err(|invalid| match invalid {
-        InvalidProxy::Kubeconfig => cluster.error("proxy-url", PROXY_URL_ADVICE),
-        InvalidProxy::Variable => {
+        ProxyError::Kubeconfig => cluster.error("proxy-url", PROXY_URL_ADVICE),
+        ProxyError::Variable => {
             ConnectError::Client(format!("HTTPS_PROXY is invalid: {PROXY_URL_ADVICE}"))
         }
     })

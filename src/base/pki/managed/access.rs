@@ -14,7 +14,7 @@ use kube::{Api, Client};
 
 use super::Settings;
 use super::hooks::{ConfigurationKind, FIELD_MANAGER, KINDS, WebhookConfiguration};
-use super::secret::{CaSecret, NotOurs, StoredCas, wipe};
+use super::secret::{CaSecret, ForeignSecretError, StoredCas, wipe};
 use crate::base::kubernetes::{CallError, Target, api_server_time, causes};
 
 /// Access to the API server, and the names of the objects to manage.
@@ -31,7 +31,7 @@ pub(super) enum CaError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
-    NotOurs(#[from] NotOurs),
+    ForeignSecret(#[from] ForeignSecretError),
     #[error("can't make a certificate: {0}")]
     Issue(#[from] rcgen::Error),
     #[error("there is no CA yet: the replica with the lease creates one")]

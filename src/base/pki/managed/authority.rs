@@ -89,15 +89,15 @@ impl WebhookCa {
 
     /// Reads a CA made by etcd-warden. The error explains what is wrong with the certificate or
     /// with the key.
-    pub(super) fn read(pem: &str, key: Zeroizing<String>) -> Result<Self, CaFault> {
-        let certificate = Certificate::read(pem).ok_or(CaFault::NoCertificate)?;
+    pub(super) fn read(pem: &str, key: Zeroizing<String>) -> Result<Self, CaPairError> {
+        let certificate = Certificate::read(pem).ok_or(CaPairError::NoCertificate)?;
         if !certificate.is_ca_named(MANAGED_CA_NAME) {
-            return Err(CaFault::Foreign);
+            return Err(CaPairError::Foreign);
         }
 
-        let pair = Zeroizing::new(KeyPair::from_pem(&key).map_err(|_| CaFault::NoKey)?);
+        let pair = Zeroizing::new(KeyPair::from_pem(&key).map_err(|_| CaPairError::NoKey)?);
         if !inspect::has_key(&certificate.der, &pair) {
-            return Err(CaFault::OtherKey);
+            return Err(CaPairError::OtherKey);
         }
         Ok(Self { pem: certificate.pem(), certificate, key })
     }
@@ -129,7 +129,7 @@ impl WebhookCa {
 
 /// Why a certificate and a key aren't a CA made by etcd-warden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum CaFault {
+pub(super) enum CaPairError {
     #[error("holds no readable certificate")]
     NoCertificate,
     #[error("holds a certificate that etcd-warden did not make")]
@@ -140,7 +140,7 @@ pub(super) enum CaFault {
     OtherKey,
 }
 
-impl CaFault {
+impl CaPairError {
     /// Whether the problem is the key, not the certificate.
     pub(super) fn is_of_key(self) -> bool {
         matches!(self, Self::NoKey | Self::OtherKey)
@@ -214,15 +214,15 @@ mod tests {
         let foreign = rcgen::generate_simple_self_signed(["elsewhere".to_owned()]).unwrap();
 
         let (foreign, foreign_key) = (foreign.cert.pem(), foreign.signing_key.serialize_pem());
-        for (pem, key, fault) in [
-            ("", ca.key.as_str(), CaFault::NoCertificate),
-            ("mine", &ca.key, CaFault::NoCertificate),
-            (&foreign, &foreign_key, CaFault::Foreign),
-            (&ca.pem, "mine", CaFault::NoKey),
-            (&ca.pem, &other.key, CaFault::OtherKey),
+        for (pem, key, error) in [
+            ("", ca.key.as_str(), CaPairError::NoCertificate),
+            ("mine", &ca.key, CaPairError::NoCertificate),
+            (&foreign, &foreign_key, CaPairError::Foreign),
+            (&ca.pem, "mine", CaPairError::NoKey),
+            (&ca.pem, &other.key, CaPairError::OtherKey),
         ] {
             let read = WebhookCa::read(pem, Zeroizing::new(key.to_owned()));
-            assert_eq!(read.unwrap_err(), fault);
+            assert_eq!(read.unwrap_err(), error);
         }
 
         assert!(WebhookCa::read(&ca.pem, ca.key.clone()).is_ok());

@@ -61,7 +61,7 @@ impl Keeper {
                 biased;
                 () = over.cancelled() => break,
                 Some(change) = changes.next() => {
-                    self.status.set_fault(
+                    self.status.set_error(
                         CaTask::Watch,
                         change.as_ref().err().map(ToString::to_string)
                     );
@@ -78,12 +78,12 @@ impl Keeper {
                 round = self.round(&mut term) => round,
             };
             wait = self.wait_after(&round, &term, &mut backoff);
-            self.status.set_fault(CaTask::Keeper, round.err().map(|problem| problem.to_string()));
+            self.status.set_error(CaTask::Keeper, round.err().map(|error| error.to_string()));
         }
 
         // Another replica is responsible now.
-        self.status.set_fault(CaTask::Keeper, None);
-        self.status.set_fault(CaTask::Watch, None);
+        self.status.set_error(CaTask::Keeper, None);
+        self.status.set_error(CaTask::Watch, None);
     }
 
     fn wait_after(

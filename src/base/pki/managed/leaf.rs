@@ -64,8 +64,8 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
                 Err(_) if !self.trusted => backoff.failed(),
                 _ => check_interval(&self.access.settings),
             };
-            let fault = result.unwrap_or_else(|problem| Some(problem.to_string()));
-            self.status.set_fault(CaTask::Leaf, fault);
+            let error = result.unwrap_or_else(|error| Some(error.to_string()));
+            self.status.set_error(CaTask::Leaf, error);
             stop.run_until_cancelled(sleep(wait)).await;
         }
 

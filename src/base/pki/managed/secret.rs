@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use zeroize::{Zeroize, Zeroizing};
 
-use super::authority::{CaFault, Certificate, WebhookCa};
+use super::authority::{CaPairError, Certificate, WebhookCa};
 
 /// The keys of the Secret for one CA.
 #[derive(Clone, Copy)]
@@ -58,44 +58,44 @@ pub(super) struct CaSecret {
 /// A Secret that etcd-warden must not change, because the content is foreign or damaged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "Secret {name:?} in namespace {namespace:?}: {field} {fault}: it is left as it is; empty it \
+    "Secret {name:?} in namespace {namespace:?}: {field} {error}: it is left as it is; empty it \
      (kubectl -n {namespace} patch secret {name} --type json --patch \
      '[{{\"op\":\"remove\",\"path\":\"/data\"}}]') to have a new CA made, or give another name \
      with --ca-secret"
 )]
-pub(super) struct NotOurs {
+pub(super) struct ForeignSecretError {
     namespace: String,
     name: String,
     field: String,
-    fault: FieldFault,
+    error: FieldErrorKind,
 }
 
 /// What is wrong with a key of the Secret. The message follows the key's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-enum FieldFault {
+enum FieldErrorKind {
     #[error("is nothing that etcd-warden wrote")]
     Foreign,
     #[error("is missing")]
     Missing,
     #[error(transparent)]
-    InvalidCa(CaFault),
+    InvalidCa(CaPairError),
 }
 
 /// The key of the Secret that can't be used, and why.
-struct InvalidField {
+struct FieldError {
     field: String,
-    fault: FieldFault,
+    error: FieldErrorKind,
 }
 
-impl InvalidField {
-    fn new(field: &str, fault: FieldFault) -> Self {
-        Self { field: field.to_owned(), fault }
+impl FieldError {
+    fn new(field: &str, error: FieldErrorKind) -> Self {
+        Self { field: field.to_owned(), error }
     }
 }
 
 impl CaSecret {
     /// Reads a Secret, and wipes the raw data.
-    pub(super) fn from_secret(mut secret: Secret) -> Result<Self, NotOurs> {
+    pub(super) fn from_secret(mut secret: Secret) -> Result<Self, ForeignSecretError> {
         let mut data = secret.data.take().unwrap_or_default();
         let read = read_authorities(&data);
         for value in data.values_mut() {
@@ -104,11 +104,11 @@ impl CaSecret {
 
         let mut metadata = secret.metadata;
         metadata.managed_fields = None;
-        let authorities = read.map_err(|InvalidField { field, fault }| NotOurs {
+        let authorities = read.map_err(|FieldError { field, error }| ForeignSecretError {
             namespace: metadata.namespace.clone().unwrap_or_default(),
             name: metadata.name.clone().unwrap_or_default(),
             field,
-            fault,
+            error,
         })?;
         Ok(Self { authorities, metadata: Some(metadata) })
     }
@@ -116,13 +116,13 @@ impl CaSecret {
 
 type CaSecretData = BTreeMap<String, ByteString>;
 
-fn read_authorities(data: &CaSecretData) -> Result<StoredCas, InvalidField> {
+fn read_authorities(data: &CaSecretData) -> Result<StoredCas, FieldError> {
     let known = [CURRENT.certificate, CURRENT.key, NEXT.certificate, NEXT.key, PREVIOUS];
     let mut others = data.iter().filter(|(field, _)| !known.contains(&field.as_str())).peekable();
     if !data.contains_key(CURRENT.certificate)
         && let Some((field, _)) = others.peek()
     {
-        return Err(InvalidField::new(field, FieldFault::Foreign));
+        return Err(FieldError::new(field, FieldErrorKind::Foreign));
     }
 
     let unknown_keys =
@@ -138,14 +138,14 @@ fn read_authorities(data: &CaSecretData) -> Result<StoredCas, InvalidField> {
 fn read_authority(
     data: &CaSecretData,
     CaKeys { certificate, key }: CaKeys,
-) -> Result<Option<WebhookCa>, InvalidField> {
+) -> Result<Option<WebhookCa>, FieldError> {
     match (read_text(data, certificate), read_text(data, key)) {
         (None, None) => Ok(None),
-        (Some(_), None) => Err(InvalidField::new(key, FieldFault::Missing)),
-        (None, Some(_)) => Err(InvalidField::new(certificate, FieldFault::Missing)),
-        (Some(pem), Some(text)) => WebhookCa::read(&pem, text).map(Some).map_err(|fault| {
-            let field = if fault.is_of_key() { key } else { certificate };
-            InvalidField::new(field, FieldFault::InvalidCa(fault))
+        (Some(_), None) => Err(FieldError::new(key, FieldErrorKind::Missing)),
+        (None, Some(_)) => Err(FieldError::new(certificate, FieldErrorKind::Missing)),
+        (Some(pem), Some(text)) => WebhookCa::read(&pem, text).map(Some).map_err(|error| {
+            let field = if error.is_of_key() { key } else { certificate };
+            FieldError::new(field, FieldErrorKind::InvalidCa(error))
         }),
     }
 }

@@ -1,4 +1,4 @@
-//! Current problems, for the log, readiness and metrics.
+//! Current errors, for the log, readiness and metrics.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -53,15 +53,15 @@ impl Metrics {
 /// Whether the self-managed certificates work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
-    /// There is no known problem.
+    /// There is no known error.
     Good,
-    /// The certificates work, but a problem needs attention.
+    /// The certificates work, but an error needs attention.
     Degraded(String),
     /// API servers don't trust this replica yet.
     Waiting(String),
 }
 
-/// The task that reports a problem.
+/// The task that reports an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CaTask {
     Leaf,
@@ -69,7 +69,7 @@ pub(super) enum CaTask {
     Watch,
 }
 
-/// What the tasks of a replica share: the current problems, the metrics, and the CAs in use.
+/// What the tasks of a replica share: the current errors, the metrics, and the CAs in use.
 #[derive(Debug, Default)]
 pub struct Status {
     pub(super) metrics: Metrics,
@@ -81,11 +81,11 @@ pub struct Status {
 struct CaHealth {
     /// Whether the configurations have been seen to trust this replica's leaf certificate.
     trusted: bool,
-    faults: Vec<(CaTask, String)>,
+    errors: Vec<(CaTask, String)>,
 }
 
 impl Status {
-    /// Creates a status without known problems. This replica isn't trusted yet.
+    /// Creates a status without known errors. This replica isn't trusted yet.
     pub fn new(metrics: Metrics) -> Self {
         Self { metrics, ..Self::default() }
     }
@@ -93,14 +93,14 @@ impl Status {
     /// Returns the current state.
     pub fn state(&self) -> State {
         let health = self.lock();
-        let faults: Vec<&str> = health.faults.iter().map(|(_, fault)| fault.as_str()).collect();
-        match (health.trusted, faults.join("; ")) {
-            (true, faults) if faults.is_empty() => State::Good,
-            (true, faults) => State::Degraded(faults),
-            (false, faults) if faults.is_empty() => {
+        let errors: Vec<&str> = health.errors.iter().map(|(_, error)| error.as_str()).collect();
+        match (health.trusted, errors.join("; ")) {
+            (true, errors) if errors.is_empty() => State::Good,
+            (true, errors) => State::Degraded(errors),
+            (false, errors) if errors.is_empty() => {
                 State::Waiting("waiting for the first certificate".to_owned())
             }
-            (false, faults) => State::Waiting(faults),
+            (false, errors) => State::Waiting(errors),
         }
     }
 
@@ -110,23 +110,23 @@ impl Status {
         self.lock().trusted = true;
     }
 
-    /// Sets or clears the problem of a task, and logs a change.
-    pub(super) fn set_fault(&self, part: CaTask, fault: Option<String>) {
+    /// Sets or clears the error of a task, and logs a change.
+    pub(super) fn set_error(&self, part: CaTask, error: Option<String>) {
         let mut health = self.lock();
-        let position = health.faults.iter().position(|(reporter, _)| *reporter == part);
-        let known = position.map(|index| health.faults.remove(index)).map(|(_, fault)| fault);
+        let position = health.errors.iter().position(|(reporter, _)| *reporter == part);
+        let known = position.map(|index| health.errors.remove(index)).map(|(_, error)| error);
 
-        match &fault {
-            Some(fault) if known.as_ref() != Some(fault) => {
+        match &error {
+            Some(error) if known.as_ref() != Some(error) => {
                 self.metrics.errors.inc();
-                tracing::warn!(?part, %fault, "certificates need attention");
+                tracing::warn!(?part, fault = %error, "certificates need attention");
             }
             Some(_) => drop(self.metrics.errors.inc()),
             None if known.is_some() => tracing::info!(?part, "certificates are valid again"),
             None => {}
         }
 
-        health.faults.extend(fault.map(|fault| (part, fault)));
+        health.errors.extend(error.map(|error| (part, error)));
     }
 
     pub(super) fn signers(&self) -> MutexGuard<'_, Signers> {
@@ -147,15 +147,15 @@ mod tests {
     fn state_waits_until_trusted_then_degrades() {
         let status = Status::default();
         assert!(matches!(status.state(), State::Waiting(_)));
-        status.set_fault(CaTask::Leaf, Some("no CA".to_owned()));
+        status.set_error(CaTask::Leaf, Some("no CA".to_owned()));
         assert_eq!(status.state(), State::Waiting("no CA".to_owned()));
 
-        status.set_fault(CaTask::Leaf, None);
+        status.set_error(CaTask::Leaf, None);
         status.mark_trusted();
         assert_eq!(status.state(), State::Good);
 
-        status.set_fault(CaTask::Keeper, Some("no permission".to_owned()));
-        status.set_fault(CaTask::Keeper, Some("no answer".to_owned()));
+        status.set_error(CaTask::Keeper, Some("no permission".to_owned()));
+        status.set_error(CaTask::Keeper, Some("no answer".to_owned()));
         assert_eq!(status.state(), State::Degraded("no answer".to_owned()));
         assert_eq!(status.metrics.errors.get(), 3);
     }

@@ -20,7 +20,7 @@ use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{BackupSource, describe_source, open_file, prepare};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 
 /// The flags of `backup diff`.
 #[derive(Debug, clap::Args)]
@@ -48,7 +48,7 @@ pub(crate) struct Args {
     running: RunningArgs,
 }
 
-pub(crate) async fn diff(args: Args) -> Result<(), Failure> {
+pub(crate) async fn diff(args: Args) -> Result<(), CommandError> {
     let opened = args.common.open(Some(&args.running), SalvageArgs::default()).await?;
     let other = match (&opened.source, &args.other) {
         (BackupSource::File(_), Some(path)) => {
@@ -66,7 +66,7 @@ async fn print_changes(
     args: &Args,
     opened: &OpenedSource,
     other: Option<&SnapshotFile>,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let filter = args.common.filter();
     let values = &opened.values;
     let mut read = args.read(opened, other, &filter).await?;
@@ -118,7 +118,7 @@ async fn print_changes(
     ))
 }
 
-fn change_to_json(change: &ChangedKey<'_>, values: Option<&Values>) -> Result<Value, Failure> {
+fn change_to_json(change: &ChangedKey<'_>, values: Option<&Values>) -> Result<Value, CommandError> {
     let before = change.before.map(|version| version_json(version, values)).transpose()?;
     let after = change.after.map(|version| version_json(version, values)).transpose()?;
     Ok(keyed(change.key, json!({"change": change.word(), "before": before, "after": after})))
@@ -130,7 +130,7 @@ impl Args {
         opened: &OpenedSource,
         other: Option<&SnapshotFile>,
         filter: &Filter,
-    ) -> Result<Read, Failure> {
+    ) -> Result<Read, CommandError> {
         let OpenedSource { source, values, scratch } = opened;
         let reader = Reader {
             values,

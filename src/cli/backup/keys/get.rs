@@ -14,7 +14,7 @@ use super::{KeyArgs, OUTPUT, OpenedSource};
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::state::{Reader, Values, Version};
 use crate::base::text::{printable, size};
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::backup::damage::{SalvageArgs, add_to_json, conclude, describe_suspect, verify};
 use crate::cli::backup::source::{BackupSource, describe_source, prepare};
 use crate::cli::backup::{MomentArgs, failed, warn};
@@ -50,7 +50,7 @@ pub(crate) struct Args {
     damage: SalvageArgs,
 }
 
-pub(crate) async fn get(args: Args) -> Result<(), Failure> {
+pub(crate) async fn get(args: Args) -> Result<(), CommandError> {
     let filter = Filter { key: args.key.clone().map(OsString::into_vec), ..args.common.filter() };
     let opened = args.common.open(None, args.damage).await?;
     let OpenedSource { source, values, scratch } = &opened;
@@ -79,14 +79,14 @@ pub(crate) async fn get(args: Args) -> Result<(), Failure> {
 
     let filter = read
         .resolve(&filter, None)
-        .map_err(|failure| opened.or_earlier(failure, target, &filter, "--revision "))?;
+        .map_err(|error| opened.or_earlier(error, target, &filter, "--revision "))?;
     let found: Vec<_> =
         read.moments.from.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
     print_keys(&args, &found, &read, values)?;
 
     if let Some(suspect) = describe_suspect(source.file(), written) {
-        return Err(Failure::Failed(suspect));
+        return Err(CommandError::Failed(suspect));
     }
     conclude(source.file())
 }
@@ -96,7 +96,7 @@ fn print_keys(
     found: &[(&Vec<u8>, &Version)],
     read: &Read,
     values: &Values,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let state = &read.moments.from;
     if args.raw
         && let Some((key, version)) = found.first()

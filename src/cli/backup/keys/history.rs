@@ -6,7 +6,7 @@ use crate::backup::keys::deletions::Deletions;
 use crate::backup::keys::filter::Filter;
 use crate::backup::keys::state::Reader;
 use crate::base::util::moment::Target;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 
 impl OpenedSource {
     /// Says when the selected keys were deleted, if the source is a file that is read at its last
@@ -46,11 +46,11 @@ impl OpenedSource {
     /// Replaces the failure to find a key by advice, if an earlier revision has selected keys.
     pub(super) fn or_earlier(
         &self,
-        failure: Failure,
+        error: CommandError,
         moment: Target,
         filter: &Filter,
         flag: &str,
-    ) -> Failure {
-        self.describe_deletions(moment, filter, flag).map_or(failure, Failure::Failed)
+    ) -> CommandError {
+        self.describe_deletions(moment, filter, flag).map_or(error, CommandError::Failed)
     }
 }

@@ -23,7 +23,7 @@ use crate::base::text::escaped;
 use crate::base::util::moment::Target;
 use crate::cli::etcd_access::EtcdAccess;
 use crate::cli::format::Output;
-use crate::cli::{Failure, etcdctl, usage};
+use crate::cli::{CommandError, etcdctl, usage};
 use crate::etcd_client::EtcdError;
 
 const WHICH: &str = "Which keys";
@@ -61,7 +61,7 @@ struct OpenedSource {
 
 impl OpenedSource {
     /// Returns the earlier moment. Only a file has a default.
-    fn earlier(&self, from: Option<Target>) -> Result<Target, Failure> {
+    fn earlier(&self, from: Option<Target>) -> Result<Target, CommandError> {
         match (from, &self.source) {
             (Some(from), _) => Ok(from),
             (None, BackupSource::File(_)) => Ok(Target::Latest),
@@ -78,11 +78,11 @@ impl KeyArgs {
         &self,
         running: Option<&RunningArgs>,
         damage: SalvageArgs,
-    ) -> Result<OpenedSource, Failure> {
+    ) -> Result<OpenedSource, CommandError> {
         let names_etcd =
             self.source.etcd().is_some() || running.is_some_and(|running| running.etcd.is_some());
         if !names_etcd && let Some(namespace) = self.source.store.cluster.namespace() {
-            return Err(Failure::Usage(format!(
+            return Err(CommandError::Usage(format!(
                 "--namespace is that of an Etcd, and this command names none: to select Kubernetes \
                  objects, write --in-namespace {namespace}{}",
                 if running.is_some() {
@@ -134,7 +134,10 @@ impl RunningArgs {
         }
     }
 
-    async fn connect(&self, source: &KeysSource) -> Result<(Running, Option<Tunnel>), Failure> {
+    async fn connect(
+        &self,
+        source: &KeysSource,
+    ) -> Result<(Running, Option<Tunnel>), CommandError> {
         let name = self.name(source);
         let (endpoints, tunnel) = if let Some(name) = name {
             let cluster = &source.store.cluster;
@@ -158,7 +161,7 @@ impl RunningArgs {
                 "Check --endpoints, the certificates and --user"
             };
             let errors = errors.iter().map(EtcdError::to_person).collect::<Vec<_>>().join("; ");
-            Failure::Failed(escaped(&format!(
+            CommandError::Failed(escaped(&format!(
                 "{errors}: this needs the running cluster, with a quorum. {remedy}"
             )))
         });

@@ -7,7 +7,7 @@ use super::read::MomentName;
 use crate::backup::keys::plan::{KeyVerdict, Later, UndoPlan, UndoStep};
 use crate::base::member::ClusterId;
 use crate::base::text::printable;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
 
@@ -30,7 +30,7 @@ fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
     }
 }
 
-fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Failure> {
+fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(), CommandError> {
     let rows = steps.iter().map(|step| {
         let (action, _) = describe_action(step);
         [
@@ -63,7 +63,7 @@ pub(super) fn print_plan(
     plan: &UndoPlan<'_>,
     (from, to): Interval<'_>,
     running: ClusterId,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let to = to.map_or_else(|| "now".to_owned(), MomentName::to_string);
     print_line(&format!("Cluster {running}, from {from} to {to}.\n"))?;
 
@@ -142,7 +142,10 @@ fn existed_earlier(plan: &UndoPlan<'_>, key: &[u8]) -> bool {
     plan.trail.deleted.get(key).is_some_and(|last| last.create_revision <= plan.trail.start)
 }
 
-pub(super) fn print_result(plan: &UndoPlan<'_>, planned: &[KeyVerdict]) -> Result<(), Failure> {
+pub(super) fn print_result(
+    plan: &UndoPlan<'_>,
+    planned: &[KeyVerdict],
+) -> Result<(), CommandError> {
     let tried =
         plan.steps.iter().zip(planned).filter(|(_, planned)| **planned == KeyVerdict::Write);
     let (done, mut failing): (Vec<_>, Vec<_>) =
@@ -159,7 +162,7 @@ pub(super) fn print_plan_json(
     plan: &UndoPlan<'_>,
     planned: &[KeyVerdict],
     (from, to): Interval<'_>,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let head = json!({
         "from": from.to_json(),
         "to": to.map(MomentName::to_json),

@@ -9,12 +9,15 @@ use serde_json::{Value, json};
 use crate::backup::keys::state::{Values, Version};
 use crate::base::text::{counted, escaped, printable};
 use crate::base::util::table::aligned;
-use crate::cli::Failure;
+use crate::cli::CommandError;
 use crate::cli::backup::failed;
 use crate::cli::format::{Output, yaml, yaml_item};
 use crate::cli::output::{ignore_closed_output, print_as_is, written};
 
-pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result<Value, Failure> {
+pub(super) fn version_json(
+    version: &Version,
+    values: Option<&Values>,
+) -> Result<Value, CommandError> {
     let mut json = json!({
         "createRevision": version.create_revision, "modRevision": version.mod_revision,
         "lease": format!("{:x}", version.lease), "size": version.size,
@@ -57,8 +60,8 @@ pub(super) fn kind(version: Option<&Version>) -> String {
 pub(super) fn print_document(
     output: Output,
     head: &Value,
-    items: impl Iterator<Item = Result<Value, Failure>>,
-) -> Result<(), Failure> {
+    items: impl Iterator<Item = Result<Value, CommandError>>,
+) -> Result<(), CommandError> {
     if output == Output::Yaml {
         let mut items = items.map(|item| yaml_item(&item?)).peekable();
         let keys = if items.peek().is_some() { "keys:\n" } else { "keys: []\n" };
@@ -75,7 +78,9 @@ pub(super) fn print_document(
 
 /// Prints texts until standard output is closed. A closed output is no failure, so that an undo
 /// continues.
-fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result<(), Failure> {
+fn print_all(
+    mut texts: impl Iterator<Item = Result<String, CommandError>>,
+) -> Result<(), CommandError> {
     let mut out = BufWriter::new(stdout().lock());
     let printed = texts.try_for_each(|text| written(out.write_all(text?.as_bytes())));
     ignore_closed_output(printed.and_then(|()| written(out.flush())))
@@ -86,8 +91,8 @@ fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result
 pub(crate) fn print_table<const N: usize>(
     headings: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
-    below: impl Fn(usize) -> Result<String, Failure>,
-) -> Result<(), Failure> {
+    below: impl Fn(usize) -> Result<String, CommandError>,
+) -> Result<(), CommandError> {
     let rows: Vec<[String; N]> = rows.collect();
     let is_used: [bool; N] = std::array::from_fn(|at| {
         rows.iter().any(|row| row.get(at).is_some_and(|cell| !cell.is_empty()))
@@ -110,7 +115,7 @@ fn keep_used_cells<const N: usize>(row: [String; N], is_used: [bool; N]) -> Vec<
     row.into_iter().zip(is_used).filter_map(|(cell, is_used)| is_used.then_some(cell)).collect()
 }
 
-pub(crate) fn print_line(line: &str) -> Result<(), Failure> {
+pub(crate) fn print_line(line: &str) -> Result<(), CommandError> {
     print_as_is(format!("{line}\n").as_bytes())
 }
 

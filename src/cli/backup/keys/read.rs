@@ -28,7 +28,7 @@ use crate::cli::backup::damage::failed_in;
 use crate::cli::backup::recover::describe_time;
 use crate::cli::backup::{failed, warn};
 use crate::cli::progress::{end_progress, show_bytes, show_items, show_progress};
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 
 /// The keys of a moment.
 pub(super) struct MomentKeys {
@@ -57,7 +57,7 @@ impl MomentKeys {
         file: &SnapshotFile,
         target: Target,
         reader: Reader<'_>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandError> {
         let revision = match target {
             Target::Latest => None,
             Target::Revision(revision) => Some(revision),
@@ -75,7 +75,7 @@ impl MomentKeys {
         running: &Running,
         prefix: &[u8],
         reader: Reader<'_>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandError> {
         let state = running.read(reader, prefix, &show_stage).await;
         end_progress();
         Ok(Self::new(state.map_err(failed)?, KeySource::Named("the running cluster".to_owned())))
@@ -155,7 +155,7 @@ impl Read {
         moments: (&Prepared, Option<&Prepared>),
         reader: Reader<'_>,
         follow: Follow,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandError> {
         let tools = common.source.tools.find().await?;
         let visitor =
             Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
@@ -191,7 +191,7 @@ impl Read {
         (from, to): (Target, Option<Target>),
         reader: Reader<'_>,
         follow: Follow,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandError> {
         let earlier = MomentKeys::in_file(file, from, reader)?;
         let later = to.map(|to| MomentKeys::in_file(file, to, reader)).transpose()?;
         let until = later.as_ref().map(|later| later.state.revision);
@@ -220,7 +220,7 @@ impl Read {
         &mut self,
         filter: &Filter,
         live: Option<&mut Keys>,
-    ) -> Result<Filter, Failure> {
+    ) -> Result<Filter, CommandError> {
         let later = self.moments.to.as_mut().map(|to| &mut to.keys);
         let states =
             [Some(&mut self.moments.from.keys), Some(&mut self.moments.trail.deleted), later, live];
@@ -229,7 +229,7 @@ impl Read {
         self.check_selection(filter).map(|()| filter.clone().resolve(&self.states()))
     }
 
-    fn check_planes(&self, filter: &Filter) -> Result<(), Failure> {
+    fn check_planes(&self, filter: &Filter) -> Result<(), CommandError> {
         filter.planes.iter().try_for_each(|word| {
             let planes = Filter::default().find_planes(&self.states());
             if planes.iter().any(|plane| plane.is_called(word)) {
@@ -241,7 +241,7 @@ impl Read {
             } else {
                 format!("choose {}", list_planes(&planes))
             };
-            Err(Failure::Failed(format!(
+            Err(CommandError::Failed(format!(
                 "no --control-plane {} at {}: {remedy}",
                 quoted(word),
                 self.earlier
@@ -251,10 +251,10 @@ impl Read {
 
     /// Limits a filter to the one control plane that has selected objects. Fails if there are
     /// several.
-    pub(super) fn confine(&self, mut filter: Filter) -> Result<Filter, Failure> {
+    pub(super) fn confine(&self, mut filter: Filter) -> Result<Filter, CommandError> {
         let planes = filter.find_planes(&self.states());
         if planes.len() > 1 {
-            return Err(Failure::Failed(format!(
+            return Err(CommandError::Failed(format!(
                 "the selection fits {} control planes: add --control-plane with {}, or with all. \
                  Nothing was written",
                 planes.len(),
@@ -272,7 +272,7 @@ impl Read {
 
     /// Fails if a filter, or one of its kinds or namespaces, selects nothing. A misspelt word would
     /// look like a cluster without changes.
-    fn check_selection(&self, filter: &Filter) -> Result<(), Failure> {
+    fn check_selection(&self, filter: &Filter) -> Result<(), CommandError> {
         let planes = Filter { planes: filter.planes.clone(), ..Filter::default() };
         let kinds = filter
             .kinds
@@ -298,7 +298,7 @@ impl Read {
                 None => return Ok(()),
             };
 
-        Err(Failure::Failed(if self.moments.from.loss.is_empty() {
+        Err(CommandError::Failed(if self.moments.from.loss.is_empty() {
             format!(
                 "no {what} at {}: check the spelling, or choose an earlier moment. {remedy}",
                 self.earlier

@@ -31,7 +31,7 @@ use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::progress::end_progress;
-use crate::cli::{Failure, usage};
+use crate::cli::{CommandError, usage};
 use crate::etcd_client::Kind;
 
 const WHAT: &str = "What to undo (default: deletions)";
@@ -113,7 +113,7 @@ pub(crate) struct Args {
     running: RunningArgs,
 }
 
-pub(crate) async fn undo(args: Args) -> Result<(), Failure> {
+pub(crate) async fn undo(args: Args) -> Result<(), CommandError> {
     if !args.prints_text() && !args.yes && !args.dry_run {
         return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
     }
@@ -150,14 +150,14 @@ struct UndoCommand<'a> {
 
 impl UndoCommand<'_> {
     /// Reads the backup and the cluster, shows the plan, writes, and reports the result.
-    async fn run(&self) -> Result<(), Failure> {
+    async fn run(&self) -> Result<(), CommandError> {
         let Self { args, input, from, ref undo, .. } = *self;
         let mut backup = args.read_backup(input, from, undo.running, undo.reader).await?;
         let mut live = self.read_cluster(&mut backup.moments).await?;
 
         let in_all_planes = backup
             .resolve(self.filter, Some(&mut live.keys))
-            .map_err(|failure| input.or_earlier(failure, from, self.filter, FROM_REVISION_FLAG))?;
+            .map_err(|error| input.or_earlier(error, from, self.filter, FROM_REVISION_FLAG))?;
         let mut selection = in_all_planes.clone();
         if args.common.control_plane.is_empty() {
             selection = backup.confine(selection)?;
@@ -202,7 +202,7 @@ impl UndoCommand<'_> {
     }
 
     /// Returns the present keys. Fails unless the cluster continues the backup.
-    async fn read_cluster(&self, backup: &mut Moments) -> Result<State, Failure> {
+    async fn read_cluster(&self, backup: &mut Moments) -> Result<State, CommandError> {
         let live = self.undo.read_cluster(backup, self.filter).await;
         end_progress();
         let live = live.map_err(|error| self.describe_unread(&error, &backup.from))?;
@@ -215,7 +215,7 @@ impl UndoCommand<'_> {
 
     /// Says why the running cluster can't be used. If it doesn't seem to continue the backup, the
     /// cause may be the file, or the moment that has given the `earlier` keys.
-    fn describe_unread(&self, error: &KeysError, earlier: &State) -> Failure {
+    fn describe_unread(&self, error: &KeysError, earlier: &State) -> CommandError {
         let file = self.input.source.file();
         match error {
             KeysError::Unproven if earlier.keys.is_empty() => {
@@ -232,7 +232,7 @@ impl UndoCommand<'_> {
 
     /// Says where deleted keys may be found. `selection` must cover all control planes, since the
     /// keys can be in one that has no selected key left.
-    fn explain_empty_plan(&self, selection: &Filter) -> Result<(), Failure> {
+    fn explain_empty_plan(&self, selection: &Filter) -> Result<(), CommandError> {
         let deletions = self.input.describe_deletions(self.from, selection, FROM_REVISION_FLAG);
         if self.args.prints_text() {
             let advice = "If keys are missing, choose an earlier moment or snapshot";
@@ -248,7 +248,7 @@ impl UndoCommand<'_> {
         &'w self,
         plan: &UndoPlan<'_>,
         live: &'w Keys,
-    ) -> Result<Writer<'w>, Failure> {
+    ) -> Result<Writer<'w>, CommandError> {
         if !self.args.yes {
             let confirmed = spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
             confirmed?;
@@ -266,7 +266,7 @@ fn conclude_undo(
     finding: Option<UndoFinding<'_>>,
     input: &OpenedSource,
     earlier: &MomentName,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let mut reasons = Vec::new();
     let failures = plan.steps.iter().filter(|step| step.has_failed()).count();
     if failures > 0 {
@@ -276,7 +276,7 @@ fn conclude_undo(
     reasons.extend(finding.map(|finding| describe_finding(&finding, plan, earlier)));
     reasons.extend(conclude(input.source.file()).err().map(|damage| damage.to_string()));
 
-    if reasons.is_empty() { Ok(()) } else { Err(Failure::Failed(reasons.join(". Also, "))) }
+    if reasons.is_empty() { Ok(()) } else { Err(CommandError::Failed(reasons.join(". Also, "))) }
 }
 
 /// Says what the undo can't restore, and what to do.
@@ -327,11 +327,11 @@ fn warn_of_lost_values(earlier: &State) {
 
 /// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list
 /// request for its kind.
-fn check_values(plan: &UndoPlan<'_>, input: &OpenedSource) -> Result<(), Failure> {
+fn check_values(plan: &UndoPlan<'_>, input: &OpenedSource) -> Result<(), CommandError> {
     let written =
         plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
     describe_suspect(input.source.file(), written).map_or(Ok(()), |suspect| {
-        Err(Failure::Failed(format!(
+        Err(CommandError::Failed(format!(
             "{suspect}. backup get --raw prints them. Nothing was written"
         )))
     })
@@ -344,9 +344,14 @@ impl Args {
 
     /// Says how to go on after a failed write. The cluster has reached `revision`. If the last
     /// values come from the cluster's history, `history` is the revision at which that begins.
-    fn describe_stop(&self, error: &KeysError, revision: i64, history: Option<i64>) -> Failure {
+    fn describe_stop(
+        &self,
+        error: &KeysError,
+        revision: i64,
+        history: Option<i64>,
+    ) -> CommandError {
         if !matches!(error, KeysError::Etcd(cause) if cause.is(Kind::NoSpace)) {
-            return Failure::Failed(escaped(&format!(
+            return CommandError::Failed(escaped(&format!(
                 "{error}; run the same command again to continue"
             )));
         }
@@ -381,7 +386,7 @@ impl Args {
             ),
         };
 
-        Failure::Failed(escaped(&format!(
+        CommandError::Failed(escaped(&format!(
             "{error}. First make room: run {remedy}. If that frees too little, raise the quota. \
              Then run {again}"
         )))
@@ -418,7 +423,7 @@ impl Args {
         from: Target,
         running: &Running,
         reader: Reader<'_>,
-    ) -> Result<Read, Failure> {
+    ) -> Result<Read, CommandError> {
         let to = self.interval.later();
         let store = match &input.source {
             BackupSource::Store(store) => store,
@@ -453,7 +458,7 @@ impl Args {
         store: &Store,
         target: Target,
         running: &Running,
-    ) -> Result<Prepared, Failure> {
+    ) -> Result<Prepared, CommandError> {
         let moment = Moment { target, cluster: self.interval.cluster()? };
         let prepared = match Prepared::read(store, moment).await {
             Ok(prepared) => prepared,
@@ -471,12 +476,12 @@ impl Args {
         Ok(prepared)
     }
 
-    fn create_saved(&self) -> Result<File, Failure> {
+    fn create_saved(&self) -> Result<File, CommandError> {
         let path = self.save.clone().unwrap_or_else(|| {
             format!("undo-{}.jsonl", Timestamp::now().strftime("%Y%m%d-%H%M%S%.3f")).into()
         });
         let file = create_private(&path).map_err(|error| {
-            Failure::Failed(format!(
+            CommandError::Failed(format!(
                 "can't create {}: {error}; give a new file with --save. Nothing was written",
                 path.display()
             ))

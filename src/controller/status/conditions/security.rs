@@ -128,13 +128,13 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<A
         );
         return Some(assessment(Reason::EnabledByHand, message));
     }
-    if let Some(Err(flaw)) = &security.passwords {
+    if let Some(Err(error)) = &security.passwords {
         return Some(match secrets_error(plan) {
             Some(why) => assessment(Reason::InvalidSecret, why),
             None if plan.is_open(Mechanism::Secrets) => {
                 assessment(Reason::Changing, "the passwords are being generated")
             }
-            None => assessment(Reason::InvalidSecret, flaw.to_string()),
+            None => assessment(Reason::InvalidSecret, error.to_string()),
         });
     }
 

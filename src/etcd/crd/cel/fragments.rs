@@ -126,12 +126,12 @@ pub(super) fn has_tls(spec: &str, port: Port) -> String {
     format!("({own}.hasValue() || {issued}.hasValue() || {automatic}.orValue(false))")
 }
 
-/// Returns a rule about a text. The message shows the text, followed by `fault`.
+/// Returns a rule about a text. The error shows the text, followed by `message`.
 pub(super) fn text_rule(
     rule: &'static str,
     path: &'static str,
     expression: String,
-    fault: &str,
+    message: &str,
 ) -> Validation {
-    Validation::new(rule, path, expression, format!("{} + {}", quoted("self"), literal(fault)))
+    Validation::new(rule, path, expression, format!("{} + {}", quoted("self"), literal(message)))
 }

@@ -17,7 +17,7 @@ mod status;
 mod urls;
 mod values;
 
-use super::node::{self, NoSuchField};
+use super::node::{self, SchemaPathError};
 use super::{In, Strength};
 use serde_json::{Map, Value, json};
 
@@ -145,7 +145,7 @@ pub fn validations() -> Vec<Validation> {
     .concat()
 }
 
-pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuchField> {
+pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), SchemaPathError> {
     for validation in
         validations().iter().filter(|validation| validation.stands.applies_to(strength))
     {

@@ -98,9 +98,9 @@ fn label_keys(path: &'static str) -> Validation {
 fn label_value(path: &'static str) -> Validation {
     const VALUE_PATTERN: &str = "^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$";
 
-    let fault = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that \
+    let message = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that \
                  begin and end with a letter or a digit";
-    text_rule("labels", path, matches("self", VALUE_PATTERN), fault)
+    text_rule("labels", path, matches("self", VALUE_PATTERN), message)
 }
 
 fn labels() -> Vec<Validation> {

@@ -197,32 +197,37 @@ fn duration(path: &'static str, allows_zero: bool) -> Validation {
     // A text without any digit from 1 to 9 is a duration of 0.
     let expression = if allows_zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
     let above = if allows_zero { "" } else { " above 0" };
-    let fault = format!(
+    let message = format!(
         " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \
          \"30s\" or \"1h30m\" (a day is \"24h\")"
     );
-    text_rule("durations", path, expression, &fault)
+    text_rule("durations", path, expression, &message)
 }
 
 fn duration_with_days(path: &'static str) -> Validation {
     let shape = matches("self", r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h|d))+$");
     let too_long =
         matches("self", &format!("{TOO_LONG}|(^|[a-zµ])0*[1-9][0-9]{{5,}}(\\.[0-9]+)?d"));
-    let fault = " is no duration above 0: write numbers with the units s, m, h or d, such as \
+    let message = " is no duration above 0: write numbers with the units s, m, h or d, such as \
                  \"90d\" or \"1h30m\"";
-    text_rule("durations", path, format!("{shape} && !{too_long} && self.matches('[1-9]')"), fault)
+    text_rule(
+        "durations",
+        path,
+        format!("{shape} && !{too_long} && self.matches('[1-9]')"),
+        message,
+    )
 }
 
 fn schedule(path: &'static str) -> Validation {
-    let fault = " is no schedule: write minute, hour, day of month, month and day of week (1-7), \
+    let message = " is no schedule: write minute, hour, day of month, month and day of week (1-7), \
                  each as *, a number, a-b, a/step or */step, such as \"0 */24 * * *\"";
-    text_rule("schedules", path, matches("self", &schedule_pattern()), fault)
+    text_rule("schedules", path, matches("self", &schedule_pattern()), message)
 }
 
 fn own_schedule(path: &'static str) -> Validation {
-    let fault = " is no schedule: write minute, hour, day of month, month and day of week, such as \
+    let message = " is no schedule: write minute, hour, day of month, month and day of week, such as \
                  \"0 3 * * 1-5\"";
-    text_rule("schedules", path, matches("self", &own_schedule_pattern()), fault)
+    text_rule("schedules", path, matches("self", &own_schedule_pattern()), message)
 }
 
 /// The condition that the mode is `revision`.
@@ -351,25 +356,25 @@ fn providers(is_listed: fn(StoreType) -> bool) -> String {
 }
 
 fn provider(path: &'static str) -> Validation {
-    let fault =
+    let message =
         format!(" is no provider: write one of {}", StoreType::providers(|_| true).join(", "));
-    text_rule("backup-store", path, format!("self in {}", providers(|_| true)), &fault)
+    text_rule("backup-store", path, format!("self in {}", providers(|_| true)), &message)
 }
 
 fn container(path: &'static str) -> Validation {
-    let fault = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning \
+    let message = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning \
                  and ending with a letter or a digit";
     text_rule(
         "backup-store",
         path,
         matches("self", "^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$"),
-        fault,
+        message,
     )
 }
 
 fn endpoint(path: &'static str) -> Validation {
     let url = matches("self", r"^(?i:https?)://[^/?#\s[:cntrl:]]+[^\s[:cntrl:]]*$");
-    let fault = " is no address of a store: write an http or https URL with a host, such as \
+    let message = " is no address of a store: write an http or https URL with a host, such as \
                  \"https://minio.example:9000\"";
-    text_rule("backup-store", path, url, fault)
+    text_rule("backup-store", path, url, message)
 }

@@ -1,6 +1,6 @@
 //! The numbers of source members, peer URLs and client endpoints, and of the voters after the join.
 
-use crate::base::text::phrase::{Mistake, phrase};
+use crate::base::text::phrase::{InputFinding, phrase};
 use crate::etcd::Operator;
 use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty, longer_than};
 use crate::rules::finding::{Report, WarningCollector, field_warning, required, too_many, warning};
@@ -48,13 +48,13 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, settings: &Settings, report: 
     }
 }
 
-fn explain_too_many_peer_urls(operator: Operator) -> Mistake {
+fn explain_too_many_peer_urls(operator: Operator) -> InputFinding {
     match operator {
-        Operator::Warden => Mistake::new(
+        Operator::Warden => InputFinding::new(
             phrase!("must have at most {} entries", URLS_MAX),
             "leave the others out: the agents read them from the member list",
         ),
-        Operator::Druid => Mistake::new(
+        Operator::Druid => InputFinding::new(
             phrase!(
                 "must have at most {} entries, and etcd-druid's join fails if a URL is missing",
                 URLS_MAX

@@ -45,8 +45,8 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, settings: &Settings, report
     }
 
     for (index, name) in source_names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
-        if let Some(mistake) = explain_template(name) {
-            report.add(invalid(name_field(index), name).explain(mistake).if_kept(KEEP_NAME_FIX));
+        if let Some(why) = explain_template(name) {
+            report.add(invalid(name_field(index), name).explain(why).if_kept(KEEP_NAME_FIX));
             continue;
         }
 

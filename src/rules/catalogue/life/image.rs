@@ -1,6 +1,6 @@
 //! The image of etcd. A tag is a version of etcd if it looks like `v3.5.21`, `3.6.1-0` or `3.6`.
 
-use crate::base::text::phrase::{Mistake, Phrase, phrase, plain, quote};
+use crate::base::text::phrase::{InputFinding, Phrase, phrase, plain, quote};
 use crate::base::text::quoted;
 use crate::etcd::{EtcdFix, Minor, Operator, Release, StoreType};
 use crate::rules::finding::{Report, WarningCollector, forbidden, invalid, unsupported, warning};
@@ -15,7 +15,7 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     let old = change.old.image().and_then(Minor::of_image);
     if old.is_none_or(|old| old < new)
         && change.old.image() != Some(image)
-        && let Some(Mistake { problem, fix }) = check_voters(new, change)
+        && let Some(InputFinding { problem, fix }) = check_voters(new, change)
     {
         let problem = phrase!("{} doesn't fit this cluster: {}", quote(image), problem);
         report.add(forbidden(IMAGE).because(problem).fix(fix));
@@ -31,7 +31,7 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
         return;
     }
 
-    let Mistake { problem, fix } = explain_jump(old, new, change);
+    let InputFinding { problem, fix } = explain_jump(old, new, change);
     let problem = phrase!("{} can't follow etcd {}: {}", quote(image), plain(old), problem);
     report.add(forbidden(IMAGE).because(problem).fix(fix).reads(&[ALLOW_DOWNGRADE]));
 }
@@ -46,7 +46,7 @@ fn cluster_version(change: &Change<'_>) -> Option<Minor> {
 }
 
 /// Checks a later minor against all voters. The stored image doesn't tell what they run.
-fn check_voters(new: Minor, change: &Change<'_>) -> Option<Mistake> {
+fn check_voters(new: Minor, change: &Change<'_>) -> Option<InputFinding> {
     let version = cluster_version(change)?;
     if new > version.next() {
         let problem = phrase!("a voter still runs etcd {}", plain(version));
@@ -55,7 +55,7 @@ fn check_voters(new: Minor, change: &Change<'_>) -> Option<Mistake> {
             "write an image of etcd {} until no voter does",
             plain(fitting.unwrap_or_else(|| version.next()).min(version.next()))
         );
-        return Some(Mistake::new(problem, fix));
+        return Some(InputFinding::new(problem, fix));
     }
 
     // Without a version in the stored tag, only the controller knows whether the minor changes.
@@ -64,7 +64,7 @@ fn check_voters(new: Minor, change: &Change<'_>) -> Option<Mistake> {
         return None;
     }
     let fix = phrase!("write an image of etcd {}, and upgrade after the migration", plain(old));
-    Some(Mistake::new("the minor stays until the source has left", fix))
+    Some(InputFinding::new("the minor stays until the source has left", fix))
 }
 
 /// Whether the members share their cluster with a source that the new spec keeps.
@@ -81,10 +81,10 @@ fn is_return(old: Minor, new: Minor, change: &Change<'_>) -> bool {
     fits && new < old && (old.can_go_back_to(new) || !has_members)
 }
 
-fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> Mistake {
+fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> InputFinding {
     if new < old && !old.can_go_back_to(new) && is_return(old, old.previous(), change) {
         let fix = phrase!("write an image of etcd {}", plain(old.previous()));
-        Mistake::new("members go back by one minor at a time", fix)
+        InputFinding::new("members go back by one minor at a time", fix)
     } else if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
         let has_store = change.new.store_type().is_some_and(StoreType::is_supported);
         let and_store = if has_store { "" } else { " and spec.backup.store" };
@@ -94,13 +94,13 @@ fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> Mistake {
             and_store,
             plain(old)
         );
-        Mistake::new("etcd needs a downgrade first", fix)
+        InputFinding::new("etcd needs a downgrade first", fix)
     } else if new < old {
         let fix = phrase!("write an image of etcd {}", plain(old));
-        Mistake::new("etcd can't read the data of a later minor", fix)
+        InputFinding::new("etcd can't read the data of a later minor", fix)
     } else {
         let fix = phrase!("write an image of etcd {} first", plain(old.next()));
-        Mistake::new("skipping a minor version destroys the cluster", fix)
+        InputFinding::new("skipping a minor version destroys the cluster", fix)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::base::text::phrase::{Mistake, Phrase, bare, phrase, value};
+use crate::base::text::phrase::{InputFinding, Phrase, bare, phrase, value};
 use crate::etcd::checks::{QUOTA_MAX, Quantity, above_quota_max};
 use crate::etcd::raw::at;
 use crate::etcd::{Compute, ComputeBounds, Field, IntOrText, Operator, StorageBounds};
@@ -159,8 +159,8 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
         let Some(most) = read_bound(&most_path, most, scaled.example.into(), report) else {
             continue;
         };
-        if let Some(mistake) = explain_upper_bound(scaled.name, least, most.amount, resources) {
-            report.add(invalid(most_path, &most.text).explain(mistake).reads(scaled.reads));
+        if let Some(why) = explain_upper_bound(scaled.name, least, most.amount, resources) {
+            report.add(invalid(most_path, &most.text).explain(why).reads(scaled.reads));
         }
     }
 }
@@ -170,28 +170,28 @@ fn explain_upper_bound(
     least: Option<WrittenSize>,
     most: Quantity,
     resources: &Value,
-) -> Option<Mistake> {
+) -> Option<InputFinding> {
     let request = Quantity::of_json(at(at(resources, "requests"), name));
     let limit = Quantity::of_json(at(at(resources, "limits"), name));
     if name == "memory" && most < Quantity::mebibytes(1) {
-        return Some(Mistake::new("is less than 1Mi", "write a unit such as Mi or Gi"));
+        return Some(InputFinding::new("is less than 1Mi", "write a unit such as Mi or Gi"));
     }
 
     match least {
         Some(least) if most < least.amount => {
             let problem = phrase!("is below minAllowed.{} ({})", name, bare(least.text));
-            Some(Mistake::new(problem, "write more, or lower that"))
+            Some(InputFinding::new(problem, "write more, or lower that"))
         }
         None if request.is_some_and(|request| most < request) => {
             let problem = phrase!("is below spec.etcd.resources.requests.{}", name);
-            Some(Mistake::new(problem, phrase!("write more, or add minAllowed.{}", name)))
+            Some(InputFinding::new(problem, phrase!("write more, or add minAllowed.{}", name)))
         }
         _ if limit.is_some_and(|limit| limit < most) => {
             let problem = phrase!(
                 "is above spec.etcd.resources.limits.{}, which no request may exceed",
                 name
             );
-            Some(Mistake::new(problem, "write less, or raise that"))
+            Some(InputFinding::new(problem, "write less, or raise that"))
         }
         _ => None,
     }

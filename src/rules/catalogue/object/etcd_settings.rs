@@ -41,11 +41,11 @@ pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) 
 }
 
 fn check_each_setting(all: &settings::Settings, view: &View<'_>, report: &mut Report) {
-    for (name, mistake) in settings::faults(all, view.image().and_then(Minor::of_image)) {
+    for (name, why) in settings::check_settings(all, view.image().and_then(Minor::of_image)) {
         let Some(written) = all.get(name) else { continue };
         let text = settings::text(written).unwrap_or_else(|| written.to_string());
-        let finding = invalid(format_args!("{SETTINGS}[{}]", shortened(name, NAME_MAX)), &text)
-            .explain(mistake);
+        let finding =
+            invalid(format_args!("{SETTINGS}[{}]", shortened(name, NAME_MAX)), &text).explain(why);
         report.add(finding.reads(if name == CIPHERS { CIPHER_DEPENDENCIES } else { &["./**"] }));
     }
 }

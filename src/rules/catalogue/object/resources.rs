@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::base::text::phrase::{Mistake, bare, choice, phrase, plain, removal, string};
+use crate::base::text::phrase::{InputFinding, bare, choice, phrase, plain, removal, string};
 use crate::etcd::checks::Quantity;
 use crate::etcd::is_qualified_name;
 use crate::etcd::raw::at;
@@ -14,10 +14,10 @@ use crate::rules::input::{Settings, View};
 /// Below this limit of memory or disk, the container is killed before etcd has started.
 const LIMIT_MIN: Quantity = Quantity::mebibytes(16);
 
-/// Why a request or a limit is invalid. Ratcheting tolerates a value only while its fault stays the
-/// same.
+/// Why a request or a limit is invalid. Ratcheting tolerates a value only while this reason stays
+/// the same.
 #[derive(Clone, Copy, Debug)]
-enum ResourceFault<'v> {
+enum ResourceFinding<'v> {
     UnknownName,
     HugePagesAlone,
     NotQuantity,
@@ -27,16 +27,17 @@ enum ResourceFault<'v> {
     LimitDiffers,
 }
 
-impl ResourceFault<'_> {
-    fn explain(self, name: &str) -> Mistake {
+impl ResourceFinding<'_> {
+    fn explain(self, name: &str) -> InputFinding {
         match self {
-            Self::UnknownName => Mistake::new(
+            Self::UnknownName => InputFinding::new(
                 "a container has no such resource",
                 "write cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME",
             ),
-            Self::HugePagesAlone => {
-                Mistake::new("huge pages need a request or a limit of cpu or memory", "add one")
-            }
+            Self::HugePagesAlone => InputFinding::new(
+                "huge pages need a request or a limit of cpu or memory",
+                "add one",
+            ),
             Self::NotQuantity => {
                 let fix = if name == "cpu" {
                     phrase!(
@@ -51,21 +52,21 @@ impl ResourceFault<'_> {
                         choice("\"512Mi\"")
                     )
                 };
-                Mistake::new("not a quantity of 0 or more", fix)
+                InputFinding::new("not a quantity of 0 or more", fix)
             }
-            Self::LimitTooSmall => Mistake::new(
+            Self::LimitTooSmall => InputFinding::new(
                 "is less than 16Mi, too little to start",
                 phrase!("write more, such as {} (m is a thousandth)", string("512Mi")),
             ),
-            Self::AboveLimit(limit) => Mistake::new(
+            Self::AboveLimit(limit) => InputFinding::new(
                 phrase!("is above the limit of {}", bare(limit)),
                 "write a lower request or a higher limit",
             ),
-            Self::NotMultipleOf(unit) => Mistake::new(
+            Self::NotMultipleOf(unit) => InputFinding::new(
                 phrase!("{} can't be divided", plain(name)),
                 phrase!("write a multiple of {}", unit),
             ),
-            Self::LimitDiffers => Mistake::new(
+            Self::LimitDiffers => InputFinding::new(
                 phrase!("{} needs a limit that equals its request", plain(name)),
                 "write one",
             ),
@@ -77,15 +78,14 @@ impl ResourceFault<'_> {
 pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
     for resources in nodes(RESOURCES, view) {
         visit_resources(&resources, |resource| {
-            let fault = check_name(resource.name, resources.value);
-            let Some(fault) = fault.or_else(|| check_amount(&resource, resources.value)) else {
+            let why = check_name(resource.name, resources.value);
+            let Some(why) = why.or_else(|| check_amount(&resource, resources.value)) else {
                 return;
             };
 
             let finding =
-                invalid(resource.field, &resource.text).explain(fault.explain(resource.name));
-            report
-                .add(finding.depends_on(fingerprint(&fault)).reads(fields_read_for(resource.name)));
+                invalid(resource.field, &resource.text).explain(why.explain(resource.name));
+            report.add(finding.depends_on(fingerprint(&why)).reads(fields_read_for(resource.name)));
         });
 
         let claims = resources.field("claims");
@@ -110,20 +110,20 @@ fn fields_read_for(name: &str) -> &'static [&'static str] {
     }
 }
 
-fn check_name(name: &str, resources: &Value) -> Option<ResourceFault<'static>> {
+fn check_name(name: &str, resources: &Value) -> Option<ResourceFinding<'static>> {
     let is_extended =
         name.contains('/') && is_qualified_name(name) && !name.starts_with("requests.");
     if USUAL_RESOURCES.contains(&name) || is_extended {
         return None;
     }
     if page_size(name).is_none() {
-        return Some(ResourceFault::UnknownName);
+        return Some(ResourceFinding::UnknownName);
     }
 
     if has_resource(resources, "cpu") || has_resource(resources, "memory") {
         return None;
     }
-    Some(ResourceFault::HugePagesAlone)
+    Some(ResourceFinding::HugePagesAlone)
 }
 
 fn has_resource(resources: &Value, name: &str) -> bool {
@@ -138,11 +138,11 @@ fn page_size(name: &str) -> Option<i128> {
 fn check_amount<'v>(
     resource: &ResourceAmount<'_>,
     resources: &'v Value,
-) -> Option<ResourceFault<'v>> {
+) -> Option<ResourceFinding<'v>> {
     let name = resource.name;
     let valid = Quantity::units(0)..Quantity::TOO_MANY;
     let Some(amount) = resource.amount.filter(|amount| valid.contains(amount)) else {
-        return Some(ResourceFault::NotQuantity);
+        return Some(ResourceFinding::NotQuantity);
     };
 
     let written_limit = at(resources, "limits").get(name).unwrap_or(&Value::Null);
@@ -151,10 +151,10 @@ fn check_amount<'v>(
         return check_indivisible(name, amount, limit);
     }
     if resource.is_limit && name != "cpu" && amount.is_positive() && amount < LIMIT_MIN {
-        return Some(ResourceFault::LimitTooSmall);
+        return Some(ResourceFinding::LimitTooSmall);
     }
     if limit.is_some_and(|limit| amount > limit) {
-        return Some(ResourceFault::AboveLimit(written_limit));
+        return Some(ResourceFinding::AboveLimit(written_limit));
     }
 
     None
@@ -165,13 +165,13 @@ fn check_indivisible(
     name: &str,
     amount: Quantity,
     limit: Option<Quantity>,
-) -> Option<ResourceFault<'static>> {
+) -> Option<ResourceFinding<'static>> {
     let unit = page_size(name).unwrap_or(1);
     if amount.whole().is_none_or(|whole| whole % unit != 0) {
-        Some(ResourceFault::NotMultipleOf(unit))
+        Some(ResourceFinding::NotMultipleOf(unit))
     } else if limit == Some(amount) {
         None
     } else {
-        Some(ResourceFault::LimitDiffers)
+        Some(ResourceFinding::LimitDiffers)
     }
 }

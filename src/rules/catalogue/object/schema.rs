@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use crate::base::text::phrase::{phrase, value};
 use crate::etcd::Operator;
 use crate::etcd::crd::spec_schema;
-use crate::etcd::shape::{Misfit, Shape};
+use crate::etcd::shape::{Shape, ShapeFinding};
 use crate::etcd::{Field, Path};
 use crate::rules::common::nodes::required_by_kubernetes;
 use crate::rules::common::types::wrong_type;
@@ -19,8 +19,8 @@ use crate::rules::input::{Settings, View};
 /// Checks that every value has the JSON type of its field.
 pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {
     view.etcd.wrong_types(&mut |path, wrong| report.add(wrong_type(path, wrong)));
-    visit_misfits(view, &mut |path, misfit| {
-        if let Misfit::Type(wrong) = misfit {
+    visit_shape_findings(view, &mut |path, finding| {
+        if let ShapeFinding::Type(wrong) = finding {
             report.add(wrong_type(path, &wrong));
         }
     });
@@ -66,15 +66,15 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
         }
     }
 
-    visit_misfits(view, &mut |path, misfit| {
-        if matches!(misfit, Misfit::Missing) {
+    visit_shape_findings(view, &mut |path, finding| {
+        if matches!(finding, ShapeFinding::Missing) {
             report.add(required_by_kubernetes(required(path)));
         }
     });
 }
 
 /// Visits each value within Kubernetes' own types that differs from its schema.
-fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) {
+fn visit_shape_findings(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, ShapeFinding<'_>)) {
     static SHAPES: LazyLock<Vec<(EmbeddedField, Shape)>> = LazyLock::new(|| {
         embedded::all_fields()
             .into_iter()
@@ -91,9 +91,9 @@ fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) 
         // A value that can't be parsed is `null` here. Such a value has a number that no API server
         // sends.
         if let Some(value) = find(view).map(Field::value).filter(|value| !value.is_null()) {
-            shape.find_misfits(value, &Path::Field(&Path::Root, path), &mut |path, misfit| {
+            shape.check_value(value, &Path::Field(&Path::Root, path), &mut |path, finding| {
                 fits = false;
-                visit(path, misfit);
+                visit(path, finding);
             });
         }
     }

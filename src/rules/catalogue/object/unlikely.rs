@@ -1,6 +1,6 @@
 //! The warning about values that are valid, but probably not what was meant.
 
-use crate::base::text::phrase::{Mistake, phrase, plain, quote, value};
+use crate::base::text::phrase::{InputFinding, phrase, plain, quote, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::ciphers::OF_HTTP2;
 use crate::etcd::desired::{Port, TlsSource};
@@ -103,15 +103,15 @@ fn check_bounds(path: &'static str, bounds: &Field<Compute<'_>>, warnings: &mut 
 fn check_resource(resource: &ResourceAmount<'_>, warnings: &mut WarningCollector) {
     let Some(amount) = resource.amount.filter(|amount| amount.is_positive()) else { return };
     let tight = Quantity::mebibytes(16)..Quantity::mebibytes(64);
-    let Mistake { problem, fix } = match resource.name {
+    let InputFinding { problem, fix } = match resource.name {
         "cpu" if amount >= Quantity::units(100) => {
-            Mistake::new("is 100 CPUs or more", "did you mean thousandths (m)?")
+            InputFinding::new("is 100 CPUs or more", "did you mean thousandths (m)?")
         }
         "memory" if !resource.is_limit && amount < Quantity::mebibytes(1) => {
-            Mistake::new("is less than 1Mi", "did you mean Mi or Gi?")
+            InputFinding::new("is less than 1Mi", "did you mean Mi or Gi?")
         }
         "memory" if resource.is_limit && tight.contains(&amount) => {
-            Mistake::new("is less than 64Mi: the container is soon killed", "write more")
+            InputFinding::new("is less than 64Mi: the container is soon killed", "write more")
         }
         _ => return,
     };

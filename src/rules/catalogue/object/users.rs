@@ -8,8 +8,8 @@ use crate::rules::input::{IMAGE, Settings, View};
 
 /// Checks that the declared users can be created.
 pub(super) fn users_(view: &View<'_>, _: &Settings, report: &mut Report) {
-    for fault in users::faults(&users::read(&view.users())) {
-        let finding = invalid(fault.field, &fault.value).explain(fault.why);
+    for found in users::check_users(&users::read(&view.users())) {
+        let finding = invalid(found.field, &found.value).explain(found.why);
         report.add(finding.reads(&["./read", "./readWrite", "../read", "../readWrite"]));
     }
 }

@@ -128,7 +128,7 @@ impl Undo {
         live: &BTreeMap<String, u64>,
         output: &Output,
     ) -> Vec<String> {
-        // This refusal of the whole command names the moment that works.
+        // This rejection of the whole command names the moment that works.
         if output.stderr.contains("was already being deleted") {
             return Vec::new();
         }

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use super::batches::BatchReceiver;
 use super::folder::{self, Listing};
-use super::item::Skipped;
+use super::item::SkippedLineError;
 use super::log::{Log, LogError};
 use super::merged::Merged;
 use super::seen::Seen;
@@ -382,7 +382,7 @@ impl ReadCounts {
         }
     }
 
-    fn add_skipped(&mut self, line: &Skipped) {
+    fn add_skipped(&mut self, line: &SkippedLineError) {
         self.skipped += 1;
         if self.skipped <= NAMED_MAX as u64 {
             warn(&format!("{line}: skipped"));

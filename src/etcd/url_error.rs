@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::resource::config::PEER_PORT;
-use crate::base::text::phrase::{Mistake, phrase, quote, value};
+use crate::base::text::phrase::{InputFinding, phrase, quote, value};
 
 /// Maximum length of a URL in characters, as in the CRD.
 pub(super) const URL_MAX: usize = 2048;
@@ -11,7 +11,7 @@ pub(super) const URL_MAX: usize = 2048;
 /// Why a text isn't a valid peer URL or client URL. Displays as the second half of a message: the
 /// problem and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Fault {
+pub(crate) enum UrlError {
     /// More than 2,048 characters.
     Long(usize),
     /// White space or a control character.
@@ -48,25 +48,27 @@ pub(crate) enum Fault {
     NotName(String),
 }
 
-impl Fault {
+impl UrlError {
     /// Returns the problem and the fix. `usual_port` is the port to suggest.
-    pub(crate) fn explain(&self, usual_port: u16) -> Mistake {
+    pub(crate) fn explain(&self, usual_port: u16) -> InputFinding {
         const END_AFTER_PORT: &str = "end the URL after the port";
         match self {
-            Self::Long(length) => Mistake::new(
+            Self::Long(length) => InputFinding::new(
                 phrase!("has {} characters", *length),
                 phrase!("write a URL of at most {}", URL_MAX),
             ),
-            Self::Blank => Mistake::new("contains white space or a control character", "remove it"),
-            Self::Comma => Mistake::new(
+            Self::Blank => {
+                InputFinding::new("contains white space or a control character", "remove it")
+            }
+            Self::Comma => InputFinding::new(
                 "contains a comma, which separates URLs in etcd",
                 "write each URL as a separate entry",
             ),
-            Self::NotAscii(character) => Mistake::new(
+            Self::NotAscii(character) => InputFinding::new(
                 phrase!("contains {}, which is not ASCII", quote(&character.to_string())),
                 "write an internationalized name in its xn-- form",
             ),
-            Self::NoScheme => Mistake::new(
+            Self::NoScheme => InputFinding::new(
                 "doesn't begin with \"http://\" or \"https://\"",
                 phrase!(
                     "write SCHEME://HOST:{}, with https if the port has TLS, and otherwise with \
@@ -74,47 +76,48 @@ impl Fault {
                     usual_port
                 ),
             ),
-            Self::Scheme(scheme) => {
-                Mistake::new(phrase!("has the scheme {}", quote(scheme)), "write http or https")
-            }
-            Self::UserInfo => Mistake::new(
+            Self::Scheme(scheme) => InputFinding::new(
+                phrase!("has the scheme {}", quote(scheme)),
+                "write http or https",
+            ),
+            Self::UserInfo => InputFinding::new(
                 "contains a user before the host",
                 "remove it, because etcd ignores it",
             ),
-            Self::Path(path) if path == "/" => Mistake::new(
+            Self::Path(path) if path == "/" => InputFinding::new(
                 phrase!("has the path {}", quote(path)),
                 phrase!(
                     "{}: etcd rejects even this path. On a cluster, /mutate removes it first",
                     END_AFTER_PORT
                 ),
             ),
-            Self::Path(path) => Mistake::new(
+            Self::Path(path) => InputFinding::new(
                 phrase!("has the path {}", quote(path)),
                 phrase!("{}, without even a \"/\": etcd rejects a path", END_AFTER_PORT),
             ),
-            Self::Query => Mistake::new("has a query", END_AFTER_PORT),
-            Self::Fragment => Mistake::new("has a fragment", END_AFTER_PORT),
-            Self::NoHost => Mistake::new(
+            Self::Query => InputFinding::new("has a query", END_AFTER_PORT),
+            Self::Fragment => InputFinding::new("has a fragment", END_AFTER_PORT),
+            Self::NoHost => InputFinding::new(
                 "has no host",
                 "write the name or the IP address at which other pods reach it",
             ),
-            Self::NoPort(url) => Mistake::new(
+            Self::NoPort(url) => InputFinding::new(
                 "has no port, and etcd refuses to start on a URL without one",
                 phrase!("write the port, as in {}", value(quote(&format!("{url}:{usual_port}")))),
             ),
-            Self::Port(port) => Mistake::new(
+            Self::Port(port) => InputFinding::new(
                 phrase!("has the port {}", quote(port)),
                 "write a port of 1 to 65535, without sign or leading zero",
             ),
-            Self::Bare6 => Mistake::new(
+            Self::Bare6 => InputFinding::new(
                 "contains an IPv6 address without brackets",
                 phrase!("write brackets around it, as in \"[2001:db8::1]:{}\"", usual_port),
             ),
-            Self::NotIpv6(host) => Mistake::new(
+            Self::NotIpv6(host) => InputFinding::new(
                 phrase!("has {} for its host, and no IPv6 address in the brackets", quote(host)),
                 "write one without a zone id, or a name without brackets",
             ),
-            Self::NotIpv4(host) => Mistake::new(
+            Self::NotIpv4(host) => InputFinding::new(
                 phrase!(
                     "has the host {}, which resolvers read as an IPv4 address but which isn't one \
                      in full",
@@ -122,7 +125,7 @@ impl Fault {
                 ),
                 "write four numbers of 0 to 255 without leading zeros, such as \"10.0.0.1\"",
             ),
-            Self::NotName(host) => Mistake::new(
+            Self::NotName(host) => InputFinding::new(
                 phrase!("has the host {}, which is no DNS name", quote(host)),
                 "write labels of a-z 0-9 -, at most 63 characters each, joined with dots",
             ),
@@ -130,7 +133,7 @@ impl Fault {
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for UrlError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.explain(PEER_PORT).fmt(formatter)
     }
