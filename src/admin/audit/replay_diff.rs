@@ -10,13 +10,15 @@ use crate::admin::audit::query::{Entry, Recorded};
 
 /// How a verdict changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) enum VerdictChange {
     /// The request was rejected, and would be accepted now.
+    #[serde(rename = "nowAccepted")]
     NowAccepted,
     /// The request was accepted, and would be rejected now.
+    #[serde(rename = "nowRejected")]
     NowRejected,
     /// The request would still be rejected, but by other rules.
+    #[serde(rename = "otherRules")]
     OtherRules,
 }
 

@@ -40,13 +40,15 @@ pub(crate) struct Member {
 
 /// Where a member belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
 pub(crate) enum Of {
     /// A member of this Etcd.
+    #[serde(rename = "own")]
     Own,
     /// A member of the existing cluster, according to the spec or the status.
+    #[serde(rename = "source")]
     Source,
     /// Any other member in the cluster's member list.
+    #[serde(rename = "other")]
     Other,
 }
 

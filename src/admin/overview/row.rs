@@ -18,19 +18,24 @@ const PROBLEM_MAX: usize = 200;
 
 /// How much attention an Etcd needs, the most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::Display)]
-#[serde(rename_all = "lowercase")]
 pub(crate) enum RowLevel {
+    #[serde(rename = "down")]
     #[strum(serialize = "Down")]
     Down,
+    #[serde(rename = "degraded")]
     #[strum(serialize = "Degraded")]
     Degraded,
     /// No controller has reported the Etcd's present state.
+    #[serde(rename = "unknown")]
     #[strum(serialize = "Unknown")]
     Unknown,
+    #[serde(rename = "changing")]
     #[strum(serialize = "Changing")]
     Changing,
+    #[serde(rename = "healthy")]
     #[strum(serialize = "Healthy")]
     Healthy,
+    #[serde(rename = "hibernated")]
     #[strum(serialize = "Hibernated")]
     Hibernated,
 }

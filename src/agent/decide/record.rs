@@ -49,7 +49,6 @@ impl Record {
 
 /// The state of a volume's member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub enum MembershipState {
     /// The member uses this bootstrap permit. etcd has written no WAL yet, and so has acknowledged
     /// nothing.
@@ -60,11 +59,13 @@ pub enum MembershipState {
     },
     /// The member has asked to be added to this cluster, and has no answer yet. An entry that never
     /// started may be this member's.
+    #[serde(rename = "asked")]
     Asked {
         /// The cluster.
         cluster: ClusterId,
     },
     /// The member is in the member list, and its etcd was never started.
+    #[serde(rename = "prepared")]
     Prepared {
         /// Id of the member.
         id: MemberId,
@@ -72,6 +73,7 @@ pub enum MembershipState {
         cluster: ClusterId,
     },
     /// etcd was started.
+    #[serde(rename = "running")]
     Running {
         /// Id of the member.
         id: MemberId,
@@ -79,6 +81,7 @@ pub enum MembershipState {
         cluster: ClusterId,
     },
     /// The member removes itself, or has done so, to join again with another id.
+    #[serde(rename = "rejoining")]
     Rejoining {
         /// The id that the member gives up.
         id: MemberId,
@@ -86,6 +89,7 @@ pub enum MembershipState {
         cluster: ClusterId,
     },
     /// The member has left for good, at the controller's request.
+    #[serde(rename = "left")]
     Left {
         /// The id that the member had.
         id: MemberId,

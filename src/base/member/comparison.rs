@@ -24,27 +24,29 @@ pub(crate) struct Comparison {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) enum Scope {
     /// Only a hash that needed a person's consent has found the difference.
+    #[serde(rename = "history")]
     History,
     /// No hash has covered the old revisions.
-    #[serde(other)]
+    #[serde(rename = "presentKeys", other)]
     PresentKeys,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) enum Verdict {
+    #[serde(rename = "equal")]
     Equal,
+    #[serde(rename = "different")]
     Different,
     /// A member's keys can't be read or hashed without harm, and no difference was found among the
     /// others.
+    #[serde(rename = "noHash")]
     NoHash,
     /// A member lagged or didn't answer, or a compaction came in between. The next attempt may
     /// decide.
     #[default]
-    #[serde(other)]
+    #[serde(rename = "undecided", other)]
     Undecided,
 }
 

@@ -90,11 +90,12 @@ pub struct Advertised {
 
 /// Scheme of a URL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
 pub enum Scheme {
     /// Plain text.
+    #[serde(rename = "http")]
     Http,
     /// TLS with a client certificate.
+    #[serde(rename = "https")]
     Https,
 }
 

@@ -7,13 +7,15 @@ use crate::base::member::ClusterId;
 
 /// The result of listing a store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub enum StoreListing {
     /// The store has no backup.
+    #[serde(rename = "empty")]
     Empty,
     /// The store has backups.
+    #[serde(rename = "backups")]
     Backups(FoundBackups),
     /// The store can't be listed, for this reason.
+    #[serde(rename = "failed")]
     Failed(String),
 }
 

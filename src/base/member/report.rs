@@ -184,12 +184,14 @@ pub struct Progress {
 
 /// Content of a member's volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+#[serde(rename_all_fields = "camelCase")]
 pub enum Volume {
     /// There is no data, and no record of an earlier start. Also reported while etcd starts for the
     /// first time and creates its data.
+    #[serde(rename = "empty")]
     Empty,
     /// There is a member's data.
+    #[serde(rename = "data")]
     Data {
         /// Id of the member, from the WAL.
         member: MemberId,
@@ -199,6 +201,7 @@ pub enum Volume {
         starts: u64,
     },
     /// There is something that can't be read. No new cluster is ever formed on such a volume.
+    #[serde(rename = "unreadable")]
     Unreadable(String),
 }
 
@@ -219,13 +222,15 @@ pub(crate) fn has_no_vote(
 
 /// Role of a member in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub enum Role {
     /// The member replicates the Raft log, but has no vote.
+    #[serde(rename = "learner")]
     Learner,
     /// The member votes.
+    #[serde(rename = "voter")]
     Voter,
     /// The member votes, and leads the cluster.
+    #[serde(rename = "leader")]
     Leader,
 }
 
@@ -272,81 +277,96 @@ impl Waiting {
 /// Why a member waits. The set is closed, so that conditions and metrics have a bounded number of
 /// reasons. The aliases are the names that older releases wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
-#[serde(rename_all = "PascalCase")]
 pub enum WaitReason {
     /// The controller has not started the bootstrap yet.
-    #[serde(alias = "NoWord")]
+    #[serde(rename = "AwaitingBootstrap", alias = "NoWord")]
     #[strum(serialize = "AwaitingBootstrap")]
     AwaitingBootstrap,
     /// The API server doesn't answer, or the answer lacks what the agent needs.
+    #[serde(rename = "ApiServer")]
     #[strum(serialize = "ApiServer")]
     ApiServer,
     /// No endpoint answers of the cluster that the member belongs to or joins.
+    #[serde(rename = "Unreachable")]
     #[strum(serialize = "Unreachable")]
     Unreachable,
     /// This member or a peer rejects a certificate.
+    #[serde(rename = "Certificate")]
     #[strum(serialize = "Certificate")]
     Certificate,
     /// The cluster requires a user with a password, and the agent has none.
+    #[serde(rename = "Authentication")]
     #[strum(serialize = "Authentication")]
     Authentication,
     /// The source members in the spec and in the live cluster differ, or the data of the source
     /// can't be copied.
-    #[serde(alias = "SourceDiffers")]
+    #[serde(rename = "SourceMismatch", alias = "SourceDiffers")]
     #[strum(serialize = "SourceMismatch")]
     SourceMismatch,
     /// A voter of the cluster is unhealthy, or an alarm is raised.
+    #[serde(rename = "Unhealthy")]
     #[strum(serialize = "Unhealthy")]
     Unhealthy,
     /// Another member is a learner. Members join one at a time.
+    #[serde(rename = "OtherLearner")]
     #[strum(serialize = "OtherLearner")]
     OtherLearner,
     /// The version of this etcd isn't compatible with the cluster's.
+    #[serde(rename = "Version")]
     #[strum(serialize = "Version")]
     Version,
     /// The volume or the quota is too small for the cluster's database.
+    #[serde(rename = "Space")]
     #[strum(serialize = "Space")]
     Space,
     /// The volume holds data of another cluster or another member. A person must decide what
     /// happens to the data.
+    #[serde(rename = "ForeignData")]
     #[strum(serialize = "ForeignData")]
     ForeignData,
     /// The volume was rolled back, emptied or damaged.
-    #[serde(alias = "LostData")]
+    #[serde(rename = "DataLost", alias = "LostData")]
     #[strum(serialize = "DataLost")]
     DataLost,
     /// Another member has this member's name or one of this member's URLs.
+    #[serde(rename = "Collision")]
     #[strum(serialize = "Collision")]
     Collision,
     /// The member was removed from the cluster.
+    #[serde(rename = "Removed")]
     #[strum(serialize = "Removed")]
     Removed,
     /// The member has not caught up enough to be promoted.
+    #[serde(rename = "CatchingUp")]
     #[strum(serialize = "CatchingUp")]
     CatchingUp,
     /// etcd exits again and again.
-    #[serde(alias = "EtcdEnds")]
+    #[serde(rename = "EtcdCrashLooping", alias = "EtcdEnds")]
     #[strum(serialize = "EtcdCrashLooping")]
     EtcdCrashLooping,
     /// The image or the configuration can't be used.
+    #[serde(rename = "Configuration")]
     #[strum(serialize = "Configuration")]
     Configuration,
     /// The Etcd is being deleted. This pod has no member yet, and doesn't join any more.
-    #[serde(alias = "Ending")]
+    #[serde(rename = "Terminating", alias = "Ending")]
     #[strum(serialize = "Terminating")]
     Terminating,
     /// The volume was rolled back to an older state, so the member has forgotten acknowledged
     /// entries.
+    #[serde(rename = "RolledBack")]
     #[strum(serialize = "RolledBack")]
     RolledBack,
     /// The cluster is restored from a backup, which is being recovered.
+    #[serde(rename = "Restoring")]
     #[strum(serialize = "Restoring")]
     Restoring,
     /// The backup that the cluster is restored from can't be recovered.
+    #[serde(rename = "RestoreFailed")]
     #[strum(serialize = "RestoreFailed")]
     RestoreFailed,
     /// A reason that only a later release knows. The message has the explanation.
-    #[serde(other)]
+    #[serde(rename = "Other", other)]
     #[strum(serialize = "Other")]
     Other,
 }

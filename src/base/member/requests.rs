@@ -123,46 +123,57 @@ pub struct TaskRequest {
 
 /// Everything that a member can be asked to do once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+#[serde(rename_all_fields = "camelCase")]
 pub enum Task {
     /// Defragment the member's database, if there is something to gain.
+    #[serde(rename = "defragment")]
     Defragment {
         /// Time limit in seconds.
         seconds: u64,
     },
     /// Take over leadership.
+    #[serde(rename = "lead")]
     Lead,
     /// Drop the history of the cluster's keys.
+    #[serde(rename = "compact")]
     Compact {
         /// The oldest revision that stays. `None` for the current revision.
         revision: Option<NonZeroU64>,
     },
     /// Check that the voters have the same keys.
+    #[serde(rename = "compare")]
     Compare {
         /// The member that isn't compared.
         without: MemberId,
     },
     /// Compare the keys of all voters while clients write, and report the result for as long as the
     /// request stands.
+    #[serde(rename = "compareMembers")]
     CompareMembers,
     /// Like `CompareMembers`, but also by etcd's hash, even if the hash stops each member for a
     /// while.
+    #[serde(rename = "hashMembers")]
     HashMembers,
     /// Clear the alarm `CORRUPT`, if all voters have the same keys.
+    #[serde(rename = "clearCorruption")]
     ClearCorruption,
     /// Say where the WAL of a cluster ends in the volume.
+    #[serde(rename = "inspect")]
     Inspect {
         /// The present cluster, or a former one.
         cluster: ClusterId,
     },
     /// Create the data of a new cluster.
+    #[serde(rename = "prepare")]
     Prepare(Box<Preparation>),
     /// Delete what the volume has of a former cluster.
+    #[serde(rename = "discard")]
     Discard {
         /// The former cluster.
         cluster: ClusterId,
     },
     /// Give root and the user for applications these passwords, and enable authentication.
+    #[serde(rename = "enableAuthentication")]
     EnableAuthentication {
         /// Where root's password is.
         root: PasswordRef,
@@ -171,19 +182,23 @@ pub enum Task {
     },
     /// Like `EnableAuthentication`, for the users in the members' ConfigMap. Also delete the users
     /// that are no longer declared.
+    #[serde(rename = "syncUsers")]
     SyncUsers {
         /// The revision that the ConfigMap must have.
         revision: String,
     },
     /// Disable authentication. The users stay.
+    #[serde(rename = "disableAuthentication")]
     DisableAuthentication,
     /// Enable etcd's downgrade, and wait until the data of every member can be read by the earlier
     /// minor.
+    #[serde(rename = "enableDowngrade")]
     EnableDowngrade {
         /// The earlier minor, such as `3.5`.
         minor: String,
     },
     /// Cancel etcd's downgrade, if one is enabled.
+    #[serde(rename = "cancelDowngrade")]
     CancelDowngrade,
 }
 

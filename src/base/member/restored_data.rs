@@ -19,9 +19,9 @@ pub(crate) struct RestoredData {
 
 /// Where restored data was read. The data of a backup has every write up to `until`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) enum RestoredFrom {
     /// A timeline in a store.
+    #[serde(rename = "backup")]
     Backup {
         cluster: ClusterId,
         timeline: u64,
@@ -32,8 +32,10 @@ pub(crate) enum RestoredFrom {
         imported: bool,
     },
     /// Backups of etcd-druid, which name no cluster.
+    #[serde(rename = "druid")]
     Druid { until: Timestamp },
     /// The data directory of a member of this cluster.
+    #[serde(rename = "volume")]
     Volume { cluster: ClusterId },
 }
 

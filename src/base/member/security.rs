@@ -107,13 +107,15 @@ pub struct SecurityReport {
 
 /// Whether a cluster demands a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub enum Authentication {
     /// The cluster demands no user.
+    #[serde(rename = "disabled")]
     Disabled,
     /// The cluster demands a user, and the agent is root.
+    #[serde(rename = "enabled")]
     Enabled,
     /// The cluster demands a user, and rejects the agent.
+    #[serde(rename = "denied")]
     Denied,
 }
 

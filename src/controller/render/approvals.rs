@@ -13,10 +13,13 @@ use crate::base::member::format::{decode, encode};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ApprovalReason {
     /// A comparison has found the member equal to the voters that stay.
+    #[serde(rename = "Equal")]
     Equal,
     /// A person has named the member in the annotation.
+    #[serde(rename = "Named")]
     Named,
     /// The member is dead, and no difference is known.
+    #[serde(rename = "Dead")]
     Dead,
 }
 

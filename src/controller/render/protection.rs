@@ -59,13 +59,15 @@ pub(crate) struct Overlap {
 
 /// How far a port uses TLS. Members whose levels are next to each other can work together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) enum TlsLevel {
+    #[serde(rename = "plain")]
     #[default]
     Plain,
     /// The member has certificates and uses TLS to connect to others, but still listens without
     /// TLS.
+    #[serde(rename = "both")]
     Both,
+    #[serde(rename = "tls")]
     Tls,
 }
 

@@ -8,17 +8,21 @@ use crate::etcd::users::{OwnedUser, USERS_MAX, check_users};
 
 /// A Secret of an Etcd, apart from the Secrets with a certificate or with the CAs.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
-#[strum(serialize_all = "kebab-case")]
 pub(crate) enum OwnSecret {
     /// The generated password of root.
+    #[strum(serialize = "root")]
     Root,
     /// The key that signs tokens.
+    #[strum(serialize = "token-key")]
     TokenKey,
     /// What applications connect with.
+    #[strum(serialize = "binding")]
     Binding,
     /// The peers' certificate of cert-manager, with all CAs that the peers currently trust.
+    #[strum(serialize = "peer-bundle")]
     PeerBundle,
     /// The former and the new CA of the client port, during their overlap.
+    #[strum(serialize = "client-bundle")]
     ClientBundle,
 }
 
@@ -30,13 +34,17 @@ impl OwnSecret {
 
 /// Who has an issued certificate. The holder's name is a part of the Secret's name.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
-#[strum(serialize_all = "kebab-case")]
 pub(crate) enum Holder {
+    #[strum(serialize = "peer")]
     Peer,
+    #[strum(serialize = "server")]
     Server,
+    #[strum(serialize = "agent")]
     Agent,
+    #[strum(serialize = "app")]
     App,
     /// A client of the JSON gateway.
+    #[strum(serialize = "gateway")]
     Gateway,
 }
 

@@ -74,9 +74,10 @@ pub(crate) enum PortTls<'a> {
 
 /// Where the certificates of a port come from. The members' ConfigMap stores this value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) enum Certificates {
+    #[serde(rename = "automatic")]
     Automatic,
+    #[serde(rename = "secrets")]
     Secrets(SecretNames),
 }
 

@@ -33,9 +33,14 @@ owned! {
 /// The `type` of a [`DataOrigin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub(crate) enum OriginType {
+    #[strum(serialize = "Empty")]
     Empty,
+    #[strum(serialize = "Joined")]
     Joined,
+    #[strum(serialize = "Restored")]
     Restored,
+    #[strum(serialize = "Recovered")]
     Recovered,
+    #[strum(serialize = "Reverted")]
     Reverted,
 }

@@ -143,29 +143,53 @@ impl OpState {
 /// explains its stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub(crate) enum OpStage {
+    #[strum(serialize = "Cancel")]
     Cancel,
+    #[strum(serialize = "ClearAlarm")]
     ClearAlarm,
+    #[strum(serialize = "Compact")]
     Compact,
+    #[strum(serialize = "Compare")]
     Compare,
+    #[strum(serialize = "Defragment")]
     Defragment,
+    #[strum(serialize = "Discard")]
     Discard,
+    #[strum(serialize = "Enable")]
     Enable,
+    #[strum(serialize = "Inspect")]
     Inspect,
+    #[strum(serialize = "Issue")]
     Issue,
+    #[strum(serialize = "Join")]
     Join,
+    #[strum(serialize = "Lead")]
     Lead,
+    #[strum(serialize = "Overlap")]
     Overlap,
+    #[strum(serialize = "Prepare")]
     Prepare,
+    #[strum(serialize = "Remove")]
     Remove,
+    #[strum(serialize = "Renew")]
     Renew,
+    #[strum(serialize = "Replace")]
     Replace,
+    #[strum(serialize = "Restart")]
     Restart,
+    #[strum(serialize = "Retire")]
     Retire,
+    #[strum(serialize = "Snapshot")]
     Snapshot,
+    #[strum(serialize = "Spare")]
     Spare,
+    #[strum(serialize = "Start")]
     Start,
+    #[strum(serialize = "Stop")]
     Stop,
+    #[strum(serialize = "Switch")]
     Switch,
+    #[strum(serialize = "Sync")]
     Sync,
 }
 

@@ -10,13 +10,15 @@ const OFF_BY_DEFAULT: [&str; 3] = [REQUIRE_TLS, "require-authentication", "requi
 
 /// What a finding does to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
-#[serde(rename_all = "lowercase")]
 pub(crate) enum RuleLevel {
     /// Nothing.
+    #[serde(rename = "off")]
     Off,
     /// The user gets a warning.
+    #[serde(rename = "warn")]
     Warn,
     /// The request is rejected.
+    #[serde(rename = "reject")]
     Reject,
 }
 

@@ -241,12 +241,13 @@ pub struct Pod {
 
 /// The webhook that the API server called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
 pub enum Stage {
     /// `/validate`, whose decision is final.
+    #[serde(rename = "validate")]
     Validate,
     /// `/mutate`, which the API server calls before it checks the CRD. Only its last call for a
     /// request can reject.
+    #[serde(rename = "mutate")]
     Mutate,
 }
 
@@ -262,16 +263,19 @@ impl Stage {
 
 /// What a webhook decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
 pub enum Decision {
     /// The request was allowed.
+    #[serde(rename = "allowed")]
     Allowed,
     /// The request was rejected.
+    #[serde(rename = "rejected")]
     Rejected,
     /// The request has violations, but was allowed because they are warnings: all of them, or those
     /// of these rules.
+    #[serde(rename = "warned")]
     Warned,
     /// `/mutate` found violations, and let the request continue to the step that rejects it.
+    #[serde(rename = "found")]
     Found,
 }
 
