@@ -40,7 +40,7 @@ pub mod controller {
 pub mod crd {
     pub use crate::etcd::crd::cel::validations;
     pub use crate::etcd::crd::{
-        BOUNDS, Enforcement, Strength, TYPE_RULE, definition, fill_in, schema,
+        BOUNDS, Cel, Enforcement, Strength, TYPE_RULE, definition, fill_in, schema,
     };
 }
 

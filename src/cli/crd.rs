@@ -2,7 +2,7 @@
 
 use super::output::print_as_is;
 use super::{CommandError, failed};
-use crate::etcd::crd::{self, Strength};
+use crate::etcd::crd::{self, Cel, Strength};
 use clap::ValueEnum;
 
 /// The flags of `crd`.
@@ -46,7 +46,8 @@ fn yaml(args: &Args) -> Result<String, CommandError> {
         Validation::Full => Strength::Full,
         Validation::Structural => Strength::Structural,
     };
-    let crd = crd::definition(strength, !args.without_cel).map_err(failed)?;
+    let cel = if args.without_cel { Cel::Omitted } else { Cel::Included };
+    let crd = crd::definition(strength, cel).map_err(failed)?;
     serde_saphyr::to_string(&crd).map_err(failed)
 }
 
@@ -63,7 +64,7 @@ mod tests {
         {
             let text = yaml(&Args { validation, without_cel: false, json_schema: false }).unwrap();
             let read: serde_json::Value = serde_saphyr::from_str(&text).unwrap();
-            assert_eq!(read, crd::definition(strength, true).unwrap());
+            assert_eq!(read, crd::definition(strength, Cel::Included).unwrap());
         }
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::etcd::crd::{Strength, schema};
+use crate::etcd::crd::{Cel, Strength, schema};
 
 /// Returns a sample of one of Kubernetes' own types, if the CRD has one at this path. The fields of
 /// such a type are not visited one by one.
@@ -38,7 +38,7 @@ const FORMATTED_STRINGS: &[(&str, &str)] = &[
 /// Returns the sample's `spec` and `status`. The sample has no metadata, which the CRD doesn't
 /// describe.
 pub(crate) fn etcd() -> Value {
-    let schema = schema(Strength::Full, /* with_cel */ false).unwrap();
+    let schema = schema(Strength::Full, Cel::Omitted).unwrap();
     ["spec", "status"]
         .into_iter()
         .map(|part| (part.to_owned(), sample_value(&schema["properties"][part], part)))

@@ -7,7 +7,7 @@ use crate::base::text::placeholder;
 use crate::base::text::quoted;
 use crate::base::text::typos::nearest;
 use crate::etcd::audited::filter_key;
-use crate::etcd::crd::{self, METADATA, Strength};
+use crate::etcd::crd::{self, Cel, METADATA, Strength};
 use crate::etcd::switches;
 use crate::lint::diagnostics::{Finding, Level};
 use crate::lint::manifest::Part;
@@ -42,9 +42,7 @@ impl From<Finding> for UnknownField {
 /// The fields of the resource, as the CRD has them.
 static ETCD_FIELDS: LazyLock<KnownFields> = LazyLock::new(|| {
     // Tests find a table with a wrong path. Here the error only means that no field is unknown.
-    KnownFields::from_schema(
-        &crd::schema(Strength::Structural, /* with_cel */ false).unwrap_or_default(),
-    )
+    KnownFields::from_schema(&crd::schema(Strength::Structural, Cel::Omitted).unwrap_or_default())
 });
 
 /// Reports the fields of an Etcd that the resource doesn't have.

@@ -18,6 +18,14 @@ use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
 use crate::etcd::operation::{OpSource, OpStage, OpState};
 use crate::etcd::{ConditionType, Operation};
 
+/// What the API server does with a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WriteMode {
+    Store,
+    /// Checks the write, and stores nothing.
+    DryRun,
+}
+
 /// A stored request.
 pub(crate) enum Submitted {
     Task(Box<OpsTask>),
@@ -58,7 +66,7 @@ impl fmt::Display for Submitted {
 pub(crate) async fn create_task(
     named: &Named,
     request: &OpRequest,
-    dry_run: bool,
+    mode: WriteMode,
 ) -> Result<OpsTask, CallError> {
     let spec = json!({"etcdName": named.name, "config": {&request.kind: request.parameters}});
     let mut task = DynamicObject::new("", &ops_tasks()).data(json!({"spec": spec}));
@@ -67,7 +75,7 @@ pub(crate) async fn create_task(
 
     let target =
         Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
-    let params = PostParams { dry_run, ..PostParams::default() };
+    let params = PostParams { dry_run: mode == WriteMode::DryRun, ..PostParams::default() };
     Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
 }
 
@@ -76,19 +84,23 @@ pub(crate) async fn annotate(
     named: &Named,
     request: &OpRequest,
     annotation: &'static str,
-    dry_run: bool,
+    mode: WriteMode,
 ) -> Result<Submitted, RemoteError> {
     // The creation times of pods have whole seconds.
     let time = format!("{:.0}", Timestamp::now());
     let member = request.parameters.get("member").and_then(|member| member.as_str());
     let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
-    patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), dry_run).await?;
+    patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), mode).await?;
     Ok(Submitted::Annotation { name: annotation, time })
 }
 
 /// Sends a merge patch for the Etcd.
-pub(crate) async fn patch(named: &Named, change: &Value, dry_run: bool) -> Result<(), RemoteError> {
-    let params = PatchParams { dry_run, ..PatchParams::default() };
+pub(crate) async fn patch(
+    named: &Named,
+    change: &Value,
+    mode: WriteMode,
+) -> Result<(), RemoteError> {
+    let params = PatchParams { dry_run: mode == WriteMode::DryRun, ..PatchParams::default() };
     named
         .request("patch")
         .call(named.api().patch(&named.name, &params, &Patch::Merge(change)))
@@ -219,12 +231,8 @@ pub(crate) async fn withdraw_request(
     } else if operation.is_from(OpSource::Annotation)
         && let Some(annotation) = annotation_of(&operation.kind)
     {
-        patch(
-            named,
-            &json!({"metadata": {"annotations": {annotation: null}}}),
-            /* dry_run */ false,
-        )
-        .await?;
+        let change = json!({"metadata": {"annotations": {annotation: null}}});
+        patch(named, &change, WriteMode::Store).await?;
     } else if operation.is_from(OpSource::Schedule) {
         return Ok(Err(WithdrawalBlocker::Scheduled));
     } else if operation.is_from(OpSource::Spec) {

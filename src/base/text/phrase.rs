@@ -56,6 +56,13 @@ enum WordRole {
     Suggestion(Suggestion),
 }
 
+/// Whether a quote is shown in quotation marks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum QuoteStyle {
+    Quoted,
+    Bare,
+}
+
 /// The text of a manifest from which a quote was made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Original {
@@ -237,7 +244,8 @@ impl Phrase {
         self
     }
 
-    fn quoting(text: &str, has_marks: bool) -> Self {
+    fn quoting(text: &str, style: QuoteStyle) -> Self {
+        let has_marks = style == QuoteStyle::Quoted;
         let shown = Quote { text: None, has_marks, substitute: None }.show(text);
         let mark = usize::from(has_marks);
         let original = if shown.get(mark..shown.len() - mark) == Some(text) {
@@ -298,12 +306,12 @@ pub(crate) const fn count_holes(template: &str) -> usize {
 
 /// Quotes a text that is taken or derived from the manifest, in quotation marks.
 pub(crate) fn quote(text: &str) -> Phrase {
-    Phrase::quoting(text, /* has_marks */ true)
+    Phrase::quoting(text, QuoteStyle::Quoted)
 }
 
 /// Quotes like [`quote`], but without quotation marks.
 pub(crate) fn bare(text: impl Display) -> Phrase {
-    Phrase::quoting(&text.to_string(), /* has_marks */ false)
+    Phrase::quoting(&text.to_string(), QuoteStyle::Bare)
 }
 
 /// Returns words that hold no value of the manifest, such as the path of a field.

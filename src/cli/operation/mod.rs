@@ -19,6 +19,7 @@ use super::values::{duration, image};
 use super::which::EtcdArgs;
 use super::{CommandError, run_until_done};
 use crate::admin::remote::Named;
+use crate::admin::remote::operations::WriteMode;
 use crate::base::member::ClusterId;
 use crate::controller::Etcd;
 use crate::controller::operation::OpRequest;
@@ -232,6 +233,10 @@ impl Common {
         let named = self.etcd.connect().await?;
         let etcd = named.etcd().await?;
         Ok((named, etcd))
+    }
+
+    const fn write_mode(&self) -> WriteMode {
+        if self.dry_run { WriteMode::DryRun } else { WriteMode::Store }
     }
 }
 

@@ -49,6 +49,15 @@ impl WaitArgs {
     }
 }
 
+/// What a message about an operation's progress says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MessageKind {
+    /// A step begins.
+    Step,
+    /// Something has changed within a step, maybe only for a moment.
+    Detail,
+}
+
 /// Chooses the messages that are worth a line.
 #[derive(Default)]
 pub(super) struct PrintedSteps {
@@ -59,10 +68,11 @@ pub(super) struct PrintedSteps {
 
 impl PrintedSteps {
     /// Returns the line for a message that begins a step or has lasted, and otherwise nothing.
-    pub(super) fn line(&mut self, message: &str, begins_step: bool, now: Instant) -> String {
+    pub(super) fn line(&mut self, message: &str, kind: MessageKind, now: Instant) -> String {
         self.seen.take_if(|(seen, _)| seen != message);
         let (_, since) = self.seen.get_or_insert_with(|| (message.to_owned(), now));
-        let matters = begins_step || now.duration_since(*since) >= MESSAGE_LASTING_MIN;
+        let has_lasted = now.duration_since(*since) >= MESSAGE_LASTING_MIN;
+        let matters = kind == MessageKind::Step || has_lasted;
         if !matters || message.is_empty() || self.printed == message {
             return String::new();
         }
@@ -81,17 +91,17 @@ mod tests {
         let start = Instant::now();
         let mut steps = PrintedSteps::default();
         let seen = [
-            (0, "brief", false),
-            (1, "step", true),
-            (7, "step", false),
-            (8, "brief", false),
-            (9, "stuck", false),
-            (14, "stuck", false),
-            (30, "stuck", false),
+            (0, "brief", MessageKind::Detail),
+            (1, "step", MessageKind::Step),
+            (7, "step", MessageKind::Detail),
+            (8, "brief", MessageKind::Detail),
+            (9, "stuck", MessageKind::Detail),
+            (14, "stuck", MessageKind::Detail),
+            (30, "stuck", MessageKind::Detail),
         ];
 
-        let printed = seen.map(|(second, message, begins)| {
-            steps.line(message, begins, start + Duration::from_secs(second))
+        let printed = seen.map(|(second, message, kind)| {
+            steps.line(message, kind, start + Duration::from_secs(second))
         });
         assert_eq!(printed.concat(), "  step\n  stuck\n");
     }

@@ -6,7 +6,7 @@ use super::watch::watch;
 use super::{Common, Confirmed};
 use crate::admin::remote::Named;
 use crate::admin::remote::operations::{
-    Earlier, Submitted, annotate, create_task, earlier_request,
+    Earlier, Submitted, WriteMode, annotate, create_task, earlier_request,
 };
 use crate::base::text::escaped;
 use crate::cli::format::Output;
@@ -69,14 +69,14 @@ async fn check_preflight(
 async fn store_request(
     named: &Named,
     request: &OpRequest,
-    dry_run: bool,
+    mode: WriteMode,
 ) -> Result<Submitted, CommandError> {
-    match create_task(named, request, dry_run).await {
+    match create_task(named, request, mode).await {
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
         // A user may have no permission for tasks, and etcd-druid's CRD for tasks only knows
         // snapshots.
         Err(error) if error.is_final() => match annotation_of(&request.kind) {
-            Some(annotation) => Ok(annotate(named, request, annotation, dry_run).await?),
+            Some(annotation) => Ok(annotate(named, request, annotation, mode).await?),
             None if error.is_not_found() => {
                 let remedy = "apply manifests/crd/etcdopstasks.yaml of this release";
                 Err(CommandError::Failed(format!("{}: {remedy}", escaped(&error.to_person()))))
@@ -97,7 +97,7 @@ pub(super) async fn submit_confirmed(
 ) -> Result<(), CommandError> {
     admit(etcd, request)?;
     // A dry run shows whether the API server would accept the request.
-    store_request(named, request, /* dry_run */ true).await?;
+    store_request(named, request, WriteMode::DryRun).await?;
     flags.common.wait.say(warning)?;
 
     if !flags.yes && !flags.common.dry_run {
@@ -152,7 +152,7 @@ pub(super) async fn submit(
             first
         }
         None => {
-            let submitted = store_request(named, request, common.dry_run).await?;
+            let submitted = store_request(named, request, common.write_mode()).await?;
             if common.dry_run {
                 check_preflight(named, etcd, request).await?;
                 wait.say(&describe_dry_run(etcd, request, &effect))?;

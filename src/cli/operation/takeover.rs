@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::print::{DRY_RUN, PrintedSteps};
+use super::print::{DRY_RUN, MessageKind, PrintedSteps};
 use super::{Common, WaitArgs};
 use crate::admin::import::{Survey, image_for};
 use crate::admin::remote::Named;
-use crate::admin::remote::operations::patch;
+use crate::admin::remote::operations::{WriteMode, patch};
 use crate::admin::remote::takeover::{checks_of_cluster, release_secrets, survey, webhook};
 use crate::base::text::escaped;
 use crate::cli::{CommandError, failed};
@@ -202,7 +202,7 @@ async fn store_request(
     change: &Value,
     steps: &[&str],
 ) -> Result<bool, CommandError> {
-    patch(named, change, common.dry_run).await?;
+    patch(named, change, common.write_mode()).await?;
     if common.dry_run {
         let steps = steps.iter().zip(1..).map(|(step, number)| format!("{number}. {step}\n"));
         common.wait.say(
@@ -259,7 +259,7 @@ async fn follow_condition(
             _ => continue,
         }
 
-        wait.say(&steps.line(message, /* begins_step */ true, Instant::now()))?;
+        wait.say(&steps.line(message, MessageKind::Step, Instant::now()))?;
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
             return Err(failed(
                 "--timeout is over, and the controller continues: run the command again to follow \
@@ -322,14 +322,14 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
         "metadata": {"annotations": {FORMER_IMAGE: null}},
         "spec": {"etcd": {"image": image}}
     });
-    patch(&named, &change, /* dry_run */ false).await?;
+    patch(&named, &change, WriteMode::Store).await?;
 
     // In a request of their own, so that a rejected setting doesn't hold the image back.
     let mut change = json!({});
     for setting in &preview.kept_back {
         setting.add_to(&mut change);
     }
-    patch(&named, &change, /* dry_run */ false).await?;
+    patch(&named, &change, WriteMode::Store).await?;
 
     common.wait.say(&format!(
         "{name} is handed back, and nothing creates its pods again until you go on: start \

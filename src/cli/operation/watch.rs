@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use super::WaitArgs;
-use super::print::PrintedSteps;
+use super::print::{MessageKind, PrintedSteps};
 use crate::admin::remote::operations::{Submitted, end_of_task};
 use crate::admin::remote::{Named, RemoteError};
 use crate::base::telemetry;
@@ -70,11 +70,7 @@ async fn poll(
             // The operation goes on meanwhile.
             Err(error) if !error.is_final() => {
                 seen = Instant::now();
-                wait.say(&progress.steps.line(
-                    &error.to_person(),
-                    /* begins_step */ true,
-                    seen,
-                ))?;
+                wait.say(&progress.steps.line(&error.to_person(), MessageKind::Step, seen))?;
             }
             Err(error) => return Err(error.into()),
             Ok(found) => {
@@ -144,8 +140,9 @@ impl PrintedProgress {
             self.stage = operation.stage();
             self.member.clone_from(&operation.member);
             let begins_step = has_moved && self.stage.is_some();
+            let kind = if begins_step { MessageKind::Step } else { MessageKind::Detail };
             return wait
-                .say(&self.steps.line(&operation.message, begins_step, Instant::now()))
+                .say(&self.steps.line(&operation.message, kind, Instant::now()))
                 .map(|()| None);
         }
 

@@ -18,7 +18,7 @@ use crate::controller::render::volumes::claim_template;
 use crate::controller::render::{
     Kind, ObjectPart, Render, RenderError, hash, ownership_labels, pod, string_map,
 };
-use crate::etcd::desired::{MEMBERS, keep_sizes};
+use crate::etcd::desired::{MEMBERS, Sizes, keep_sizes};
 
 /// Annotation of the pods with a hash of etcd's configuration. A new hash restarts the pods.
 pub(crate) const CONFIG_HASH: &str = "checksum/etcd-configmap";
@@ -94,8 +94,7 @@ fn without_resizable_sizes(pod_spec: &Value) -> Value {
     for resources in
         containers.into_iter().flatten().filter_map(|container| container.get_mut("resources"))
     {
-        let resizable = false;
-        keep_sizes(resources, resizable);
+        keep_sizes(resources, Sizes::Fixed);
     }
     pod_spec
 }

@@ -202,7 +202,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::etcd::crd::{Strength, schema};
+    use crate::etcd::crd::{Cel, Strength, schema};
 
     fn said(spec: &Value) -> Vec<String> {
         let metadata = json!({"name": "main", "namespace": "shop"});
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn what_the_crd_fills_in_is_not_held_against_anybody() {
-        let schema = schema(Strength::Structural, false).unwrap();
+        let schema = schema(Strength::Structural, Cel::Omitted).unwrap();
         let default =
             |path: &str| schema.pointer(path).and_then(|field| field.get("default")).cloned();
         let timeout =

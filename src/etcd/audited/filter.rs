@@ -7,7 +7,7 @@ use super::labels::is_well_known_label;
 use crate::base::text::key_names::names_credential;
 use crate::base::text::placeholder::find_unfilled;
 use crate::base::util::credentials::{
-    REMOVED, find_labelled_value, has_only_words, is_mark, is_mistyped_address,
+    FieldKind, REMOVED, find_labelled_value, has_only_words, is_mark, is_mistyped_address,
     is_ordinary_mistake, is_plain_url, without_url_credentials,
 };
 use crate::etcd::image::{ImageError, after_login, check_image, is_image};
@@ -21,8 +21,8 @@ impl Content {
             _ if text.is_empty() || is_mark(text) => return None,
             Self::Url if is_plain_url(text) || is_url_template(text) => return None,
             Self::Any if is_plain_path(text) => return None,
-            Self::Url => filter_text(text, /* is_url_field */ true, mark),
-            Self::Any => filter_text(text, /* is_url_field */ false, mark),
+            Self::Url => filter_text(text, FieldKind::Url, mark),
+            Self::Any => filter_text(text, FieldKind::Text, mark),
             Self::Image => filter_image(text, mark),
             Self::IfValid(_) | Self::OnlyIfValid(_) if self.accepts(text) => return None,
             Self::IfValid(_) if is_ordinary_mistake(text) || is_mistyped_address(text) => {
@@ -61,8 +61,8 @@ impl Content {
     }
 }
 
-fn filter_text(text: &str, is_url_field: bool, mark: &str) -> Option<String> {
-    let clean = without_url_credentials(text, is_url_field, mark);
+fn filter_text(text: &str, field: FieldKind, mark: &str) -> Option<String> {
+    let clean = without_url_credentials(text, field, mark);
     let rest = clean.as_deref().unwrap_or(text);
     let Some(start) = find_labelled_value(rest) else { return clean };
     Some(format!("{}{mark}", rest.get(..start).unwrap_or_default()))
@@ -103,7 +103,7 @@ fn filter_image(text: &str, mark: &str) -> Option<String> {
     if may_be_login || !image.split(':').all(is_ordinary_mistake) {
         return Some(mark.to_owned());
     }
-    filter_text(text, /* is_url_field */ false, mark)
+    filter_text(text, FieldKind::Text, mark)
 }
 
 /// Whether an image has its version after an `@` or a space, as in `etcd@v3.6.4`.

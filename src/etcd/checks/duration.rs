@@ -137,14 +137,21 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(end)
 }
 
+/// Whether a field takes a duration of 0, which turns its feature off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Zero {
+    Allowed,
+    Rejected,
+}
+
 /// Checks that a field is a duration above 0.
 pub(crate) fn durations(text: &Field<Text<'_>>) -> CheckResult {
-    check_duration(text, /* allows_zero */ false)
+    check_duration(text, Zero::Rejected)
 }
 
 /// Checks that a field is a duration. Zero is allowed, and turns the feature off.
 pub(crate) fn durations_or_off(text: &Field<Text<'_>>) -> CheckResult {
-    check_duration(text, /* allows_zero */ true)
+    check_duration(text, Zero::Allowed)
 }
 
 /// Checks that a field is a duration above 0, which may have days.
@@ -159,14 +166,14 @@ pub(crate) fn durations_with_days(text: &Field<Text<'_>>) -> CheckResult {
         return Err(invalid("durations", "not a duration", fix));
     };
 
-    check_range(duration, /* allows_zero */ false)
+    check_range(duration, Zero::Rejected)
 }
 
-fn check_duration(text: &Field<Text<'_>>, allows_zero: bool) -> CheckResult {
+fn check_duration(text: &Field<Text<'_>>, zero: Zero) -> CheckResult {
     let Some(text) = text.text() else { return Ok(()) };
 
     match Duration::read(text) {
-        None if is_negative(text) && allows_zero => Err(invalid(
+        None if is_negative(text) && zero == Zero::Allowed => Err(invalid(
             "durations",
             "must not be negative",
             phrase!("remove the sign, or write {} to turn it off", string("0s")),
@@ -182,7 +189,7 @@ fn check_duration(text: &Field<Text<'_>>, allows_zero: bool) -> CheckResult {
                 choice("\"1h30m\"")
             ),
         )),
-        Some(duration) => check_range(duration, allows_zero),
+        Some(duration) => check_range(duration, zero),
     }
 }
 
@@ -190,8 +197,8 @@ fn is_negative(text: &str) -> bool {
     text.strip_prefix('-').is_some_and(|rest| Duration::read(rest).is_some())
 }
 
-fn check_range(duration: Duration, allows_zero: bool) -> CheckResult {
-    if duration.is_zero() && !allows_zero {
+fn check_range(duration: Duration, zero: Zero) -> CheckResult {
+    if duration.is_zero() && zero == Zero::Rejected {
         Err(invalid("durations", "must be above 0", advise_default()))
     } else if duration >= Duration::TOO_LONG {
         Err(invalid("durations", "must be below \"1000000h\"", "write a shorter duration"))
@@ -275,24 +282,22 @@ mod tests {
 
     #[test]
     fn rejection_explains_what_is_wrong() {
-        let rejection = |text: &'static str, allows_zero| match check_duration(
-            &Field::Set(Text(text.into())),
-            allows_zero,
-        ) {
-            Ok(()) => String::new(),
-            Err(rejected) => format!("{rejected:?}"),
-        };
-        for (text, allows_zero, expected) in [
-            ("-5s", false, "must be above 0"),
-            ("-5s", true, "must not be negative"),
-            ("0s", false, "must be above 0"),
-            ("0s", true, ""),
-            ("-5", false, "not a duration"),
-            ("--5s", true, "not a duration"),
-            ("1000000h", true, "must be below"),
-            ("999999h", false, ""),
+        let rejection =
+            |text: &'static str, zero| match check_duration(&Field::Set(Text(text.into())), zero) {
+                Ok(()) => String::new(),
+                Err(rejected) => format!("{rejected:?}"),
+            };
+        for (text, zero, expected) in [
+            ("-5s", Zero::Rejected, "must be above 0"),
+            ("-5s", Zero::Allowed, "must not be negative"),
+            ("0s", Zero::Rejected, "must be above 0"),
+            ("0s", Zero::Allowed, ""),
+            ("-5", Zero::Rejected, "not a duration"),
+            ("--5s", Zero::Allowed, "not a duration"),
+            ("1000000h", Zero::Allowed, "must be below"),
+            ("999999h", Zero::Rejected, ""),
         ] {
-            let message = rejection(text, allows_zero);
+            let message = rejection(text, zero);
             assert!(message.contains(expected), "{text}: {message}");
             assert_eq!(message.is_empty(), expected.is_empty(), "{text}: {message}");
         }

@@ -12,7 +12,7 @@ mod store;
 pub(crate) use druid_schedule::check_druid_schedule;
 pub(super) use druid_schedule::schedule_pattern;
 pub(super) use duration::durations_with_days;
-pub(crate) use duration::{Duration, durations, durations_or_off, go_duration};
+pub(crate) use duration::{Duration, Zero, durations, durations_or_off, go_duration};
 pub(crate) use enums::words;
 pub(super) use enums::{
     auto_compaction_mode, compression_policy, freelist_type, garbage_collection_policy, metrics,

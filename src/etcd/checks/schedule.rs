@@ -1,6 +1,8 @@
 //! Schedules: cron expressions as in a `CronJob`, and the expressions that etcd-druid's CRD
 //! accepts.
 
+use std::ops::RangeInclusive;
+
 use super::druid_schedule::{check_druid_schedule, split_fields};
 use super::{CheckResult, invalid};
 use crate::base::text::phrase::{Phrase, phrase, quote, string};
@@ -186,12 +188,14 @@ impl Schedule {
             _ => (days, weekdays, is_and),
         };
 
+        // With a `*` in one of the two day fields, a match of either is no longer enough.
+        let format_days = if is_and { format_field } else { format_list };
         [
-            format_field(minutes, 0..=59, /* may_be_any */ true),
-            format_field(hours, 0..=23, /* may_be_any */ true),
-            format_field(days, 1..=31, is_and),
-            format_field(months, 1..=12, /* may_be_any */ true),
-            format_field(weekdays, 0..=6, is_and),
+            format_field(minutes, 0..=59),
+            format_field(hours, 0..=23),
+            format_days(days, 1..=31),
+            format_field(months, 1..=12),
+            format_days(weekdays, 0..=6),
         ]
         .join(" ")
     }
@@ -206,15 +210,19 @@ fn has_wildcard(field: &str) -> bool {
     field.split(',').any(|item| matches!(item, "*" | "?" | "*/1" | "?/1"))
 }
 
-/// Formats the bits in `numbers` as a list. If all numbers are present and `may_be_any` is set, the
-/// result is `*`.
-fn format_field(numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bool) -> String {
-    let contained: Vec<String> = all
-        .clone()
-        .filter(|number| numbers & (1 << number) != 0)
-        .map(|number| number.to_string())
-        .collect();
-    if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
+/// Formats the bits in `numbers` as `*` if all are set, and otherwise as a list.
+fn format_field(numbers: u64, all: RangeInclusive<i8>) -> String {
+    let has_all = all.clone().all(|number| contains(numbers, number));
+    if has_all { "*".to_owned() } else { format_list(numbers, all) }
+}
+
+fn format_list(numbers: u64, all: RangeInclusive<i8>) -> String {
+    let contained = all.filter(|number| contains(numbers, *number));
+    contained.map(|number| number.to_string()).collect::<Vec<_>>().join(",")
+}
+
+const fn contains(numbers: u64, number: i8) -> bool {
+    numbers & (1 << number) != 0
 }
 
 /// Checks that a field is a five-field cron expression.

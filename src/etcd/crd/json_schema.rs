@@ -4,15 +4,15 @@ use k8s_openapi::api::core::v1::{EnvVar, Volume, VolumeMount};
 use serde_json::{Map, Value, json};
 
 use super::node::{self, SchemaPathError};
-use super::{Strength, schema};
+use super::{Cel, Strength, schema};
 use crate::etcd::json::raw::items_of;
 use crate::etcd::json::schema::Schema;
-use crate::etcd::{GROUP, KIND, VERSION, settings};
+use crate::etcd::{GROUP, KIND, VERSION, settings, switches};
 
 /// Returns the JSON Schema, which also describes what the CRD leaves open, and allows no unknown
 /// field.
 pub(crate) fn json_schema() -> Result<Value, SchemaPathError> {
-    let mut root = schema(Strength::Full, /* with_cel */ false)?;
+    let mut root = schema(Strength::Full, Cel::Omitted)?;
     let mut volume = Volume::schema();
     let metadata = node::at(&mut volume, "ephemeral.volumeClaimTemplate.metadata")?.clone();
     *node::at(&mut root, "metadata")? = metadata;
@@ -34,11 +34,18 @@ pub(crate) fn json_schema() -> Result<Value, SchemaPathError> {
         node::set(&mut root, path, keyword, value)?;
     }
 
-    convert_to_json_schema(&mut root, "", /* is_optional */ false);
+    convert_to_json_schema(&mut root, "", Presence::Required);
     Ok(root)
 }
 
-fn convert_to_json_schema(schema: &mut Value, path: &str, is_optional: bool) {
+/// Whether a value may be absent. If so, it may also be `null`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Presence {
+    Required,
+    Optional,
+}
+
+fn convert_to_json_schema(schema: &mut Value, path: &str, presence: Presence) {
     let Value::Object(keywords) = schema else { return };
     if keywords.contains_key("x-kubernetes-int-or-string") {
         keywords.remove("anyOf");
@@ -50,23 +57,26 @@ fn convert_to_json_schema(schema: &mut Value, path: &str, is_optional: bool) {
         !keyword.starts_with("x-") && !["format", "nullable"].contains(&keyword.as_str())
     });
 
-    if is_optional && !crate::etcd::resource::declared::switches().contains(&path) {
+    if presence == Presence::Optional && !switches().contains(&path) {
         allow_null(keywords);
     }
-    for inner in ["items", "additionalProperties"] {
+    for (inner, presence) in
+        [("items", Presence::Required), ("additionalProperties", Presence::Optional)]
+    {
         if let Some(schema) = keywords.get_mut(inner) {
-            convert_to_json_schema(schema, path, inner != "items");
+            convert_to_json_schema(schema, path, presence);
         }
     }
 
     let required = keywords.get("required").cloned().unwrap_or_default();
     if let Some(Value::Object(properties)) = keywords.get_mut("properties") {
         for (name, schema) in properties {
-            let is_optional = items_of(&required).iter().all(|required| required != name);
+            let is_required = items_of(&required).iter().any(|required| required == name);
+            let presence = if is_required { Presence::Required } else { Presence::Optional };
             convert_to_json_schema(
                 schema,
                 format!("{path}.{name}").trim_start_matches('.'),
-                is_optional,
+                presence,
             );
         }
         keywords.insert("additionalProperties".to_owned(), false.into());

@@ -48,6 +48,16 @@ pub enum Strength {
     Full,
 }
 
+/// Whether the CRD has CEL rules. API servers lack CEL before 1.29, and functions that these rules
+/// use before 1.31.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cel {
+    /// With the CEL rules.
+    Included,
+    /// Only the schema.
+    Omitted,
+}
+
 /// The CRDs that contain an entry of the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum In {
@@ -69,10 +79,9 @@ impl In {
     }
 }
 
-/// Returns the CRD for `apiextensions.k8s.io/v1`. Omit CEL for API servers that lack CEL (before
-/// 1.29) or lack functions that are used here (before 1.31). Returns an error if a path in a table
-/// doesn't exist in the schema.
-pub fn definition(strength: Strength, with_cel: bool) -> Result<Value, SchemaPathError> {
+/// Returns the CRD for `apiextensions.k8s.io/v1`. Returns an error if a path in a table doesn't
+/// exist in the schema.
+pub fn definition(strength: Strength, cel: Cel) -> Result<Value, SchemaPathError> {
     Ok(json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -102,7 +111,7 @@ pub fn definition(strength: Strength, with_cel: bool) -> Result<Value, SchemaPat
                         "labelSelectorPath": ".status.selector",
                     },
                 },
-                "schema": {"openAPIV3Schema": schema(strength, with_cel)?},
+                "schema": {"openAPIV3Schema": schema(strength, cel)?},
             }],
         },
     }))
@@ -140,7 +149,7 @@ impl Enforcement {
 }
 
 /// Returns the schema of the object.
-pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, SchemaPathError> {
+pub fn schema(strength: Strength, cel: Cel) -> Result<Value, SchemaPathError> {
     let mut schema = object(vec![
         property(
             "apiVersion",
@@ -164,7 +173,7 @@ pub fn schema(strength: Strength, with_cel: bool) -> Result<Value, SchemaPathErr
     node::set(&mut schema, "status", "default", json!({"observedGeneration": -1}))?;
     bounds::apply(&mut schema, strength)?;
 
-    if with_cel {
+    if cel == Cel::Included {
         cel::apply(&mut schema, strength)?;
     }
     Ok(schema)
@@ -177,13 +186,13 @@ mod tests {
     #[test]
     fn every_path_of_the_tables_exists() {
         for strength in [Strength::Full, Strength::Structural] {
-            definition(strength, true).unwrap();
+            definition(strength, Cel::Included).unwrap();
         }
     }
 
     #[test]
     fn full_crd_checks_each_field_that_declares_a_check() {
-        let mut full = schema(Strength::Full, true).unwrap();
+        let mut full = schema(Strength::Full, Cel::Included).unwrap();
         for field in crate::etcd::declared().iter().filter(|field| field.check.is_some()) {
             let node = node::at(&mut full, &field.path).unwrap();
             let has = |keyword| node.get(keyword).is_some();
@@ -214,7 +223,7 @@ mod tests {
         }
 
         let mut found = Vec::new();
-        undescribed("", &schema(Strength::Full, true).unwrap(), &mut found);
+        undescribed("", &schema(Strength::Full, Cel::Included).unwrap(), &mut found);
         assert_eq!(found, Vec::<String>::new());
     }
 }

@@ -25,7 +25,7 @@ pub(crate) use names::{
     member_labels,
 };
 pub(crate) use pods::{
-    Container, RESIZABLE, default_resources, keep_sizes, mounts, normalize, variables,
+    Container, RESIZABLE, Sizes, default_resources, keep_sizes, mounts, normalize, variables,
 };
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};

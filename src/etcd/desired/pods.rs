@@ -149,11 +149,21 @@ pub(crate) fn default_resources() -> ResourceRequirements {
     ResourceRequirements { requests: Some(requests.into()), ..ResourceRequirements::default() }
 }
 
-/// Reduces the `resources` of a container to the sizes that are [`RESIZABLE`], or to all others.
-pub(crate) fn keep_sizes(resources: &mut Value, resizable: bool) {
+/// A part of a container's requests and limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sizes {
+    /// Those in [`RESIZABLE`], which can change while the pod runs.
+    Resizable,
+    /// All others.
+    Fixed,
+}
+
+/// Reduces the `resources` of a container to these sizes.
+pub(crate) fn keep_sizes(resources: &mut Value, kept: Sizes) {
+    let keeps_resizable = kept == Sizes::Resizable;
     let Some(resources) = resources.as_object_mut() else { return };
     for sizes in resources.values_mut().filter_map(Value::as_object_mut) {
-        sizes.retain(|name, _| RESIZABLE.contains(&name.as_str()) == resizable);
+        sizes.retain(|name, _| RESIZABLE.contains(&name.as_str()) == keeps_resizable);
     }
     resources.retain(|_, sizes| sizes.as_object().is_none_or(|sizes| !sizes.is_empty()));
 }

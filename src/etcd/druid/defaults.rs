@@ -31,12 +31,12 @@ pub(crate) const DELTA_SNAPSHOT_RETENTION: &str = "0s";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::crd::{Strength, schema};
+    use crate::etcd::crd::{Cel, Strength, schema};
 
     /// A description is a doc comment, which can't contain a constant.
     #[test]
     fn descriptions_of_fields_name_these_defaults() {
-        let schema = schema(Strength::Structural, false).unwrap();
+        let schema = schema(Strength::Structural, Cel::Omitted).unwrap();
         let since = COMPACTION_RETENTION_SINCE.to_string();
         for (field, text) in [
             ("sharedConfig.autoCompactionRetention", COMPACTION_RETENTION),

@@ -6,7 +6,7 @@ use super::edit::{ClusterFacts, Edit};
 use super::members::SERVER_PORT;
 use super::result::Effects;
 use crate::base::text::phrase::{phrase, plain};
-use crate::etcd::desired::{Container, Desired, keep_sizes};
+use crate::etcd::desired::{Container, Desired, Sizes, keep_sizes};
 use crate::etcd::json::declaration::Effect;
 use crate::etcd::json::path::Path;
 use crate::etcd::json::schema::Schema as _;
@@ -28,14 +28,11 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Ef
         };
 
         if !field.effects.contains(&Effect::Resize)
-            || edit
-                .changes(|desired| container_sizes(desired, container, /* resizable */ false))
+            || edit.changes(|desired| container_sizes(desired, container, Sizes::Fixed))
             || (container == Container::Etcd && edit.changes(Desired::init_sizing))
         {
             effects.add_restart(&field.path);
-        } else if edit
-            .changes(|desired| container_sizes(desired, container, /* resizable */ true))
-        {
+        } else if edit.changes(|desired| container_sizes(desired, container, Sizes::Resizable)) {
             effects.resize.push(field.path);
         }
     }
@@ -46,11 +43,10 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Ef
     }
 }
 
-/// Returns the requests and limits of a container that can be resized in place, or all other
-/// requests and limits.
-fn container_sizes(desired: Desired<'_>, container: Container, resizable: bool) -> Value {
+/// Returns a part of the requests and limits of a container.
+fn container_sizes(desired: Desired<'_>, container: Container, sizes: Sizes) -> Value {
     let mut resources = json!(desired.resources(container));
-    keep_sizes(&mut resources, resizable);
+    keep_sizes(&mut resources, sizes);
     resources
 }
 

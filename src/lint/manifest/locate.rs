@@ -117,7 +117,7 @@ impl<'d> Part<'d> {
 
     /// Returns the position of the value.
     pub(crate) fn location(&self) -> Location {
-        locate(self.text, self.child, self.child.alias, self.child.key, /* missing */ false)
+        locate(self.text, self.child, self.child.alias, self.child.key)
     }
 
     /// Returns the position of the value at a Kubernetes field path, such as
@@ -141,14 +141,14 @@ impl<'d> Part<'d> {
         let mut key = child.key;
         for step in steps {
             let Some(next) = step_into(&child.node, step.as_ref()) else {
-                return locate(self.text, child, alias, key, /* missing */ true);
+                return locate_missing(self.text, child, alias, key);
             };
             child = next;
             alias = next.alias.or(alias);
             key = next.key;
         }
 
-        locate(self.text, child, alias, key, /* missing */ false)
+        locate(self.text, child, alias, key)
     }
 
     /// Splits a field path into steps. Brackets contain either an index, or a map key that takes up
@@ -197,20 +197,21 @@ fn step_into<'n>(node: &'n Node, step: &str) -> Option<&'n Child> {
     node.field(step).or_else(|| node.item(step.parse().ok()?))
 }
 
-fn locate(
-    text: &str,
-    child: &Child,
-    alias: Option<Span>,
-    key: Option<Span>,
-    missing: bool,
-) -> Location {
+/// Returns the position of a value, or of its key if the value is empty or a block.
+fn locate(text: &str, child: &Child, alias: Option<Span>, key: Option<Span>) -> Location {
     let value = child.node.span;
     let is_on_one_line = child.node.compact && !value.of(text).contains('\n');
     let is_scalar = matches!(child.node.content, Content::Scalar(_));
     let span = match key {
-        _ if !missing && !value.is_empty() && (is_on_one_line || is_scalar) => value,
+        _ if !value.is_empty() && (is_on_one_line || is_scalar) => value,
         Some(key) => key,
         None => value.first_line(text),
     };
-    Location { span, alias, key, missing }
+    Location { span, alias, key, missing: false }
+}
+
+/// Returns the position for a field that is missing: the key or the first line of its `parent`.
+fn locate_missing(text: &str, parent: &Child, alias: Option<Span>, key: Option<Span>) -> Location {
+    let span = key.unwrap_or_else(|| parent.node.span.first_line(text));
+    Location { span, alias, key, missing: true }
 }

@@ -16,6 +16,15 @@ use tokio::time::Instant;
 /// How many connections are normal for one address: an API server opens several at a time.
 const USUAL_CONNECTIONS_PER_ADDRESS: usize = 16;
 
+/// What the server has answered a request with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Answered {
+    /// A review, which makes the connection a proven one.
+    WithReview,
+    /// An error, or the response to a probe.
+    WithoutReview,
+}
+
 /// How long the server waits for a client before closing the connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IdleTimeouts {
@@ -160,13 +169,13 @@ impl Connections {
     }
 
     /// Records that a request is answered: the server waits for the next one.
-    pub(super) fn was_answered(&self, number: u64, with_review: bool) {
+    pub(super) fn was_answered(&self, number: u64, answered: Answered) {
         self.update(number, |connection| {
             connection.waits_since = Some(Instant::now());
             connection.has_request = false;
         });
 
-        if with_review {
+        if answered == Answered::WithReview {
             self.open().prove(number);
         }
         self.changed.notify_one();
@@ -350,10 +359,10 @@ mod tests {
         assert!(is_closed(&crowd[0]));
         assert!(!is_closed(&api_server));
 
-        connections.was_answered(api_server.number, true);
+        connections.was_answered(api_server.number, Answered::WithReview);
         for Registration { number, .. } in &crowd {
             tokio::time::advance(Duration::from_millis(1)).await;
-            connections.was_answered(*number, true);
+            connections.was_answered(*number, Answered::WithReview);
         }
 
         crowd.push(add_later(&connections, 2).await);
@@ -378,7 +387,7 @@ mod tests {
         };
         assert!(!wait_for_room().await);
 
-        connections.was_answered(number, false);
+        connections.was_answered(number, Answered::WithoutReview);
         assert!(wait_for_room().await);
     }
 
@@ -386,8 +395,8 @@ mod tests {
     async fn close_late_waits_longer_after_an_answered_review() {
         let connections = Connections::new(9, Counter::default());
         let [silent, other, proven, served] = std::array::from_fn(|_| connections.add(address(1)));
-        connections.was_answered(other.number, false);
-        connections.was_answered(proven.number, true);
+        connections.was_answered(other.number, Answered::WithoutReview);
+        connections.was_answered(proven.number, Answered::WithReview);
         connections.begins_serving(served.number);
 
         let closed = || [&silent, &other, &proven, &served].map(is_closed);

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::connections::{Connections, Registration};
+use super::connections::{Answered, Connections, Registration};
 use super::stream::ClosableStream;
 
 /// The client at the other end of a connection. axum-server keeps a clone for as long as the
@@ -52,8 +52,8 @@ impl Caller {
 
     /// Records that a request is answered. After a connection's first response, axum-server's
     /// graceful shutdown loses no request on that connection.
-    pub(super) fn has_been_answered(&self, with_review: bool) {
-        self.connection.connections.was_answered(self.connection.number, with_review);
+    pub(super) fn has_been_answered(&self, answered: Answered) {
+        self.connection.connections.was_answered(self.connection.number, answered);
         drop(self.connection.fresh.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
 }
@@ -274,8 +274,8 @@ mod tests {
         closing.fresh.close();
 
         assert_eq!(closing.fresh.len(), 2);
-        answered.has_been_answered(true);
-        answered.has_been_answered(true);
+        answered.has_been_answered(Answered::WithReview);
+        answered.has_been_answered(Answered::WithReview);
         assert_eq!(closing.fresh.len(), 1);
 
         drop(ended);

@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 
 use super::answer::{close, text, with_type};
+use super::connections::Answered;
 use super::listener::Caller;
 use super::readiness::Readiness;
 
@@ -47,7 +48,7 @@ async fn close_after_response(
 ) -> Response {
     let mut response = next.run(request).await;
     close(&mut response);
-    peer.has_been_answered(/* with_review */ false);
+    peer.has_been_answered(Answered::WithoutReview);
     response
 }
 

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use crate::webhook::audit::Stage;
 
 use super::answer::{HttpError, close};
+use super::connections::Answered;
 use super::handler::Webhooks;
 use super::listener::Caller;
 
@@ -56,6 +57,7 @@ async fn track_connection(
     }
 
     // Only a review is answered with 200. Every other response of this port is an error.
-    peer.has_been_answered(response.status() == StatusCode::OK);
+    let is_review = response.status() == StatusCode::OK;
+    peer.has_been_answered(if is_review { Answered::WithReview } else { Answered::WithoutReview });
     response
 }

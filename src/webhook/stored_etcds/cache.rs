@@ -129,9 +129,9 @@ struct CacheState {
 
 /// Why the watch is interrupted.
 #[derive(Debug)]
-struct WatchError {
-    message: String,
-    is_crd_missing: bool,
+pub(super) struct WatchError {
+    pub(super) message: String,
+    pub(super) is_crd_missing: bool,
 }
 
 #[derive(Debug, Default)]
@@ -332,11 +332,11 @@ impl Etcds {
     }
 
     /// Records that a list or watch failed. Returns whether the error is new.
-    pub(super) fn record_error(&self, message: String, is_crd_missing: bool) -> bool {
+    pub(super) fn record_error(&self, error: WatchError) -> bool {
         self.metrics.errors.inc();
         let mut state = self.write();
-        let is_new = state.error.as_ref().is_none_or(|known| known.message != message);
-        state.error = Some(WatchError { message, is_crd_missing });
+        let is_new = state.error.as_ref().is_none_or(|known| known.message != error.message);
+        state.error = Some(error);
         is_new
     }
 
@@ -580,8 +580,9 @@ mod tests {
         let etcds = cache(&[etcd("main", "u", "1", "")]);
         assert!(look_up(&etcds, "main", "u", "0").is_ok());
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("last change"));
-        assert!(etcds.record_error("away".to_owned(), false));
-        assert!(!etcds.record_error("away".to_owned(), false), "said once");
+        let away = || WatchError { message: "away".to_owned(), is_crd_missing: false };
+        assert!(etcds.record_error(away()));
+        assert!(!etcds.record_error(away()), "said once");
         assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("interrupted"));
         assert!(look_up(&etcds, "main", "u", "1").is_ok());
@@ -622,7 +623,7 @@ mod tests {
     #[test]
     fn health_without_the_crd_is_degraded() {
         let etcds = Etcds::new(Metrics::default());
-        etcds.record_error("404".to_owned(), true);
+        etcds.record_error(WatchError { message: "404".to_owned(), is_crd_missing: true });
         assert!(matches!(etcds.health(), Health::Degraded(why) if why.contains("CRD")));
     }
 

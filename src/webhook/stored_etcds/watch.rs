@@ -11,7 +11,7 @@ use kube::{Api, Client};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::cache::Etcds;
+use super::cache::{Etcds, WatchError};
 use super::watched::WatchedEtcd;
 use crate::base::kubernetes::{PAGE_SIZE, WatchStream, watch_failed};
 use crate::etcd::DEFINITION;
@@ -74,16 +74,16 @@ async fn wait_for_missed_change(etcds: &Etcds) {
 
 fn report_hang(etcds: &Etcds) {
     let message = "it lacks a change that a review has shown, and starts again";
-    if etcds.record_error(message.to_owned(), false) {
+    if etcds.record_error(WatchError { message: message.to_owned(), is_crd_missing: false }) {
         tracing::warn!(fault = message, "the watch of Etcds may hang");
     }
 }
 
 fn report_error(etcds: &Etcds, error: Error) {
     let error = watch_failed(error, DEFINITION, None);
-    let no_resource = error.is_not_found();
+    let is_crd_missing = error.is_not_found();
     let message = error.to_string();
-    if etcds.record_error(message.clone(), no_resource) {
+    if etcds.record_error(WatchError { message: message.clone(), is_crd_missing }) {
         tracing::warn!(fault = %message, "Etcds can't be watched: Scales are validated by what is known, or rejected");
     } else {
         tracing::debug!(fault = %message, "Etcds can't be watched");

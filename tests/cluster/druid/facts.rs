@@ -7,7 +7,7 @@ use std::fmt;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
-use etcd_warden::internal::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Cel, Strength};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -76,7 +76,7 @@ impl Facts {
     }
 
     pub fn from_own_crd(strength: Strength) -> Self {
-        Self::from_crd(&crd::definition(strength, true).unwrap())
+        Self::from_crd(&crd::definition(strength, Cel::Included).unwrap())
     }
 
     pub fn all(&self) -> impl Iterator<Item = &Fact> {

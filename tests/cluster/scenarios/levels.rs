@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use etcd_warden::internal::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Cel, Strength};
 use serde_json::{Value, json};
 
 use super::walls::Wall;
@@ -244,7 +244,7 @@ fn assert_names_what_is_enforced(definitions: &[Value], crd: &str, flags: &[&str
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn start_names_the_lowered_rules_that_our_crd_enforces() {
-    let definition = crd::definition(Strength::Structural, true).unwrap();
+    let definition = crd::definition(Strength::Structural, Cel::Included).unwrap();
     assert_names_what_is_enforced(
         &[definition],
         "etcd-warden's CRD",

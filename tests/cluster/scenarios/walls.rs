@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_warden::internal::crd::{self, Enforcement, Strength};
+use etcd_warden::internal::crd::{self, Cel, Enforcement, Strength};
 use etcd_warden::internal::rules::RULES;
 use serde_json::{Value, json};
 
@@ -26,7 +26,7 @@ fn open_schema() -> Value {
 
 /// Returns the definition with this schema, or without any.
 fn definition(schema: Option<Strength>) -> Value {
-    let mut definition = crd::definition(schema.unwrap_or(Strength::Full), true).unwrap();
+    let mut definition = crd::definition(schema.unwrap_or(Strength::Full), Cel::Included).unwrap();
     if schema.is_none() {
         let version = &mut definition["spec"]["versions"][0];
         version["schema"] = open_schema();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use etcd_warden::internal::controller::why_ignored;
-use etcd_warden::internal::crd::{self, BOUNDS, Strength, validations};
+use etcd_warden::internal::crd::{self, BOUNDS, Cel, Strength, validations};
 use serde_json::{Map, Value};
 
 use super::generated::check_part;
@@ -113,7 +113,7 @@ fn anchor(path: &str) -> String {
 
 #[test]
 fn fields_are_documented() {
-    let schema = crd::schema(Strength::Full, false).expect("a schema");
+    let schema = crd::schema(Strength::Full, Cel::Omitted).expect("a schema");
     let mut found = Vec::new();
     for part in ["spec", "status"] {
         sections(part, &schema["properties"][part], &mut found);

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use etcd_warden::internal::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Cel, Strength};
 use serde_json::{Value, json};
 
 use super::logs::Logged;
@@ -137,7 +137,7 @@ pub(super) fn planted(path: &[String], value: Value) -> Value {
 fn reviews() -> Vec<(&'static str, Vec<u8>)> {
     let mut fields =
         vec![(vec!["metadata".to_owned(), "annotations".to_owned()], annotations as Plant)];
-    let schema = crd::schema(Strength::Structural, false).unwrap();
+    let schema = crd::schema(Strength::Structural, Cel::Omitted).unwrap();
     for part in ["spec", "status"] {
         find_fields(&schema["properties"][part], &[part.to_owned()], &mut fields);
     }

@@ -6,7 +6,7 @@ use std::fs;
 use etcd_warden::Stage;
 use etcd_warden::admission::{self, Audited, Decision, Policy};
 use etcd_warden::internal::audit::{ClusterLog, RejectionEvents};
-use etcd_warden::internal::crd::{self, Strength};
+use etcd_warden::internal::crd::{self, Cel, Strength};
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 
@@ -56,7 +56,7 @@ fn keeps_any_scalar(path: &[String], schema: &Value) -> bool {
 
 /// Returns the schema of an Etcd, with the parts that the CRD leaves open.
 fn whole_schema() -> Value {
-    let mut schema = crd::schema(Strength::Structural, false).unwrap();
+    let mut schema = crd::schema(Strength::Structural, Cel::Omitted).unwrap();
     let types: Value =
         serde_json::from_str(include_str!("../../../src/etcd/json/kubernetes.json")).unwrap();
     let text = json!({"type": "string"});

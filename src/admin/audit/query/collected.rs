@@ -14,7 +14,7 @@ use super::entry::Entry;
 use super::item::{LineError, RECORD_PREFIX, Recorded};
 use super::lines::{LINE_MAX, Line};
 use super::parts::{JsonPart, JsonSplitter};
-use super::wrapping::{Wrapping, decode, has_users_text, key_of_line, resembles_record};
+use super::wrapping::{Stream, Wrapping, decode, has_users_text, key_of_line, resembles_record};
 
 /// A line of this length, in bytes, may be the first piece of a longer line. Docker and containerd
 /// split at 16 KiB.
@@ -30,9 +30,9 @@ pub(super) type RecordOrSkip = Result<Recorded, (u64, LineError)>;
 pub(super) struct RecordExtractor {
     /// Number of the present line.
     number: u64,
-    /// The beginning of a split line and the number of that line, for each stream. The key is
-    /// `true` for standard error: the pieces of the two streams can alternate.
-    split_lines: BTreeMap<bool, (u64, Vec<u8>)>,
+    /// The beginning of a split line and the number of that line, for each stream: the pieces of
+    /// the two streams can alternate.
+    split_lines: BTreeMap<Stream, (u64, Vec<u8>)>,
     /// The line that is too long for memory.
     long_line: JsonSplitter,
     /// Whether a part of `long_line` was understood.
@@ -85,8 +85,8 @@ impl RecordExtractor {
 
     /// Ends a file: what is still incomplete is torn.
     pub(super) fn end(&mut self) {
-        self.abandon_split_line(/* is_stderr */ false);
-        self.abandon_split_line(/* is_stderr */ true);
+        self.abandon_split_line(Stream::Stdout);
+        self.abandon_split_line(Stream::Stderr);
     }
 
     fn search_part(&mut self, part: JsonPart, why_cut: LineError) {
@@ -205,10 +205,10 @@ impl RecordExtractor {
     fn join_piece(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
         let may_continue = wrapping.is_partial || text.len() >= PIECE_MIN;
         if text.starts_with(RECORD_PREFIX) {
-            self.abandon_split_line(wrapping.is_stderr);
+            self.abandon_split_line(wrapping.stream);
         }
 
-        let (first, mut whole) = match self.split_lines.remove(&wrapping.is_stderr) {
+        let (first, mut whole) = match self.split_lines.remove(&wrapping.stream) {
             Some(begun) => begun,
             None if may_continue && is_beginning(text) => (self.number, Vec::new()),
             None => return false,
@@ -218,7 +218,7 @@ impl RecordExtractor {
         match self.read_record(whole.trim_ascii_end()) {
             Ok(()) => {}
             Err(LineError::Torn | LineError::NotJson) if may_continue && whole.len() < LINE_MAX => {
-                self.split_lines.insert(wrapping.is_stderr, (first, whole));
+                self.split_lines.insert(wrapping.stream, (first, whole));
             }
             Err(why) => self.report(first, why),
         }
@@ -226,8 +226,8 @@ impl RecordExtractor {
     }
 
     /// Reports the split line of a stream as torn, if there is one.
-    fn abandon_split_line(&mut self, is_stderr: bool) {
-        if let Some((first, _)) = self.split_lines.remove(&is_stderr) {
+    fn abandon_split_line(&mut self, stream: Stream) {
+        if let Some((first, _)) = self.split_lines.remove(&stream) {
             self.report(first, LineError::Torn);
         }
     }
@@ -240,7 +240,7 @@ impl RecordExtractor {
             (Some(recorded), _) => {
                 // Records are on standard output, so a split record before this one will never be
                 // complete.
-                self.abandon_split_line(/* is_stderr */ false);
+                self.abandon_split_line(Stream::Stdout);
                 self.found.push_back(Ok(recorded));
             }
             // A blank line may have a byte order mark.

@@ -95,6 +95,15 @@ impl UnpairedRecords {
     }
 }
 
+/// Which records of `/mutate` count as having no partner.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unpaired {
+    /// Those whose partner is overdue, or that no longer fit in memory.
+    Overdue,
+    /// All that still wait: the log has ended, so no partner will come.
+    All,
+}
+
 /// Pairs the records of the two webhooks. The records may come in any order, since two servers may
 /// be involved.
 #[derive(Debug)]
@@ -179,16 +188,15 @@ impl Pairs {
         Some(recorded)
     }
 
-    /// Returns a record of `/mutate` without a partner. Before the end of the log, returns only a
-    /// record whose partner is overdue, or that no longer fits in memory.
-    pub(crate) fn next_alone(&mut self, is_end: bool) -> Option<Recorded> {
+    /// Returns a record of `/mutate` without a partner.
+    pub(crate) fn next_alone(&mut self, which: Unpaired) -> Option<Recorded> {
         let is_overdue = |arrival: &Arrival| {
             // As long as a backlog is being read, the partner may be in it.
             let waiting_since = arrival.at.max(self.backlog_read_at);
             let deadline = waiting_since + PARTNER_TIMEOUT;
             self.now >= deadline
         };
-        self.found.drop_oldest(|arrival| is_end || is_overdue(arrival))
+        self.found.drop_oldest(|arrival| which == Unpaired::All || is_overdue(arrival))
     }
 }
 
@@ -214,7 +222,9 @@ mod tests {
         for number in 0..5 {
             pairs.add(found(time, number));
             pairs.add_wait(Duration::from_secs(1));
-            alone.extend(pairs.next_alone(false).map(|recorded| recorded.entry.object.name));
+            alone.extend(
+                pairs.next_alone(Unpaired::Overdue).map(|recorded| recorded.entry.object.name),
+            );
         }
         alone
     }
@@ -231,6 +241,6 @@ mod tests {
         assert_eq!(stream(&mut pairs, EARLIER), [""; 0]);
 
         pairs.add_wait(PARTNER_TIMEOUT);
-        assert_eq!(std::iter::from_fn(|| pairs.next_alone(false)).count(), 5);
+        assert_eq!(std::iter::from_fn(|| pairs.next_alone(Unpaired::Overdue)).count(), 5);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::filter::matches_any;
-use super::pairs::Pairs;
+use super::pairs::{Pairs, Unpaired};
 use super::{Entry, Filter, Pattern, Recorded};
 use crate::webhook::audit::Decision;
 
@@ -54,11 +54,10 @@ impl Selector {
         if selected { passed_on.or(copy) } else { None }
     }
 
-    /// Returns a selected rejection by the CRD. The record's line isn't changed. `is_end` means
-    /// that `/validate` won't record any of the requests so far.
-    pub(crate) fn next_crd_rejection(&mut self, is_end: bool) -> Option<Recorded> {
+    /// Returns a selected rejection by the CRD. The record's line isn't changed.
+    pub(crate) fn next_crd_rejection(&mut self, which: Unpaired) -> Option<Recorded> {
         loop {
-            let mut recorded = self.pairs.as_mut()?.next_alone(is_end)?;
+            let mut recorded = self.pairs.as_mut()?.next_alone(which)?;
             recorded.entry.decision = Decision::Rejected;
             if self.takes(&recorded.entry) {
                 return Some(recorded);

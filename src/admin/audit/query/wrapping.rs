@@ -13,13 +13,27 @@ const TEXT_KEYS: [&str; 6] = ["log", "line", "message", "@message", "textPayload
 const TIME_KEYS: [&str; 8] =
     ["time", "timestamp", "@timestamp", "date", "ts", "_time", "timeUnixNano", "TimeGenerated"];
 
+/// An output stream of a container.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stream {
+    #[default]
+    Stdout,
+    Stderr,
+}
+
+impl Stream {
+    fn from_name(name: &[u8]) -> Self {
+        if name == b"stderr" { Self::Stderr } else { Self::Stdout }
+    }
+}
+
 /// The metadata that a collector's layers give for a value.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Wrapping {
     pub(super) time: Option<Timestamp>,
     /// Whether the value is a line that a container wrote, or a piece of such a line.
     pub(super) is_line: bool,
-    pub(super) is_stderr: bool,
+    pub(super) stream: Stream,
     /// Whether the collector says that more follows.
     pub(super) is_partial: bool,
     /// Number of texts around the value.
@@ -33,7 +47,7 @@ impl Wrapping {
         Self {
             time: TIME_KEYS.iter().find_map(|key| parse_time(object.get(*key)?)).or(self.time),
             is_line: false,
-            is_stderr: text("stream") == Some("stderr"),
+            stream: Stream::from_name(text("stream").unwrap_or_default().as_bytes()),
             is_partial: text("logtag") == Some("P") || text("_p") == Some("P"),
             layers: self.layers,
         }
@@ -55,8 +69,8 @@ impl Wrapping {
         fields.next().filter(|time| !time.contains(&b'"'))?;
         let stream = fields.next().filter(|stream| matches!(*stream, b"stdout" | b"stderr"))?;
         let tag = fields.next().filter(|tag| matches!(*tag, b"P" | b"F"))?;
-        let wrapping =
-            Self { is_line: true, is_stderr: stream == b"stderr", is_partial: tag == b"P", ..self };
+        let stream = Stream::from_name(stream);
+        let wrapping = Self { is_line: true, stream, is_partial: tag == b"P", ..self };
         Some((fields.next().unwrap_or_default(), wrapping))
     }
 

@@ -1,7 +1,7 @@
 //! Finds what may be a credential in a malformed URL. The syntax of such a URL says nothing, so a
 //! value is only kept up to the first part that isn't plainly harmless.
 
-use super::{REMOVED, REMOVED_OLD, has_only_words, is_ordinary_mistake};
+use super::{FieldKind, REMOVED, REMOVED_OLD, has_only_words, is_ordinary_mistake};
 use crate::base::text::key_names::names_credential;
 use crate::base::text::placeholder;
 
@@ -21,8 +21,9 @@ const HOST_BYTES: [bool; 256] = {
 };
 
 /// Returns where the suspect part of a value begins. The credentials of well-formed URLs must be
-/// removed already. `is_url_field` is whether the value's field takes only a URL.
-pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> {
+/// removed already.
+pub(super) fn find_suspect_end(text: &str, field: FieldKind) -> Option<usize> {
+    let is_url_field = field == FieldKind::Url;
     if (!is_url_field && !may_have_url(text)) || is_plain_url(text) {
         return None;
     }
@@ -247,7 +248,7 @@ mod tests {
             "https://[::ffff:10.0.0.1]:2380",
             "https://(removed)@secret-store:1/?(removed-old)",
         ] {
-            assert_eq!(find_suspect_end(url, true), None, "{url}");
+            assert_eq!(find_suspect_end(url, FieldKind::Url), None, "{url}");
         }
         for text in [
             "https://wiki.example.com/Help:Etcd%20backups",
@@ -255,7 +256,7 @@ mod tests {
             "Get \"https://a:2379\": dial tcp 10.0.0.1:2379: connect: connection refused",
             "registry.example:5000/etcd:v3.6.4",
         ] {
-            assert_eq!(find_suspect_end(text, false), None, "{text}");
+            assert_eq!(find_suspect_end(text, FieldKind::Text), None, "{text}");
         }
     }
 
@@ -274,11 +275,15 @@ mod tests {
             ("etcdctl --endpoints a:2379 ", "--user root --password hunter2"),
         ] {
             assert_eq!(
-                find_suspect_end(&format!("{kept}{suspect}"), false),
+                find_suspect_end(&format!("{kept}{suspect}"), FieldKind::Text),
                 Some(kept.len()),
                 "{suspect}"
             );
-            assert_eq!(find_suspect_end(&format!("{kept}{REMOVED}"), false), None, "{kept}");
+            assert_eq!(
+                find_suspect_end(&format!("{kept}{REMOVED}"), FieldKind::Text),
+                None,
+                "{kept}"
+            );
         }
     }
 }

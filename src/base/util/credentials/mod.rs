@@ -17,6 +17,15 @@ pub(crate) const REMOVED: &str = "(removed)";
 /// Replaces a stored value that an update changes, so that the two still differ.
 pub(crate) const REMOVED_OLD: &str = "(removed-old)";
 
+/// What the field of a value takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FieldKind {
+    /// Only a URL, so anything else in the value is suspect.
+    Url,
+    /// Any text, which may contain URLs.
+    Text,
+}
+
 /// Whether a text is a mark.
 pub(crate) fn is_mark(text: &str) -> bool {
     [REMOVED, REMOVED_OLD].contains(&text)
@@ -24,21 +33,16 @@ pub(crate) fn is_mark(text: &str) -> bool {
 
 /// Replaces the credentials of the URLs in a manifest's value by `mark`. Returns `None` if there
 /// are none. A URL keeps its form, so that rules still find a user or a query in it.
-/// `is_url_field` is whether the value's field takes only a URL.
-pub(crate) fn without_url_credentials(
-    value: &str,
-    is_url_field: bool,
-    mark: &str,
-) -> Option<String> {
-    if is_url_field && (is_mistyped_address(value) || has_only_addresses(value)) {
+pub(crate) fn without_url_credentials(value: &str, field: FieldKind, mark: &str) -> Option<String> {
+    if field == FieldKind::Url && (is_mistyped_address(value) || has_only_addresses(value)) {
         return None;
     }
-    if is_url_field && !is_mark(value) && !resembles_address(value) {
+    if field == FieldKind::Url && !is_mark(value) && !resembles_address(value) {
         return Some(mark.to_owned());
     }
 
     let mut clean = replace_ranges(value, &urls::find_in_value(value), mark);
-    if let Some(start) = find_suspect_end(&clean, is_url_field) {
+    if let Some(start) = find_suspect_end(&clean, field) {
         clean.to_mut().replace_range(start.., mark);
     }
 
@@ -58,8 +62,11 @@ mod tests {
             ("https://me:x@host:1/path?sig=x", "https://(removed)@host:1/path?(removed)"),
             ("me:x@host:1", "(removed)@host:1"),
         ] {
-            assert_eq!(without_url_credentials(url, true, REMOVED).as_deref(), Some(clean));
-            assert_eq!(without_url_credentials(clean, true, REMOVED), None);
+            assert_eq!(
+                without_url_credentials(url, FieldKind::Url, REMOVED).as_deref(),
+                Some(clean)
+            );
+            assert_eq!(without_url_credentials(clean, FieldKind::Url, REMOVED), None);
         }
     }
 }

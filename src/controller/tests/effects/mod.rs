@@ -21,7 +21,7 @@ use proptest::sample::Index;
 
 use super::*;
 use crate::etcd::Field;
-use crate::etcd::crd::{self, Strength};
+use crate::etcd::crd::{self, Cel, Strength};
 use crate::rules::{self, View, Warning};
 use cluster::Cluster;
 use spec_values::{Sample, samples, spec_with};
@@ -55,7 +55,7 @@ static SINGLE_CHANGES: LazyLock<Vec<Trial>> = LazyLock::new(|| {
 });
 
 fn spec_schema() -> Value {
-    crd::definition(Strength::Structural, false).unwrap()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    crd::definition(Strength::Structural, Cel::Omitted).unwrap()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
         ["properties"]["spec"]
         .take()
 }

@@ -181,21 +181,26 @@ fn scheme(
         format!(
             "({} ? {} : {has_tls} ? {} : {})",
             has("self", own),
-            scheme_message(own, true),
+            scheme_message(own, TlsField::Set),
             literal("spec.security asks for TLS: write \"https://\" in every URL"),
-            scheme_message(own, false)
+            scheme_message(own, TlsField::Absent)
         ),
     )
     .with_field_path(field)
     .with_optional_old_self()
 }
 
-/// Returns the message about a scheme that contradicts `tls_field`, which is set or absent.
-fn scheme_message(tls_field: &str, is_set: bool) -> String {
-    let (is, with, scheme, then) = if is_set {
-        ("is", "with", "https", "remove")
-    } else {
-        ("is not", "without", "http", "set")
+#[derive(Clone, Copy)]
+enum TlsField {
+    Set,
+    Absent,
+}
+
+/// Returns the message about a scheme that contradicts `tls_field`.
+fn scheme_message(tls_field: &str, state: TlsField) -> String {
+    let (is, with, scheme, then) = match state {
+        TlsField::Set => ("is", "with", "https", "remove"),
+        TlsField::Absent => ("is not", "without", "http", "set"),
     };
     literal(&format!(
         "spec.{tls_field} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every \

@@ -2,7 +2,7 @@
 
 use super::fragments::{all_of, any_of, has, is_stored, matches, quoted, text_rule};
 use super::{Reason, Validation, literal};
-use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
+use crate::etcd::checks::{Zero, own_schedule_pattern, schedule_pattern};
 use crate::etcd::json::declaration::ValueCheck;
 use crate::etcd::resource::declared::declared;
 use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT, StoreType};
@@ -35,8 +35,8 @@ fn field_validations(check: ValueCheck, path: &'static str) -> Vec<Validation> {
         ValueCheck::quantities => vec![quantity(path)],
         ValueCheck::storage_capacity => vec![quantity(path), too_small(path)],
         ValueCheck::quota => vec![quantity(path), too_small(path), too_large(path)],
-        ValueCheck::durations => vec![duration(path, false)],
-        ValueCheck::durations_or_off => vec![duration(path, true)],
+        ValueCheck::durations => vec![duration(path, Zero::Rejected)],
+        ValueCheck::durations_or_off => vec![duration(path, Zero::Allowed)],
         ValueCheck::durations_with_days => vec![duration_with_days(path)],
         ValueCheck::schedules => vec![schedule(path)],
         ValueCheck::own_schedules => vec![own_schedule(path)],
@@ -188,15 +188,17 @@ fn number(path: &'static str) -> Validation {
 const TOO_LONG: &str = r"(^|[a-zµ])0*[1-9]([0-9]{6,}(\.[0-9]+)?h|[0-9]{8,}(\.[0-9]+)?m([^s]|$)|[0-9]{9,}(\.[0-9]+)?s|[0-9]{12,}(\.[0-9]+)?ms|[0-9]{15,}(\.[0-9]+)?[uµ]s|[0-9]{18,}(\.[0-9]+)?ns)";
 const DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
 
-fn duration(path: &'static str, allows_zero: bool) -> Validation {
+fn duration(path: &'static str, zero: Zero) -> Validation {
     // CEL can't convert longer durations, and the error would block every change of an object that
     // is already stored.
     let shape =
         format!("self.matches({}) && !self.matches({})", literal(DURATION), literal(TOO_LONG));
 
     // A text without any digit from 1 to 9 is a duration of 0.
-    let expression = if allows_zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
-    let above = if allows_zero { "" } else { " above 0" };
+    let (expression, above) = match zero {
+        Zero::Allowed => (shape, ""),
+        Zero::Rejected => (format!("{shape} && self.matches('[1-9]')"), " above 0"),
+    };
     let message = format!(
         " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \
          \"30s\" or \"1h30m\" (a day is \"24h\")"

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use crate::base::text::known_fields::KnownFields;
-use crate::etcd::crd::{self, METADATA, Strength};
+use crate::etcd::crd::{self, Cel, METADATA, Strength};
 use crate::webhook::admission::review::{
     GroupVersionKind, GroupVersionResource, Request, Review, UserInfo,
 };
@@ -11,7 +11,7 @@ use crate::webhook::admission::review::{
 /// The fields of an AdmissionReview: those that the server reads, and the others of
 /// `admission.k8s.io/v1`.
 pub(super) static REVIEW: LazyLock<KnownFields> = LazyLock::new(|| {
-    let schema = crd::schema(Strength::Structural, /* with_cel */ false).unwrap_or_default();
+    let schema = crd::schema(Strength::Structural, Cel::Omitted).unwrap_or_default();
     let etcd =
         KnownFields::from_schema(&schema).with_field("metadata", KnownFields::from_names(METADATA));
 

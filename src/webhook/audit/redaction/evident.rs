@@ -4,7 +4,9 @@
 use serde_json::Value;
 
 use crate::base::text::key_names::names_credential;
-use crate::base::util::credentials::{REMOVED, is_mark, is_size, without_url_credentials};
+use crate::base::util::credentials::{
+    FieldKind, REMOVED, is_mark, is_size, without_url_credentials,
+};
 
 /// Length from which a text in Base64 can hold a manifest. A checksum in Base64 is shorter.
 const ENCODED_MIN: usize = 100;
@@ -60,7 +62,7 @@ fn is_credential(path: &[&str], text: &str) -> bool {
         _ if path.contains(&"env") => !is_size(text),
         _ => ["annotations", "volumeAttributes", "options"].iter().any(|it| path.contains(it)),
     };
-    is_in_place || without_url_credentials(text, /* is_url_field */ false, REMOVED).is_some()
+    is_in_place || without_url_credentials(text, FieldKind::Text, REMOVED).is_some()
 }
 
 /// Whether a text is JSON, YAML, or Base64, in which tools store a compressed copy of the manifest.

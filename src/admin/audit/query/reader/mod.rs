@@ -16,6 +16,7 @@ use super::folder::{self, Listing};
 use super::item::SkippedLineError;
 use super::log::{Log, LogError};
 use super::merged::Merged;
+use super::pairs::Unpaired;
 use super::seen::Seen;
 use super::window::Window;
 use super::{Follow, Recorded, Selector, series};
@@ -156,14 +157,14 @@ impl Reader {
 
     fn select_next(&mut self) -> Result<Option<Recorded>, LogError> {
         loop {
-            if let Some(rejection) = self.selector.next_crd_rejection(/* is_end */ false) {
+            if let Some(rejection) = self.selector.next_crd_rejection(Unpaired::Overdue) {
                 return Ok(Some(rejection));
             }
 
             let next = self.merged.next_record(&mut |line| self.counts.add_skipped(&line))?;
             let Some(recorded) = next else {
-                let is_end = self.is_over();
-                return Ok(self.selector.next_crd_rejection(is_end));
+                let which = if self.is_over() { Unpaired::All } else { Unpaired::Overdue };
+                return Ok(self.selector.next_crd_rejection(which));
             };
             if !self.seen.insert(&recorded) {
                 continue;
@@ -190,7 +191,7 @@ impl Reader {
             }
         }
 
-        while let Some(rejection) = self.selector.next_crd_rejection(/* is_end */ true) {
+        while let Some(rejection) = self.selector.next_crd_rejection(Unpaired::All) {
             self.counts.selected += 1;
             take(rejection);
         }
