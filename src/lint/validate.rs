@@ -164,8 +164,9 @@ fn validate_as_sent(
     }
     found.all.splice(..0, mutation.warnings);
 
-    Unknowns::new(&new, old)
-        .excuse(&mut found, || validate_write(&view, None, "", policy, Vec::new()));
+    Unknowns::new(&new, old).replace_dependent_findings(&mut found, || {
+        validate_write(&view, None, "", policy, Vec::new())
+    });
     found.enforce();
     found
 }

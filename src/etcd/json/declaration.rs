@@ -8,9 +8,9 @@ pub(crate) enum Effect {
     /// The change is carried out without a disruption.
     Nothing,
     /// The block only groups its fields, which declare their own effects.
-    OfFields,
+    PerField,
     /// The field is a part of a value, and the field with that value declares the effects.
-    OfParent,
+    SameAsParent,
     /// Admission rejects the change.
     Immutable,
     /// The controller doesn't act on the field, for this reason.
@@ -51,8 +51,8 @@ impl Effect {
     const fn words(self) -> Option<&'static str> {
         Some(match self {
             Self::Nothing
-            | Self::OfFields
-            | Self::OfParent
+            | Self::PerField
+            | Self::SameAsParent
             | Self::Immutable
             | Self::Ignored(_)
             | Self::Resize => {

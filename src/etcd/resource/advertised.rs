@@ -1,5 +1,7 @@
 //! `spec.etcd.additionalAdvertisedURLs`, which replaces `additionalAdvertisePeerURLs` in etcd-druid
 //! 0.39.
+//!
+//! [`super`] explains how to read the declarations.
 
 use crate::etcd::json::fields::resource;
 use crate::etcd::json::scalar::Text;
@@ -9,10 +11,10 @@ resource! {
     /// `spec.etcd.additionalAdvertisedURLs`.
     pub struct AdditionalUrls<'a>, OwnedAdditionalUrls = "an object" {
         /// More URLs for clients. With https if clients use TLS, otherwise with http.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "clientURLs" => client_urls: UrlsOfMembers<'a>? as OwnedUrlsOfMembers,
         /// More URLs for peers. With https if peers use TLS, otherwise with http.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "peerURLs" => peer_urls: UrlsOfMembers<'a>? as OwnedUrlsOfMembers,
     }
 }
@@ -23,10 +25,10 @@ resource! {
     pub struct UrlsOfMembers<'a>, OwnedUrlsOfMembers = "an object" {
         /// Whether the listed members advertise only these URLs, and not their name in the
         /// cluster's DNS. The pods must then reach these URLs.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "overrideDefaultURL" => override_default_url: bool = false,
         /// The members with more URLs: 1 to 10.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "members" => members: [MemberUrls<'a>] as [OwnedMemberUrls],
     }
 }
@@ -36,11 +38,11 @@ resource! {
     /// The URLs of one member.
     pub struct MemberUrls<'a>, OwnedMemberUrls = "an object" {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(ANY)]
         "name" => name: Text<'a>,
         /// Its URLs, such as "https://10.0.0.7:2380": 1 to 5.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(URL)]
         "urls" => urls: [Text<'a>],
     }

@@ -1,4 +1,6 @@
 //! `spec.backup`: the store for backups, and the backup process.
+//!
+//! [`super`] explains how to read the declarations.
 
 use super::config::{OwnedSecretRef, OwnedTls, SecretRef, Tls};
 use crate::etcd::checks;
@@ -80,7 +82,7 @@ resource! {
         #[validate(custom(function = checks::durations))]
         "etcdSnapshotTimeout" => etcd_snapshot_timeout: Text<'a> = "15m",
         /// Compression of snapshots.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         #[validate(nested)]
         "compression" => compression: Compression<'a>? as OwnedCompression,
         /// How the backup processes choose the one that takes snapshots.
@@ -150,15 +152,15 @@ resource! {
     /// `spec.backup.snapshotCompaction`.
     pub struct SnapshotCompaction, OwnedSnapshotCompaction = "an object" {
         /// Number of changes since the last full snapshot that start a compaction.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[validate(custom(function = checks::numbers))]
         "eventsThreshold" => events_threshold: Int64?,
         /// Number of changes since the last full snapshot that start a new full snapshot.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[validate(custom(function = checks::numbers))]
         "triggerFullSnapshotThreshold" => trigger_full_snapshot_threshold: Int64?,
         /// CPU and memory of the pod that merges them.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "resources" => resources: Raw? as ResourceRequirements,
     }
 }
@@ -183,12 +185,12 @@ resource! {
     /// `spec.backup.leaderElection`.
     pub struct LeaderElection<'a>, OwnedLeaderElection = "an object" {
         /// How often to check which member is the leader.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(ANY)]
         #[validate(custom(function = checks::durations))]
         "reelectionPeriod" => reelection_period: Text<'a> = "5s",
         /// Longest time to connect to etcd.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(ANY)]
         #[validate(custom(function = checks::durations))]
         "etcdConnectionTimeout" => etcd_connection_timeout: Text<'a> = "5s",

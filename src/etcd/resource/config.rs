@@ -1,4 +1,6 @@
 //! `spec.etcd`: how etcd runs, how clients and peers reach etcd, and the existing cluster to join.
+//!
+//! [`super`] explains how to read the declarations.
 
 use super::advertised::{AdditionalUrls, OwnedAdditionalUrls};
 use super::external::{ExternalMembers, OwnedExternalMembers};
@@ -99,7 +101,7 @@ resource! {
         #[validate(custom(function = checks::durations))]
         "heartbeatDuration" => heartbeat_duration: Text<'a> = "10s",
         /// The Service for clients.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         #[validate(nested)]
         "clientService" => client_service: ClientService<'a> as OwnedClientService,
         /// How the database stores its list of free pages: "array", or "map", which is faster for
@@ -142,12 +144,12 @@ resource! {
     pub struct Bootstrap<'a>, OwnedBootstrap = "an object with members and clientEndpoints" {
         /// All members of the existing cluster, 1 to 10, each with all of its peer URLs. etcd
         /// doesn't start if one is missing.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "members" => members: [SourceMember<'a>] as [OwnedSourceMember],
         /// URLs at which the existing cluster answers clients, such as
         /// "https://main-client.source.svc:2379": 1 to 10. With https if clients use TLS, otherwise
         /// with http.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(URL)]
         "clientEndpoints" => client_endpoints: [Text<'a>],
     }
@@ -158,12 +160,12 @@ resource! {
     /// Further peer URLs of one own member.
     pub struct AdvertisedUrls<'a>, OwnedAdvertisedUrls = "an object" {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(ANY)]
         "memberName" => member_name: Text<'a>,
         /// More peer URLs of this member, such as "https://10.0.0.7:2380": 1 to 5. With https if
         /// peers use TLS, otherwise with http.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(URL)]
         "urls" => urls: [Text<'a>],
     }
@@ -174,14 +176,14 @@ resource! {
     /// Secrets of one TLS endpoint.
     pub struct Tls<'a>, OwnedTls = "an object with tlsCASecretRef and serverTLSSecretRef" {
         /// Secret with the certificate of the CA.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "tlsCASecretRef" => tls_ca_secret_ref: SecretRef<'a> as CaSecretRef,
         /// Secret with the server's certificate and key (tls.crt, tls.key).
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "serverTLSSecretRef" => server_tls_secret_ref: SecretRef<'a> as OwnedSecretRef,
         /// Secret with a client's certificate and key (tls.crt, tls.key). Required in clientUrlTls,
         /// because the members use it too.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "clientTLSSecretRef" => client_tls_secret_ref: SecretRef<'a>? as OwnedSecretRef,
     }
     read {
@@ -233,7 +235,7 @@ impl Schema for PeerTls {
 
         fields.extend(declare::<bool>(
             ["skip_client_san_verification", "skipClientSANVerification"],
-            &[Effect::OfParent],
+            &[Effect::SameAsParent],
             None,
         ));
         fields
@@ -245,12 +247,12 @@ resource! {
     /// A reference to a Secret.
     pub struct SecretRef<'a>, OwnedSecretRef = "an object with a name" {
         /// Name of the Secret.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
         /// Namespace of the Secret. Only the Etcd's own is valid, since pods can't mount Secrets of
         /// other namespaces.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(OBJECT_NAME)]
         "namespace" => namespace: Text<'a>?,
     }
@@ -294,7 +296,7 @@ impl Schema for CaSecretRef {
     fn fields() -> Vec<Declared> {
         [
             OwnedSecretRef::fields(),
-            declare::<String>(["data_key", "dataKey"], &[Effect::OfParent], None),
+            declare::<String>(["data_key", "dataKey"], &[Effect::SameAsParent], None),
         ]
         .concat()
     }

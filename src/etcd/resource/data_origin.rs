@@ -1,4 +1,6 @@
 //! `status.dataOrigin`: which data the cluster has begun with.
+//!
+//! [`super`] explains how to read the declarations.
 
 use crate::etcd::json::fields::owned;
 use crate::etcd::json::schema::Time;

@@ -9,7 +9,7 @@ use crate::etcd::json::schema::declare;
 /// Lists all fields of the spec, each before its nested fields.
 pub(crate) fn declared() -> &'static [Declared] {
     static ALL: LazyLock<Vec<Declared>> =
-        LazyLock::new(|| declare::<OwnedSpec>(["spec"; 2], &[Effect::OfFields], None));
+        LazyLock::new(|| declare::<OwnedSpec>(["spec"; 2], &[Effect::PerField], None));
     &ALL
 }
 
@@ -27,7 +27,7 @@ pub(crate) fn switches() -> &'static [&'static str] {
             field.is_block
                 && !matches!(
                     field.effects,
-                    [Effect::OfFields | Effect::OfParent | Effect::Ignored(_)]
+                    [Effect::PerField | Effect::SameAsParent | Effect::Ignored(_)]
                 )
         });
         acting.map(|field| field.path.as_str()).chain(["spec.security"]).collect()

@@ -1,4 +1,6 @@
 //! The Etcd object: metadata and spec.
+//!
+//! [`super`] explains how to read the declarations.
 
 use super::backup::{Backup, OwnedBackup};
 use super::config::{EtcdConfig, OwnedBootstrap, OwnedEtcdConfig};
@@ -81,20 +83,20 @@ resource! {
         #[audit(ANNOTATIONS)]
         "annotations" => annotations: StringMap<'a>,
         /// Settings of etcd.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         #[validate(nested)]
         "etcd" => etcd: EtcdConfig<'a> as OwnedEtcdConfig,
         /// Settings for backups. Default: no backups.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         #[validate(nested)]
         "backup" => backup: Backup<'a> as OwnedBackup,
         /// TLS and authentication. Default: neither, so every client that reaches the port can read
         /// and write all data.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         #[validate(nested)]
         "security" => security: Security<'a> as OwnedSecurity,
         /// Settings that etcd and the backup process share.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         #[validate(nested)]
         "sharedConfig" => shared_config: SharedConfig<'a> as OwnedSharedConfig,
         /// Number of members: 0 to 99, usually 1, 3 or 5. 0 hibernates the cluster: it deletes the
@@ -118,10 +120,10 @@ resource! {
         "replaceVolumes" => replace_volumes: bool,
         /// Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values
         /// in force. Default: off.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         "autoscaling" => autoscaling: Autoscaling<'a> as OwnedAutoscaling,
         /// How a member's readiness is checked.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         "healthCheck" => health_check: HealthCheck as OwnedHealthCheck,
         /// When disruptions may begin that nobody has requested and that can wait. Default: at any
         /// time.
@@ -136,7 +138,7 @@ resource! {
         #[effect(Ignored("pods are selected by labels of the controller's own"))]
         "selector" => selector: Raw? as LabelSelector,
         /// Where the pods can run. Default: a new cluster prefers different nodes and zones.
-        #[effect(OfFields)]
+        #[effect(PerField)]
         "schedulingConstraints" => scheduling_constraints: SchedulingConstraints<'a> as OwnedSchedulingConstraints,
         /// Priority class of the pods, such as system-cluster-critical.
         #[effect(Restart)]
@@ -191,7 +193,7 @@ resource! {
     /// One of `spec.imagePullSecrets`.
     pub struct PullSecret<'a>, OwnedPullSecret = "an object" {
         /// Name of the Secret.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
     }

@@ -1,4 +1,6 @@
 //! `status.operations`: the one-time requests to a cluster, with their progress and their results.
+//!
+//! [`super`] explains how to read the declarations.
 
 use crate::base::text::{escaped, shortened};
 use crate::etcd::json::fields::owned;

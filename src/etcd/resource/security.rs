@@ -1,4 +1,6 @@
 //! `spec.security`: issued certificates, etcd's automatic TLS, and authentication.
+//!
+//! [`super`] explains how to read the declarations.
 
 use crate::etcd::checks;
 use crate::etcd::json::fields::{owned, resource};
@@ -76,15 +78,15 @@ resource! {
     /// A reference to an issuer of cert-manager.
     pub struct IssuerRef<'a>, OwnedIssuerRef = "an object" {
         /// Name of the issuer.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
         /// Its kind, such as ClusterIssuer.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(IDENTIFIER)]
         "kind" => kind: Text<'a> = DEFAULT_ISSUER_KIND,
         /// Its API group.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(OBJECT_NAME)]
         "group" => group: Text<'a> = CERT_MANAGER,
     }
@@ -114,15 +116,15 @@ resource! {
     /// An entry of `spec.security.authentication.users`.
     pub struct User<'a>, OwnedUser = "an object" {
         /// Name of the user in etcd: an RFC 1123 label.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(OBJECT_NAME)]
         "name" => name: Text<'a>,
         /// Prefixes of the keys that it may read and watch.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(PATH)]
         "read" => read: [Text<'a>],
         /// Prefixes of the keys that it may also write and delete.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         #[audit(PATH)]
         "readWrite" => read_write: [Text<'a>],
     }

@@ -1,4 +1,6 @@
 //! `status`: the fields that the rules about joins, hibernation and deletion read.
+//!
+//! [`super`] explains how to read the declarations.
 
 use super::data_origin::DataOrigin;
 use super::operation::{FormerCluster, Operation};

@@ -1,5 +1,8 @@
 //! The parts of the resource that fit a cluster to its load: health checks, autoscaling, and the
 //! related parts of the status.
+//!
+//! A field is declared as `"jsonName" => rust_name: ParsedType as OwnedType = default`. `?` makes
+//! it an `Option`, and `#[effect(…)]` says what changing it can cause. [`super`] explains the rest.
 
 use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::{Int32, IntOrText};
@@ -52,10 +55,10 @@ resource! {
     /// `spec.autoscaling.compute`.
     pub struct ComputeBounds<'a>, OwnedComputeBounds = "an object" {
         /// Lowest requests. Default: those in spec.etcd.resources.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "minAllowed" => min_allowed: Compute<'a> as OwnedCompute,
         /// Highest requests. Only what is named here is scaled.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "maxAllowed" => max_allowed: Compute<'a> as OwnedCompute,
     }
 }
@@ -65,10 +68,10 @@ resource! {
     /// Amounts of CPU and memory.
     pub struct Compute<'a>, OwnedCompute = "an object" {
         /// CPU, such as 500m.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "cpu" => cpu: IntOrText<'a>?,
         /// Memory, such as 2Gi.
-        #[effect(OfParent)]
+        #[effect(SameAsParent)]
         "memory" => memory: IntOrText<'a>?,
     }
 }

@@ -1,4 +1,6 @@
 //! `spec.maintenanceWindow`, and when the window is open.
+//!
+//! [`super`] explains how to read the declarations.
 
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};

@@ -1,7 +1,8 @@
 //! Keeps values that aren't known yet from causing findings.
 //!
-//! The rules take a placeholder for a value. Each finding that depends on a placeholder is replaced
-//! by the warning `variable`.
+//! A manifest may have placeholders that a tool replaces later, such as `storageClass: ${CLASS}`.
+//! The rules take a placeholder for the value itself. So each finding that depends on a placeholder
+//! is replaced by the warning `variable`.
 
 mod fields;
 mod reads;
@@ -28,68 +29,82 @@ impl<'v> Unknowns<'v> {
         Self { manifest, new: fields::find(manifest, old), old: of_old.unwrap_or_default() }
     }
 
-    /// Replaces what depends on an unknown value by a warning at that value. `as_new` validates the
-    /// manifest as a creation.
-    pub(super) fn excuse(&self, found: &mut Findings, as_new: impl FnOnce() -> Findings) {
+    /// Replaces each finding that depends on an unknown value by a warning at that value.
+    /// `validate_as_new` validates the manifest as a creation.
+    pub(super) fn replace_dependent_findings(
+        &self,
+        found: &mut Findings,
+        validate_as_new: impl FnOnce() -> Findings,
+    ) {
         if self.new.is_empty() && self.old.is_empty() {
             return;
         }
 
-        self.add_hidden(found, as_new);
-        let mut variables = Vec::new();
+        self.add_silenced_violations(found, validate_as_new);
+        let mut warnings = Vec::new();
         found.all.retain(|finding| {
-            let cause = self.find_cause(finding);
-            let stands = cause.is_none();
-            variables.extend(cause);
-            stands
+            let Some(warning) = self.warning_in_place_of(finding) else { return true };
+            warnings.push(warning);
+            false
         });
-        found.all.extend(variables);
+        found.all.extend(warnings);
 
         // Most rules about changes report nothing if the former value can't be parsed.
         let changed = self
             .old
             .iter()
             .filter(|old| old.counterpart == Counterpart::Different && old.is_setting());
-        found.all.extend(changed.map(warn_of_former));
+        found.all.extend(changed.map(warn_of_stored));
     }
 
-    /// Adds the violations of a value that the rejection of a change hides, if that rejection won't
-    /// stand.
-    fn add_hidden(&self, found: &mut Findings, as_new: impl FnOnce() -> Findings) {
-        let is_excused =
-            |finding: &&Finding| is_about_change(finding.id) && self.find_cause(finding).is_some();
-        let edits: Vec<&Finding> = found.violations().filter(is_excused).collect();
-        if edits.is_empty() {
+    /// Adds the violations that the rules have left out because of a rejected change, if that
+    /// rejection is about to become a warning.
+    ///
+    /// If an immutable field changes, the rules report only the change, and not what is wrong with
+    /// the new value. A change from `${CLASS}` to `Not_A_Name` may be no change at all, so it only
+    /// gets a warning. But the name is invalid in any case, and must still be reported.
+    fn add_silenced_violations(
+        &self,
+        found: &mut Findings,
+        validate_as_new: impl FnOnce() -> Findings,
+    ) {
+        let is_uncertain_change = |finding: &&Finding| {
+            is_about_change(finding.id) && self.warning_in_place_of(finding).is_some()
+        };
+        let changes: Vec<&Finding> = found.violations().filter(is_uncertain_change).collect();
+        if changes.is_empty() {
             return;
         }
 
-        let mut hidden = as_new().all;
-        hidden.retain(|new| {
-            new.is_violation()
-                && edits.iter().any(|edit| is_within(&new.field, &edit.field))
-                && !is_reported(found, new)
+        // A creation changes nothing, so none of its violations is left out.
+        let mut silenced = validate_as_new().all;
+        silenced.retain(|finding| {
+            finding.is_violation()
+                && changes.iter().any(|change| is_within(&finding.field, &change.field))
+                && !is_reported(found, finding)
         });
-        found.all.append(&mut hidden);
+        found.all.append(&mut silenced);
     }
 
     /// Returns the warning about the unknown value that a finding depends on, if there is one.
-    fn find_cause(&self, finding: &Finding) -> Option<Finding> {
+    fn warning_in_place_of(&self, finding: &Finding) -> Option<Finding> {
         let is_change = is_about_change(finding.id);
         let reads = reads::list_read_paths(finding);
 
         let is_cause = |unknown: &&UnknownValue<'_>| {
             (is_at_field(unknown, finding.written_field(), is_change) || is_read(unknown, &reads))
-                && !self.holds_anyway(finding, unknown)
+                && !self.is_independent(finding, unknown)
         };
         if let Some(new) = self.new.iter().find(is_cause) {
             return Some(own::variable_at(&new.field, own::not_replaced(new.placeholder)));
         }
 
-        if is_change { self.old.iter().find(is_cause).map(warn_of_former) } else { None }
+        if is_change { self.old.iter().find(is_cause).map(warn_of_stored) } else { None }
     }
 
-    /// Whether a finding is about what is known of a field, such as the key.
-    fn holds_anyway(&self, finding: &Finding, unknown: &UnknownValue<'_>) -> bool {
+    /// Whether a finding is only about the known part of a field, and so holds for every value of
+    /// the placeholder. The key is such a part, and so is the tag in `${REGISTRY}/etcd:v3.4.0`.
+    fn is_independent(&self, finding: &Finding, unknown: &UnknownValue<'_>) -> bool {
         let Some(value) = unknown.value else { return false };
         let is_known = |text: &str| placeholder::find(text).is_none();
         match finding.id {
@@ -138,7 +153,7 @@ fn is_at_field(unknown: &UnknownValue<'_>, field: &str, is_change: bool) -> bool
 }
 
 /// Returns the warning about an unknown value of the object that a manifest replaces.
-fn warn_of_former(old: &UnknownValue<'_>) -> Finding {
+fn warn_of_stored(old: &UnknownValue<'_>) -> Finding {
     own::variable_at(&old.field, own::was_not_replaced(old.placeholder))
 }
 

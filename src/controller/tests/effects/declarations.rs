@@ -15,8 +15,8 @@ use crate::long::is_short;
 const fn warnings(effect: Effect) -> &'static [&'static str] {
     match effect {
         Effect::Nothing
-        | Effect::OfFields
-        | Effect::OfParent
+        | Effect::PerField
+        | Effect::SameAsParent
         | Effect::Immutable
         | Effect::Ignored(_) => &[],
         Effect::Ineffective => &["change-ignored"],
@@ -42,7 +42,7 @@ fn each_field_of_the_crd_declares_its_effects() {
     undeclared.retain(|path| {
         let nearest = declared().iter().rfind(|field| is_within(path, &field.path)).unwrap();
         // A few types have more fields in the CRD than in the view that rules read.
-        nearest.effects.is_empty() || nearest.path != *path && nearest.effects == [Effect::OfFields]
+        nearest.effects.is_empty() || nearest.path != *path && nearest.effects == [Effect::PerField]
     });
     assert!(undeclared.is_empty(), "these fields need an #[effect(…)]: {undeclared:?}");
 }
@@ -55,7 +55,7 @@ fn differs(path: &str, specs: &[Value; 2]) -> bool {
     let is_block = declared().iter().any(|field| {
         field.path != path
             && is_within(&field.path, path)
-            && !matches!(field.effects, [Effect::OfParent | Effect::Ignored(_)])
+            && !matches!(field.effects, [Effect::SameAsParent | Effect::Ignored(_)])
     });
     if is_block { old.is_null() != new.is_null() } else { old != new }
 }
@@ -91,7 +91,7 @@ fn fields_declare_all_that_they_do_and_no_more() {
     for field in complete {
         let seen = seen.get(field.path.as_str());
         let is_true = |effect: &&Effect| match effect {
-            Effect::OfFields | Effect::OfParent => true,
+            Effect::PerField | Effect::SameAsParent => true,
             Effect::Immutable => seen.is_none(),
             // Autoscaling acts on the members' usage, later.
             Effect::Nothing | Effect::Ignored(_) | Effect::Autoscaling => seen.is_some(),

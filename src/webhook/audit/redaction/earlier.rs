@@ -1,5 +1,18 @@
-//! Filters a record that an earlier release wrote. Its messages are only text, so the removed values
-//! have to be found in them.
+//! Filters a record that an earlier release wrote, so that it has only what is recorded today.
+//!
+//! The record's objects pass today's filter, which removes some of their values. The record's
+//! messages are only text, and may still quote those values. A message may have escaped, shortened
+//! or split a value, so it is searched in four passes:
+//!
+//! | pass | what is replaced | example |
+//! |---|---|---|
+//! | 1 | a removed value as a whole | `write "Pw!hunter22" again` |
+//! | 2 | the words after `Invalid value: ` that the record lacks at that field | `Invalid value: 7391000:` |
+//! | 3 | single words of a removed value, between quotation marks | `has the port "hunter22"` |
+//! | 4 | the credentials of any URL | `https://root:hunter22@a:2379` |
+//!
+//! Passes 2 and 3 may also hit harmless words. So they only run on a message that may quote a
+//! removed value.
 
 use std::collections::{HashMap, HashSet};
 
@@ -7,7 +20,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::fields::is_garbled;
+use super::fields::is_shortened_or_escaped;
 use super::words::{list_words, without_quoted_words, without_words_of_value, words_within};
 use super::{Redacted, as_quoted, take_values};
 use crate::base::util::credentials::{REMOVED, REMOVED_OLD, without_credentials};
@@ -56,6 +69,7 @@ pub(crate) fn redact(former: &Value) -> Value {
         *list = serde_json::to_value(before).unwrap_or_default();
     }
 
+    // The messages may quote an object that the record doesn't have.
     let is_update = former.get("operation").is_some_and(|operation| operation == "UPDATE");
     let is_scale = former.get("subresource").is_some_and(|subresource| subresource == "scale");
     let lacks_object = manifest.is_null() || is_scale || (is_update && stored.is_null());
@@ -67,7 +81,7 @@ pub(crate) fn redact(former: &Value) -> Value {
     let mut filter = MessageFilter {
         redacted: &redacted,
         originals: &originals,
-        only_words: lacks_object.then(|| words_within(redacted.objects(), "")),
+        allowed_words: lacks_object.then(|| words_within(redacted.objects(), "")),
         words_by_field: HashMap::new(),
     };
     for violation in items(&mut record, "violations") {
@@ -98,7 +112,7 @@ pub(crate) fn redact(former: &Value) -> Value {
         }
     }
     if let Some(Value::String(text)) = record.get_mut("message") {
-        *text = filter.without_whole_values(text, /* is_field_whole */ true);
+        *text = filter.without_whole_values(text, RecordedElsewhere::Keep);
     }
 
     record
@@ -108,61 +122,89 @@ fn items<'r>(record: &'r mut Value, list: &str) -> &'r mut [Value] {
     record.get_mut(list).and_then(Value::as_array_mut).map_or(&mut [], Vec::as_mut_slice)
 }
 
+/// Removes from messages the values that the filter has removed from a record's objects.
 struct MessageFilter<'f, 'a> {
+    /// The objects after the filter.
     redacted: &'f Redacted<'a>,
+    /// The objects before the filter.
     originals: &'f [Tree<'a>],
-    /// The only words that a message may quote, if the record lacks an object. The values of that
-    /// object are unknown.
-    only_words: Option<HashSet<String>>,
+    /// Set if the record lacks an object. Its values are unknown, so they can't be searched for.
+    /// Instead, a message may only quote these words, which the filtered objects contain.
+    allowed_words: Option<HashSet<String>>,
+    /// A cache, since many messages are about the same field.
     words_by_field: HashMap<String, FieldWords>,
 }
 
-/// The words of a field's values.
+/// The words of the values at a field and below it.
 struct FieldWords {
+    /// The words that the filter has kept.
     recorded: HashSet<String>,
-    lost: HashSet<String>,
+    /// The words that only the original values have.
+    removed: HashSet<String>,
+}
+
+/// What happens to a quoted value that is removed at one field, and recorded at another.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RecordedElsewhere {
+    Keep,
+    Replace,
 }
 
 impl MessageFilter<'_, '_> {
-    /// Cleans a message about these fields.
+    /// Runs the four passes on a message about these fields.
     fn clean(&mut self, message: &str, fields: &[&str]) -> String {
+        /// The empty path, which stands for all fields.
+        const WHOLE_OBJECT: &str = "";
+
         let path_words: Vec<String> = fields.iter().flat_map(|field| list_words(field)).collect();
-        let fields: Vec<&str> =
-            fields.iter().map(|field| if is_garbled(field) { "" } else { *field }).collect();
+        let fields: Vec<&str> = fields
+            .iter()
+            .map(|field| if is_shortened_or_escaped(field) { WHOLE_OBJECT } else { *field })
+            .collect();
         for field in &fields {
             self.collect_words(field);
         }
 
-        let words = || fields.iter().filter_map(|field| self.words_by_field.get(*field));
-        let is_field_whole = words().all(|words| words.lost.is_empty());
-        let mut clean = self.without_whole_values(message, is_field_whole);
-        if !is_field_whole || self.only_words.is_some() {
-            // The value may also be a key, which is in the field's path.
+        let field_words = || fields.iter().filter_map(|field| self.words_by_field.get(*field));
+        let has_field_lost_words = field_words().any(|words| !words.removed.is_empty());
+        let may_quote_removed = has_field_lost_words || self.allowed_words.is_some();
+
+        // Pass 1. If the message's field has lost nothing, the quote is of its recorded value.
+        let elsewhere =
+            if has_field_lost_words { RecordedElsewhere::Replace } else { RecordedElsewhere::Keep };
+        let mut clean = self.without_whole_values(message, elsewhere);
+
+        // Pass 2. The invalid value may also be a key, which is in the field's path.
+        if may_quote_removed {
             clean = without_words_of_value(&clean, |word| {
-                !words().any(|it| it.recorded.contains(word)) && !path_words.contains(word)
+                let is_recorded = field_words().any(|words| words.recorded.contains(word));
+                !is_recorded && !path_words.contains(word)
             });
         }
 
-        if !is_field_whole || self.only_words.is_some() || self.redacted.has_invalid_word(&clean) {
+        // Pass 3. A message about any field may quote a part of an invalid value.
+        if may_quote_removed || self.redacted.has_invalid_word(&clean) {
             clean = without_quoted_words(&clean, |word| {
-                words().any(|words| words.lost.contains(word))
+                field_words().any(|words| words.removed.contains(word))
                     || self.redacted.invalid_words().contains(word)
-                    || self.only_words.as_ref().is_some_and(|only| !only.contains(word))
+                    || self.allowed_words.as_ref().is_some_and(|allowed| !allowed.contains(word))
             });
         }
+
+        // Pass 4.
         without_credentials(&clean).into_owned()
     }
 
     fn collect_words(&mut self, field: &str) {
         if !self.words_by_field.contains_key(field) {
             let recorded = words_within(self.redacted.objects(), field);
-            let lost = &words_within(self.originals, field) - &recorded;
-            self.words_by_field.insert(field.to_owned(), FieldWords { recorded, lost });
+            let removed = &words_within(self.originals, field) - &recorded;
+            self.words_by_field.insert(field.to_owned(), FieldWords { recorded, removed });
         }
     }
 
     /// Replaces each removed value between quotation marks, and each invalid one also without them.
-    fn without_whole_values(&self, message: &str, is_field_whole: bool) -> String {
+    fn without_whole_values(&self, message: &str, elsewhere: RecordedElsewhere) -> String {
         let Redacted { removed, .. } = self.redacted;
         let is_recorded = |value: &str| self.redacted.recorded().contains(value);
         let marks: Vec<usize> =
@@ -174,7 +216,7 @@ impl MessageFilter<'_, '_> {
             for end in marks.iter().skip(number + 1).rev() {
                 let value = message.get(start + 1..*end).unwrap_or_default();
                 if let Some(replacement) = self.redacted.replacements().get(value)
-                    && !(is_field_whole && is_recorded(value))
+                    && (elsewhere == RecordedElsewhere::Replace || !is_recorded(value))
                 {
                     clean = clean.replace(&format!("\"{value}\""), &format!("\"{replacement}\""));
                 }
@@ -183,7 +225,7 @@ impl MessageFilter<'_, '_> {
 
         for value in &removed.invalid {
             let [_, bare] = as_quoted(value);
-            if clean.contains(&*bare) && !may_be_our_words(&bare) && !is_recorded(&bare) {
+            if clean.contains(&*bare) && !may_be_ordinary_text(&bare) && !is_recorded(&bare) {
                 clean = clean.replace(&*bare, REMOVED);
             }
         }
@@ -191,9 +233,12 @@ impl MessageFilter<'_, '_> {
     }
 }
 
-/// Whether a text could be one of the message's own words or numbers.
-fn may_be_our_words(text: &str) -> bool {
+/// Whether a value could just as well be a part of the message's own sentence, such as `write`, `1`
+/// or `://`. Replacing such a value outside of quotation marks would make the message unreadable.
+fn may_be_ordinary_text(text: &str) -> bool {
+    /// Longest such text in bytes, if it has signs or upper case.
     const SYMBOL_MAX: usize = 3;
+    /// Longest such text in bytes, if it has only lower case, digits and spaces.
     const WORDS_MAX: usize = 24;
 
     let is_lower_case = text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b' '));

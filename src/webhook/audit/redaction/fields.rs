@@ -6,7 +6,7 @@ use crate::base::util::credentials::{REMOVED, REMOVED_OLD};
 use crate::base::util::tree::Tree;
 
 /// Whether a message has shortened or escaped a field path, which then leads nowhere.
-pub(super) fn is_garbled(field: &str) -> bool {
+pub(super) fn is_shortened_or_escaped(field: &str) -> bool {
     field.contains(['…', '\\'])
 }
 
