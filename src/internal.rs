@@ -75,9 +75,8 @@ pub mod lint {
 }
 
 pub mod managed {
-    pub use crate::base::pki::managed::{
-        Access, Keeper, Leaf, Leaves, Metrics, Settings, State, Status,
-    };
+    pub use crate::base::pki::managed::{Access, Keeper, Leaf, Leaves, Metrics, Settings, Status};
+    pub use crate::base::util::ready_state::ReadyState;
 }
 
 pub mod member {

@@ -5,40 +5,36 @@ use std::time::SystemTime;
 
 use tokio::sync::watch;
 
-use crate::base::pki::managed::{self, Status};
+use crate::base::pki::managed::Status;
 use crate::base::text::escaped;
+use crate::base::util::ready_state::ReadyState;
 use crate::controller;
-use crate::webhook::server::{Condition, State};
-use crate::webhook::stored_etcds::{Etcds, Health};
+use crate::webhook::server::Condition;
+use crate::webhook::stored_etcds::Etcds;
 
 /// A condition with a name, whose state a function returns.
 struct Check<F>(&'static str, F);
 
-impl<F: Fn() -> State + Send + Sync + 'static> Condition for Check<F> {
+impl<F: Fn() -> ReadyState + Send + Sync + 'static> Condition for Check<F> {
     fn name(&self) -> &'static str {
         self.0
     }
 
-    fn state(&self, _: SystemTime) -> State {
+    fn state(&self, _: SystemTime) -> ReadyState {
         (self.1)()
     }
 }
 
 pub(super) fn cache(etcds: Arc<Etcds>) -> impl Condition {
-    Check("etcds", move || match etcds.health() {
-        Health::Good => State::Good,
-        Health::Degraded(why) => State::Degraded(why.into()),
-        Health::Waiting(why) => State::Failed(why.into()),
-    })
+    Check("etcds", move || etcds.health())
 }
 
 /// Reports the self-managed certificates. `renaming` is the likely cause if they never work.
 pub(super) fn authority(status: Arc<Status>, renaming: Option<String>) -> impl Condition {
     let cause = renaming.map_or_default(|renaming| format!("{renaming}; "));
     Check("certificate-authority", move || match status.state() {
-        managed::State::Good => State::Good,
-        managed::State::Degraded(why) => State::Degraded(why.into()),
-        managed::State::Waiting(why) => State::Failed(format!("{cause}{why}").into()),
+        ReadyState::NotReady(why) => ReadyState::NotReady(format!("{cause}{why}").into()),
+        ready => ready,
     })
 }
 
@@ -46,7 +42,7 @@ pub(super) fn authority(status: Arc<Status>, renaming: Option<String>) -> impl C
 /// admission still works.
 pub(super) fn watching(health: Arc<controller::Health>) -> impl Condition {
     Check("controller", move || {
-        health.error().map_or(State::Good, |why| State::Degraded(why.into()))
+        health.error().map_or(ReadyState::Good, |why| ReadyState::Degraded(why.into()))
     })
 }
 
@@ -55,7 +51,9 @@ pub(super) fn delivery(
     name: &'static str,
     failure: impl Fn() -> Option<Arc<String>> + Send + Sync + 'static,
 ) -> impl Condition {
-    Check(name, move || failure().map_or(State::Good, |why| State::Degraded(escaped(&why).into())))
+    Check(name, move || {
+        failure().map_or(ReadyState::Good, |why| ReadyState::Degraded(escaped(&why).into()))
+    })
 }
 
 /// Reports a replica that can't take part in a leader election.
@@ -65,10 +63,10 @@ pub(super) fn lease_access(
     answers_reviews: bool,
 ) -> impl Condition {
     Check(name, move || match error.borrow().clone() {
-        None => State::Good,
+        None => ReadyState::Good,
         // An admission server stays ready, because no Etcd could be changed without an admission
         // server.
-        Some(why) if answers_reviews => State::Degraded(why.into()),
-        Some(why) => State::Failed(why.into()),
+        Some(why) if answers_reviews => ReadyState::Degraded(why.into()),
+        Some(why) => ReadyState::NotReady(why.into()),
     })
 }

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use etcd_warden::internal::kubernetes::Cluster;
 use etcd_warden::internal::managed::{
-    Access, Keeper, Leaf, Leaves, Metrics, Settings, State, Status,
+    Access, Keeper, Leaf, Leaves, Metrics, ReadyState, Settings, Status,
 };
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use rustls::RootCertStore;
@@ -93,7 +93,7 @@ impl Replica {
 
     /// Waits until there is nothing left to do.
     async fn until_good(&self) {
-        let good = async || self.status.state() == State::Good;
+        let good = async || self.status.state() == ReadyState::Good;
         let end = Instant::now() + SOON;
         while !good().await {
             assert!(Instant::now() < end, "{}", self.state());
@@ -258,7 +258,7 @@ async fn broken_or_foreign_secret_is_kept_with_a_remedy() {
 
         fixture.api.delete(SECRET);
         until("it recovers when the Secret is gone", async || {
-            replica.status.state() == State::Good
+            replica.status.state() == ReadyState::Good
         })
         .await;
     }
@@ -460,7 +460,7 @@ async fn rotations_never_serve_an_untrusted_leaf() {
     ];
     until("both serve", async || replicas.iter().all(|replica| replica.leaf().is_some())).await;
     until("both are trusted", async || {
-        replicas.iter().all(|replica| replica.status.state() == State::Good)
+        replicas.iter().all(|replica| replica.status.state() == ReadyState::Good)
     })
     .await;
 
@@ -513,7 +513,7 @@ async fn two_keepers_at_once_leave_one_ca() {
         Replica::start(&fixture, settings(), true).await,
     ];
     until("both are well", async || {
-        replicas.iter().all(|replica| replica.status.state() == State::Good)
+        replicas.iter().all(|replica| replica.status.state() == ReadyState::Good)
     })
     .await;
 
@@ -652,6 +652,6 @@ async fn missing_permission_is_named_and_the_rest_continues() {
         }
 
         fixture.api.allow_all();
-        until("it recovers", async || replica.status.state() == State::Good).await;
+        until("it recovers", async || replica.status.state() == ReadyState::Good).await;
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod listen;
 pub(crate) mod moment;
 pub(crate) mod parallel;
 pub(crate) mod raw_json;
+pub(crate) mod ready_state;
 pub(crate) mod signals;
 pub(crate) mod table;
 pub(crate) mod time;

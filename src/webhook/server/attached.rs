@@ -1,6 +1,5 @@
 //! Readiness conditions, metrics and tasks that the caller adds to a server.
 
-use std::borrow::Cow;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -8,6 +7,7 @@ use std::{fmt, io};
 
 use prometheus_client::registry::Registry;
 
+use crate::base::util::ready_state::ReadyState;
 use crate::webhook::audit::Recipient;
 
 /// An additional readiness condition.
@@ -16,18 +16,7 @@ pub trait Condition: Send + Sync {
     fn name(&self) -> &'static str;
 
     /// Returns the state at `now`, by the wall clock.
-    fn state(&self, now: SystemTime) -> State;
-}
-
-/// The state of a readiness condition.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum State {
-    /// The condition is met.
-    Good,
-    /// Something needs attention, but the server still answers reviews.
-    Degraded(Cow<'static, str>),
-    /// The server isn't ready: the API server should send reviews to another replica.
-    Failed(Cow<'static, str>),
+    fn state(&self, now: SystemTime) -> ReadyState;
 }
 
 /// Registers additional metrics.

@@ -36,7 +36,7 @@ mod tls;
 
 pub(crate) use answer::explain_no_review;
 pub use attached::Attached;
-pub(crate) use attached::{Condition, State, Work};
+pub(crate) use attached::{Condition, Work};
 pub use bind::{Addresses, Server};
 pub use certificate_handle::CertificateHandle;
 pub use config::{Audit, Clients, Config, Source, Tls, TlsVersion};

@@ -9,9 +9,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::base::pki::Validity;
 use crate::base::text::escaped;
+use crate::base::util::ready_state::ReadyState;
 use crate::webhook::audit::Counters;
 
-use super::attached::{Condition, State};
+use super::attached::Condition;
 
 /// The readiness conditions of a server.
 pub(super) struct Readiness {
@@ -32,7 +33,7 @@ pub(super) struct AuditCondition {
 
 /// The content of `/readyz`: the name and the current state of each condition.
 #[derive(Debug)]
-pub(super) struct ReadinessReport(Vec<(&'static str, State)>);
+pub(super) struct ReadinessReport(Vec<(&'static str, ReadyState)>);
 
 impl Readiness {
     pub(super) fn new(
@@ -72,50 +73,59 @@ impl Readiness {
         ReadinessReport(conditions)
     }
 
-    fn serving(&self) -> State {
+    fn serving(&self) -> ReadyState {
         let draining = self.draining.is_cancelled();
-        if draining { State::Failed("draining: told to end".into()) } else { State::Good }
+        if draining {
+            ReadyState::NotReady("draining: told to end".into())
+        } else {
+            ReadyState::Good
+        }
     }
 }
 
-fn check_certificate(validity: Option<&Validity>, now: SystemTime) -> State {
+fn check_certificate(validity: Option<&Validity>, now: SystemTime) -> ReadyState {
     let Some(validity) = validity else {
-        return State::Failed("no certificate is served yet: waiting for the CA".into());
+        return ReadyState::NotReady("no certificate is served yet: waiting for the CA".into());
     };
     if validity.has_expired(now) {
-        State::Failed(
+        ReadyState::NotReady(
             "the served certificate has expired: replace its files, restart where the server made \
              them, or see the log where it renews them itself"
                 .into(),
         )
     } else if validity.has_not_begun(now) {
-        State::Failed(
+        ReadyState::NotReady(
             "the served certificate is not valid yet: check the clock, or renew it".into(),
         )
     } else {
-        State::Good
+        ReadyState::Good
     }
 }
 
 impl AuditCondition {
-    fn state(&self) -> State {
+    fn state(&self) -> ReadyState {
         if !self.counters.degraded() {
             // The records are still written, so the server stays ready.
             let failure = self.counters.defect();
-            return failure.map_or(State::Good, |cause| State::Degraded(escaped(&cause).into()));
+            return failure
+                .map_or(ReadyState::Good, |cause| ReadyState::Degraded(escaped(&cause).into()));
         }
 
         let message = self.counters.write_failure().map_or_else(
             || "records are written late: the disk, or the reader of the pipe, is slow".to_owned(),
             |cause| format!("records are not written: {}", escaped(&cause)),
         );
-        if self.required { State::Failed(message.into()) } else { State::Degraded(message.into()) }
+        if self.required {
+            ReadyState::NotReady(message.into())
+        } else {
+            ReadyState::Degraded(message.into())
+        }
     }
 }
 
 impl ReadinessReport {
     pub(super) fn is_ready(&self) -> bool {
-        !self.0.iter().any(|(_, state)| matches!(state, State::Failed(_)))
+        !self.0.iter().any(|(_, state)| matches!(state, ReadyState::NotReady(_)))
     }
 
     /// Returns a line for each condition that isn't met, or with `verbose` for every condition, and
@@ -125,10 +135,12 @@ impl ReadinessReport {
         for (name, state) in &self.0 {
             // Writing to a string can't fail.
             let _ = match state {
-                State::Good if verbose => writeln!(text, "[+] {name}: ok"),
-                State::Degraded(why) if verbose => writeln!(text, "[!] {name}: degraded: {why}"),
-                State::Failed(why) => writeln!(text, "[-] {name}: {why}"),
-                State::Good | State::Degraded(_) => Ok(()),
+                ReadyState::Good if verbose => writeln!(text, "[+] {name}: ok"),
+                ReadyState::Degraded(why) if verbose => {
+                    writeln!(text, "[!] {name}: degraded: {why}")
+                }
+                ReadyState::NotReady(why) => writeln!(text, "[-] {name}: {why}"),
+                ReadyState::Good | ReadyState::Degraded(_) => Ok(()),
             };
         }
 
@@ -180,14 +192,14 @@ mod tests {
         );
     }
 
-    struct Attached(State);
+    struct Attached(ReadyState);
 
     impl Condition for Attached {
         fn name(&self) -> &'static str {
             "etcds"
         }
 
-        fn state(&self, _: SystemTime) -> State {
+        fn state(&self, _: SystemTime) -> ReadyState {
             self.0.clone()
         }
     }
@@ -195,9 +207,9 @@ mod tests {
     #[test]
     fn report_includes_attached_conditions() {
         for (state, ready, line) in [
-            (State::Good, true, "[+] etcds: ok\n"),
-            (State::Degraded("late".into()), true, "[!] etcds: degraded: late\n"),
-            (State::Failed("away".into()), false, "[-] etcds: away\n"),
+            (ReadyState::Good, true, "[+] etcds: ok\n"),
+            (ReadyState::Degraded("late".into()), true, "[!] etcds: degraded: late\n"),
+            (ReadyState::NotReady("away".into()), false, "[-] etcds: away\n"),
         ] {
             let readiness =
                 Readiness::new(CancellationToken::new(), None, vec![Arc::new(Attached(state))]);

@@ -20,6 +20,7 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
 use super::watched::WatchedEtcd;
+use crate::base::util::ready_state::ReadyState;
 use crate::etcd::{BackupPlace, BackupPlaces};
 use crate::rules::RuleLevel;
 use crate::rules::input::Join;
@@ -84,17 +85,6 @@ impl Metrics {
             self.errors.clone(),
         );
     }
-}
-
-/// Whether the cache is complete and up to date.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Health {
-    /// The cache is complete and up to date.
-    Good,
-    /// Some Etcds are missing, or the cache may be outdated.
-    Degraded(String),
-    /// The first list isn't complete yet.
-    Waiting(String),
 }
 
 /// All Etcds of the cluster, within the limits of the cache.
@@ -340,23 +330,25 @@ impl Etcds {
         is_new
     }
 
-    /// Returns whether the cache is complete and up to date.
-    pub(crate) fn health(&self) -> Health {
+    /// Returns whether the cache is complete and up to date. It isn't ready before its first list.
+    pub(crate) fn health(&self) -> ReadyState {
         let state = self.read();
         match (&state.error, state.synced) {
             // Without the CRD there are no Etcds to wait for.
-            (Some(WatchError { message, is_crd_missing: true }), _) => Health::Degraded(format!(
-                "there are no Etcds in this cluster, install the CRD: {message}"
-            )),
-            (Some(error), false) => Health::Waiting(error.message.clone()),
-            (None, false) => Health::Waiting("the first list of all Etcds is under way".to_owned()),
+            (Some(WatchError { message, is_crd_missing: true }), _) => ReadyState::Degraded(
+                format!("there are no Etcds in this cluster, install the CRD: {message}").into(),
+            ),
+            (Some(error), false) => ReadyState::NotReady(error.message.clone().into()),
+            (None, false) => {
+                ReadyState::NotReady("the first list of all Etcds is under way".into())
+            }
             (Some(error), true) => {
-                Health::Degraded(format!("the watch is interrupted: {}", error.message))
+                ReadyState::Degraded(format!("the watch is interrupted: {}", error.message).into())
             }
             (None, true) if !state.kept.left_out.is_empty() => {
-                Health::Degraded(self.describe_full(&state.kept))
+                ReadyState::Degraded(self.describe_full(&state.kept).into())
             }
-            (None, true) => Health::Good,
+            (None, true) => ReadyState::Good,
         }
     }
 
@@ -555,14 +547,14 @@ mod tests {
     #[test]
     fn lookup_before_the_list_is_complete_fails() {
         let etcds = Etcds::new(Metrics::default());
-        assert!(matches!(etcds.health(), Health::Waiting(_)));
+        assert!(matches!(etcds.health(), ReadyState::NotReady(_)));
         etcds.apply_event(Event::Init);
         etcds.apply_event(Event::InitApply(etcd("main", "u", "1", "")));
 
         assert!(look_up(&etcds, "main", "u", "1").unwrap_err().contains("not listed"));
         etcds.apply_event(Event::InitDone);
         assert!(look_up(&etcds, "main", "u", "1").unwrap().contains("main"));
-        assert_eq!(etcds.health(), Health::Good);
+        assert_eq!(etcds.health(), ReadyState::Good);
     }
 
     #[test]
@@ -583,7 +575,7 @@ mod tests {
         let away = || WatchError { message: "away".to_owned(), is_crd_missing: false };
         assert!(etcds.record_error(away()));
         assert!(!etcds.record_error(away()), "said once");
-        assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));
+        assert_eq!(etcds.health(), ReadyState::Degraded("the watch is interrupted: away".into()));
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("interrupted"));
         assert!(look_up(&etcds, "main", "u", "1").is_ok());
 
@@ -624,7 +616,7 @@ mod tests {
     fn health_without_the_crd_is_degraded() {
         let etcds = Etcds::new(Metrics::default());
         etcds.record_error(WatchError { message: "404".to_owned(), is_crd_missing: true });
-        assert!(matches!(etcds.health(), Health::Degraded(why) if why.contains("CRD")));
+        assert!(matches!(etcds.health(), ReadyState::Degraded(why) if why.contains("CRD")));
     }
 
     #[test]
@@ -638,13 +630,13 @@ mod tests {
                 .contains("spec.replicas of the Etcd itself")
         );
         assert!(
-            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
+            matches!(etcds.health(), ReadyState::Degraded(why) if why.starts_with("1 Etcds are not kept"))
         );
 
         // An update of an Etcd without room doesn't make it two.
         etcds.apply_event(Event::Apply(etcd("c", "u", "2", "")));
         assert!(
-            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
+            matches!(etcds.health(), ReadyState::Degraded(why) if why.starts_with("1 Etcds are not kept"))
         );
 
         // An Etcd that is already in the cache is updated, not left out.
@@ -652,7 +644,7 @@ mod tests {
         assert!(look_up(&etcds, "a", "u", "2").unwrap().contains("changed"));
 
         etcds.apply_event(Event::Delete(etcd("c", "u", "2", "")));
-        assert_eq!(etcds.health(), Health::Good);
+        assert_eq!(etcds.health(), ReadyState::Good);
     }
 
     #[test]

@@ -8,8 +8,8 @@ pub(crate) mod scan;
 mod watch;
 mod watched;
 
+pub(crate) use cache::Etcds;
 pub use cache::Metrics;
-pub(crate) use cache::{Etcds, Health};
 pub(crate) use findings::StoredFindings;
 pub(crate) use list::{has_own_crd, list};
 pub(crate) use watch::watch;

@@ -76,7 +76,7 @@ pub use access::Access;
 pub use authority::Leaf;
 pub use keeper::Keeper;
 pub use leaf::Leaves;
-pub use status::{Metrics, State, Status};
+pub use status::{Metrics, Status};
 
 /// Names and lifetimes.
 #[derive(Clone, Debug)]

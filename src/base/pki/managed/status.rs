@@ -7,6 +7,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use super::signers::Signers;
+use crate::base::util::ready_state::ReadyState;
 
 /// Metrics about certificates.
 #[derive(Clone, Debug, Default)]
@@ -50,17 +51,6 @@ impl Metrics {
     }
 }
 
-/// Whether the self-managed certificates work.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum State {
-    /// There is no known error.
-    Good,
-    /// The certificates work, but an error needs attention.
-    Degraded(String),
-    /// API servers don't trust this replica yet.
-    Waiting(String),
-}
-
 /// The task that reports an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CaTask {
@@ -90,17 +80,17 @@ impl Status {
         Self { metrics, ..Self::default() }
     }
 
-    /// Returns the current state.
-    pub fn state(&self) -> State {
+    /// Returns whether the certificates work. A replica isn't ready until API servers trust it.
+    pub fn state(&self) -> ReadyState {
         let health = self.lock();
         let errors: Vec<&str> = health.errors.iter().map(|(_, error)| error.as_str()).collect();
         match (health.trusted, errors.join("; ")) {
-            (true, errors) if errors.is_empty() => State::Good,
-            (true, errors) => State::Degraded(errors),
+            (true, errors) if errors.is_empty() => ReadyState::Good,
+            (true, errors) => ReadyState::Degraded(errors.into()),
             (false, errors) if errors.is_empty() => {
-                State::Waiting("waiting for the first certificate".to_owned())
+                ReadyState::NotReady("waiting for the first certificate".into())
             }
-            (false, errors) => State::Waiting(errors),
+            (false, errors) => ReadyState::NotReady(errors.into()),
         }
     }
 
@@ -146,17 +136,17 @@ mod tests {
     #[test]
     fn state_waits_until_trusted_then_degrades() {
         let status = Status::default();
-        assert!(matches!(status.state(), State::Waiting(_)));
+        assert!(matches!(status.state(), ReadyState::NotReady(_)));
         status.set_error(CaTask::Leaf, Some("no CA".to_owned()));
-        assert_eq!(status.state(), State::Waiting("no CA".to_owned()));
+        assert_eq!(status.state(), ReadyState::NotReady("no CA".into()));
 
         status.set_error(CaTask::Leaf, None);
         status.mark_trusted();
-        assert_eq!(status.state(), State::Good);
+        assert_eq!(status.state(), ReadyState::Good);
 
         status.set_error(CaTask::Keeper, Some("no permission".to_owned()));
         status.set_error(CaTask::Keeper, Some("no answer".to_owned()));
-        assert_eq!(status.state(), State::Degraded("no answer".to_owned()));
+        assert_eq!(status.state(), ReadyState::Degraded("no answer".into()));
         assert_eq!(status.metrics.errors.get(), 3);
     }
 }
