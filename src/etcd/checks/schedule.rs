@@ -8,9 +8,9 @@ use super::{CheckResult, invalid};
 use crate::base::text::phrase::{Phrase, phrase, quote, string};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
-use chrono::DateTime;
-use croner::parser::CronParser;
-use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::tz::Offset;
+use jiff::{Timestamp, ToSpan as _};
 
 /// The values of one field of a schedule.
 struct CronField {
@@ -143,35 +143,33 @@ impl Schedule {
 
     /// Whether the schedule is ever due, unlike the 31st of February.
     pub(crate) fn is_ever_due(&self) -> bool {
-        let [minutes, hours, days, months, weekdays] = self.numbers;
-        let has_date = (1..=12).any(|month| {
-            months & (1 << month) != 0
-                && days.trailing_zeros() <= croner::time::days_in_month(2000, month)
-        });
-        let has_day =
-            if self.is_either_day { has_date || weekdays != 0 } else { has_date && weekdays != 0 };
-        has_day && ![minutes, hours, months].contains(&0)
+        self.next(Timestamp::UNIX_EPOCH).is_some()
     }
 
     /// Returns the first time after `after` at which the schedule is due, in UTC. Returns `None` if
     /// there is no such time within five years, as for the 31st of February.
     pub(crate) fn next(&self, after: Timestamp) -> Option<Timestamp> {
-        const FIVE_YEARS_IN_SECONDS: i64 = 5 * 366 * 86_400;
+        const FIVE_YEARS_IN_DAYS: usize = 5 * 366;
 
-        // croner would search thousands of years for a date that doesn't exist.
-        if !self.is_ever_due() {
-            return None;
-        }
+        let [minutes, hours, ..] = self.numbers;
+        let after = Offset::UTC.to_datetime(after);
+        let dates = after.date().series(1.day()).take(FIVE_YEARS_IN_DAYS);
+        // The times of the first date may be over, but not those of the second.
+        let next = dates.filter(|date| self.has_date(*date)).take(2).find_map(|date| {
+            let times_in = |hour| list(minutes, 0..=59).map(move |min| date.at(hour, min, 0, 0));
+            list(hours, 0..=23).flat_map(times_in).find(|time| *time > after)
+        })?;
+        Offset::UTC.to_timestamp(next).ok()
+    }
 
-        let cron = CronParser::builder()
-            .dom_and_dow(!self.is_either_day)
-            .build()
-            .parse(&self.for_kubernetes())
-            .ok()?;
-        let start = DateTime::from_timestamp(after.as_second(), 0)?;
-        let next = cron.find_next_occurrence(&start, false).ok()?;
-        let next = Timestamp::from_second(next.timestamp()).ok()?;
-        (next.as_second() - after.as_second() <= FIVE_YEARS_IN_SECONDS).then_some(next)
+    fn has_date(&self, date: Date) -> bool {
+        let [_, _, days, months, weekdays] = self.numbers;
+        let has_day = contains(days, date.day());
+        // Sunday is day 0 or day 7.
+        let has_weekday = contains(weekdays, date.weekday().to_sunday_zero_offset())
+            || contains(weekdays, date.weekday().to_monday_one_offset());
+        let fits = if self.is_either_day { has_day || has_weekday } else { has_day && has_weekday };
+        fits && contains(months, date.month())
     }
 
     /// Formats the schedule for a `CronJob`, which knows neither weekday 7 nor all of these ranges.
@@ -217,8 +215,11 @@ fn format_field(numbers: u64, all: RangeInclusive<i8>) -> String {
 }
 
 fn format_list(numbers: u64, all: RangeInclusive<i8>) -> String {
-    let contained = all.filter(|number| contains(numbers, *number));
-    contained.map(|number| number.to_string()).collect::<Vec<_>>().join(",")
+    list(numbers, all).map(|number| number.to_string()).collect::<Vec<_>>().join(",")
+}
+
+fn list(numbers: u64, all: RangeInclusive<i8>) -> impl Iterator<Item = i8> {
+    all.filter(move |number| contains(numbers, *number))
 }
 
 const fn contains(numbers: u64, number: i8) -> bool {
