@@ -112,7 +112,8 @@ impl Summary {
         let migration = if run_by_druid { None } else { Migration::find(&etcd, &members) };
         let status = etcd.status;
         let is_requested = status.restore_requested == Some(true);
-        let requested_restore = etcd.annotations.get(RESTORE).filter(|_| is_requested).cloned();
+        let requested_restore =
+            if is_requested { etcd.annotations.get(RESTORE).cloned() } else { None };
 
         Self {
             namespace: etcd.namespace,

@@ -57,11 +57,8 @@ fn find_restored(inputs: &Inputs, status: &OwnedStatus, cluster: ClusterId) -> O
     let origin = match data.from {
         RestoredFrom::Backup { cluster, timeline, until, imported } => {
             let id = TimelineId { cluster, number: timeline };
-            let origin = if imported {
-                describe_import(&data, id, time(until))
-            } else {
-                describe_backup(&data, &format!("the backup of cluster {id}"), time(until))
-            };
+            let kind = if imported { "an imported snapshot" } else { "the backup" };
+            let origin = describe_backup(&data, &format!("{kind} of cluster {id}"), time(until));
             DataOrigin {
                 from_cluster_id: Some(cluster.to_string()),
                 timeline: Some(timeline),
@@ -77,19 +74,14 @@ fn find_restored(inputs: &Inputs, status: &OwnedStatus, cluster: ClusterId) -> O
 }
 
 fn describe_backup(data: &RestoredData, backup: &str, until: String) -> DataOrigin {
-    let message = format!("restored from {backup}: revision {}, as of {until}", data.revision);
+    let age = if matches!(data.from, RestoredFrom::Backup { imported: true, .. }) {
+        format!(". The file is of {until}, and its data may be older")
+    } else {
+        format!(", as of {until}")
+    };
+    let message = format!("restored from {backup}: revision {}{age}", data.revision);
     let origin = new_origin(OriginType::Restored, data.cluster, time(data.restored_at), &message);
     DataOrigin { time: Some(until), ..origin }
-}
-
-fn describe_import(data: &RestoredData, id: TimelineId, file_date: String) -> DataOrigin {
-    let message = format!(
-        "restored from an imported snapshot of cluster {id}: revision {}. The file is of \
-         {file_date}, and its data may be older",
-        data.revision
-    );
-    let origin = new_origin(OriginType::Restored, data.cluster, time(data.restored_at), &message);
-    DataOrigin { time: Some(file_date), ..origin }
 }
 
 /// A member prepares a recovery and a revert alike, so only the operation tells them apart.

@@ -58,7 +58,8 @@ impl Takeover<'_> {
             format!("the {} {} has another owner: rename it", object.kind.name(), object.name)
         });
         // Anyone can give a pod etcd-druid's label, so it counts only with etcd-druid's finalizer.
-        let druid = self.inventory.druid.as_ref().filter(|_| has_druid_finalizer(self.etcd));
+        let druid =
+            if has_druid_finalizer(self.etcd) { self.inventory.druid.as_ref() } else { None };
         let druid = druid.map(|pod| {
             format!(
                 "the pod {pod} runs: scale etcd-druid's Deployment to 0. If that pod isn't \
