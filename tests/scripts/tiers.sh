@@ -12,7 +12,7 @@ scripts     | change  |          | go npm apt-get        |                     |
 incremental | full    |          | git                   |                     | that five typical edits compile incrementally, and that tests see them
 backup      | full    | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent       | full    | etcd     | Linux root go         | agent               | agents with real etcd, and faults
-sources     | nightly | extras   | Linux root go ip iptables curl | agent               | moves of random sources, and joins under compaction
+sources     | nightly | extras   | Linux root go ip iptables curl | agent               | migrations of random sources, and joins under compaction
 artifacts   | nightly | release  | Linux root go         |                     | image and release files for amd64 and arm64
 essentials  | change  |          | Linux root go         | cluster             | a sample of model, smoke, scenarios and druid
 smoke       | full    | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes

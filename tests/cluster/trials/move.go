@@ -12,8 +12,8 @@ const (
 	laterImage   = "docker.io/local/etcd:3.7"
 )
 
-// upgradeDuringMove asks for a minor that can't run next to the source's, and then restarts a source member.
-func (t *trial) upgradeDuringMove(random *rand.Rand) error {
+// upgradeDuringMigration asks for a minor that can't run next to the source's, and then restarts a source member.
+func (t *trial) upgradeDuringMigration(random *rand.Rand) error {
 	main := etcds.named(t.namespace, "main")
 	if main == nil {
 		return errNoTarget

@@ -30,7 +30,7 @@ var nodeLoss = action{"lose-node", outages, 0, (*trial).loseNode}
 
 // A seed's number decides whether its move meets one of these.
 var (
-	upgrade    = action{"upgrade-during-move", requests, 0, (*trial).upgradeDuringMove}
+	upgrade    = action{"upgrade-during-migration", requests, 0, (*trial).upgradeDuringMigration}
 	recreation = action{"apply-first-manifest", requests, 0, (*trial).applyFirstManifest}
 )
 
