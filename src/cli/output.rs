@@ -76,7 +76,8 @@ pub(super) fn confirm(name: &str) -> Result<(), CommandError> {
     if answer.trim() == name { Ok(()) } else { Err(failed("nothing was changed")) }
 }
 
-/// Converts the result of a write on standard output. A closed pipe becomes `CommandError::ReaderGone`.
+/// Converts the result of a write on standard output. A closed pipe becomes
+/// `CommandError::ReaderGone`.
 pub(super) fn written<T>(result: io::Result<T>) -> Result<T, CommandError> {
     result.map_err(|error| match error.kind() {
         io::ErrorKind::BrokenPipe => CommandError::ReaderGone,

@@ -564,10 +564,8 @@ mod tests {
             json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
         for patch in [None, Some(json!({"spec": {"etcd": block}}))] {
             let blockers = plan(&survey, &Wish { patch, ..wish() }).blockers;
-            assert!(
-                matches!(&blockers[..], [only] if only.contains("https://10.0.0.1:2379 with --cacert")),
-                "{blockers:?}"
-            );
+            let expected = "https://10.0.0.1:2379 with --cacert";
+            assert!(matches!(&blockers[..], [only] if only.contains(expected)), "{blockers:?}");
         }
     }
 

@@ -233,8 +233,8 @@ impl<'a> Secrets<'a> {
         let names = clients.secrets()?;
         let finding = self.pair(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
         Some(format!(
-            "the Secret {} {finding}, so the JSON gateway fails: issue it with clientAuth too, or set \
-             spec.etcd.enableGRPCGateway to false",
+            "the Secret {} {finding}, so the JSON gateway fails: issue it with clientAuth too, or \
+             set spec.etcd.enableGRPCGateway to false",
             names.server
         ))
     }

@@ -2,7 +2,7 @@
 //! related parts of the status.
 //!
 //! A field is declared as `"jsonName" => rust_name: ParsedType as OwnedType = default`. `?` makes
-//! it an `Option`, and `#[effect(…)]` says what changing it can cause. [`super`] explains the rest.
+//! it an `Option`, and `#[effect(…)]` says what a change can cause. [`super`] explains the rest.
 
 use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::{Int32, IntOrText};

@@ -139,7 +139,7 @@ fn describe_target(request: &Request<'_>, target: RequestTarget) -> String {
         )
     };
     format!(
-        "{message}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE of \
-         etcds/status and etcds/scale"
+        "{message}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE \
+         of etcds/status and etcds/scale"
     )
 }

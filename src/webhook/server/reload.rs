@@ -132,7 +132,10 @@ impl Reloader {
 
         // The same log line isn't repeated at every poll.
         if self.known.bad.as_ref().is_none_or(|bad| bad.error.to_string() != error.to_string()) {
-            tracing::error!(fault = %error, "changed certificate files can't be served: the last good ones are kept");
+            tracing::error!(
+                fault = %error,
+                "changed certificate files can't be served: the last good ones are kept"
+            );
         }
         self.known.bad = Some(UnusableFiles { files, error });
     }

@@ -629,15 +629,13 @@ mod tests {
                 .unwrap_err()
                 .contains("spec.replicas of the Etcd itself")
         );
-        assert!(
-            matches!(etcds.health(), ReadyState::Degraded(why) if why.starts_with("1 Etcds are not kept"))
-        );
+        let ReadyState::Degraded(why) = etcds.health() else { panic!("not degraded") };
+        assert!(why.starts_with("1 Etcds are not kept"), "{why}");
 
         // An update of an Etcd without room doesn't make it two.
         etcds.apply_event(Event::Apply(etcd("c", "u", "2", "")));
-        assert!(
-            matches!(etcds.health(), ReadyState::Degraded(why) if why.starts_with("1 Etcds are not kept"))
-        );
+        let ReadyState::Degraded(why) = etcds.health() else { panic!("not degraded") };
+        assert!(why.starts_with("1 Etcds are not kept"), "{why}");
 
         // An Etcd that is already in the cache is updated, not left out.
         etcds.apply_event(Event::Apply(etcd("a", "u", "2", "changed")));

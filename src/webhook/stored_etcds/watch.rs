@@ -84,7 +84,10 @@ fn report_error(etcds: &Etcds, error: Error) {
     let is_crd_missing = error.is_not_found();
     let message = error.to_string();
     if etcds.record_error(WatchError { message: message.clone(), is_crd_missing }) {
-        tracing::warn!(fault = %message, "Etcds can't be watched: Scales are validated by what is known, or rejected");
+        tracing::warn!(
+            fault = %message,
+            "Etcds can't be watched: Scales are validated by what is known, or rejected"
+        );
     } else {
         tracing::debug!(fault = %message, "Etcds can't be watched");
     }

@@ -55,9 +55,8 @@ static SINGLE_CHANGES: LazyLock<Vec<Trial>> = LazyLock::new(|| {
 });
 
 fn spec_schema() -> Value {
-    crd::definition(Strength::Structural, Cel::Omitted).unwrap()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
-        ["properties"]["spec"]
-        .take()
+    let mut definition = crd::definition(Strength::Structural, Cel::Omitted).unwrap();
+    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].take()
 }
 
 /// Returns the warnings about a change or a creation, or `None` if it is rejected.

@@ -227,8 +227,8 @@ fn schedule(path: &'static str) -> Validation {
 }
 
 fn own_schedule(path: &'static str) -> Validation {
-    let message = " is no schedule: write minute, hour, day of month, month and day of week, such as \
-                 \"0 3 * * 1-5\"";
+    let message = " is no schedule: write minute, hour, day of month, month and day of week, such \
+                   as \"0 3 * * 1-5\"";
     text_rule("schedules", path, matches("self", &own_schedule_pattern()), message)
 }
 
@@ -364,8 +364,8 @@ fn provider(path: &'static str) -> Validation {
 }
 
 fn container(path: &'static str) -> Validation {
-    let message = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning \
-                 and ending with a letter or a digit";
+    let message = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, \
+                   beginning and ending with a letter or a digit";
     text_rule(
         "backup-store",
         path,

@@ -7,7 +7,7 @@
 //! | pass | what is replaced | example |
 //! |---|---|---|
 //! | 1 | a removed value as a whole | `write "Pw!hunter22" again` |
-//! | 2 | the words after `Invalid value: ` that the record lacks at that field | `Invalid value: 7391000:` |
+//! | 2 | words of the invalid value that aren't recorded at its field | `Invalid value: 7391:` |
 //! | 3 | single words of a removed value, between quotation marks | `has the port "hunter22"` |
 //! | 4 | the credentials of any URL | `https://root:hunter22@a:2379` |
 //!

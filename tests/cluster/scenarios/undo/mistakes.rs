@@ -91,8 +91,8 @@ fn keys_of(worlds: &[World<'_>]) -> BTreeMap<String, u64> {
     keys
 }
 
-/// Counts the actions for a world, and returns the keys that were written. Every rejection must have
-/// a reason, and status 1.
+/// Counts the actions for a world, and returns the keys that were written. Every rejection must
+/// have a reason, and status 1.
 fn read_result(
     world: &World<'_>,
     output: &Output,
