@@ -40,7 +40,7 @@ pub mod controller {
 pub mod crd {
     pub use crate::etcd::crd::cel::validations;
     pub use crate::etcd::crd::{
-        BOUNDS, Enforcement, Strength, TYPE_RULE, definition, fill_in, schema,
+        BOUNDS, Cel, Enforcement, Strength, TYPE_RULE, definition, fill_in, schema,
     };
 }
 
@@ -75,9 +75,8 @@ pub mod lint {
 }
 
 pub mod managed {
-    pub use crate::base::pki::managed::{
-        Access, Keeper, Leaf, Leaves, Metrics, Settings, State, Status,
-    };
+    pub use crate::base::pki::managed::{Access, Keeper, Leaf, Leaves, Metrics, Settings, Status};
+    pub use crate::base::util::ready_state::ReadyState;
 }
 
 pub mod member {

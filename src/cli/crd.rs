@@ -1,8 +1,8 @@
 //! `crd`: prints the CRD.
 
 use super::output::print_as_is;
-use super::{Failure, failed};
-use crate::etcd::crd::{self, Strength};
+use super::{CommandError, failed};
+use crate::etcd::crd::{self, Cel, Strength};
 use clap::ValueEnum;
 
 /// The flags of `crd`.
@@ -33,7 +33,7 @@ enum Validation {
 }
 
 /// Prints the CRD as YAML, or the JSON Schema, on standard output.
-pub(super) fn run(args: &Args) -> Result<(), Failure> {
+pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     if args.json_schema {
         let schema = crd::json_schema().map_err(failed)?;
         return print_as_is(format!("{schema:#}\n").as_bytes());
@@ -41,12 +41,13 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     print_as_is(yaml(args)?.as_bytes())
 }
 
-fn yaml(args: &Args) -> Result<String, Failure> {
+fn yaml(args: &Args) -> Result<String, CommandError> {
     let strength = match args.validation {
         Validation::Full => Strength::Full,
         Validation::Structural => Strength::Structural,
     };
-    let crd = crd::definition(strength, !args.without_cel).map_err(failed)?;
+    let cel = if args.without_cel { Cel::Omitted } else { Cel::Included };
+    let crd = crd::definition(strength, cel).map_err(failed)?;
     serde_saphyr::to_string(&crd).map_err(failed)
 }
 
@@ -63,7 +64,7 @@ mod tests {
         {
             let text = yaml(&Args { validation, without_cel: false, json_schema: false }).unwrap();
             let read: serde_json::Value = serde_saphyr::from_str(&text).unwrap();
-            assert_eq!(read, crd::definition(strength, true).unwrap());
+            assert_eq!(read, crd::definition(strength, Cel::Included).unwrap());
         }
     }
 

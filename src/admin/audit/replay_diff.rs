@@ -5,18 +5,20 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::replay::{Missing, Replayed, ValueRemoved, recorded_decision};
+use super::replay::{RemovedValueError, ReplayBlocker, Replayed, recorded_decision};
 use crate::admin::audit::query::{Entry, Recorded};
 
 /// How a verdict changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "camelCase")]
 pub(crate) enum VerdictChange {
     /// The request was rejected, and would be accepted now.
+    #[serde(rename = "nowAccepted")]
     NowAccepted,
     /// The request was accepted, and would be rejected now.
+    #[serde(rename = "nowRejected")]
     NowRejected,
     /// The request would still be rejected, but by other rules.
+    #[serde(rename = "otherRules")]
     OtherRules,
 }
 
@@ -31,7 +33,7 @@ pub(crate) struct ChangeCounts {
     pub(crate) other_rules: u64,
     pub(crate) not_validated: BTreeMap<&'static str, u64>,
     #[serde(skip)]
-    pub(crate) missing: BTreeMap<Missing, u64>,
+    pub(crate) missing: BTreeMap<ReplayBlocker, u64>,
 }
 
 /// Key in `notValidated` of the records whose decision may depend on a value that was removed from
@@ -62,7 +64,7 @@ impl ChangeCounts {
     pub(crate) fn add<'r>(
         &mut self,
         recorded: &'r Recorded,
-        now: Result<Replayed, ValueRemoved>,
+        now: Result<Replayed, RemovedValueError>,
     ) -> Option<ChangedRecord<'r>> {
         self.records += 1;
         let Ok(now) = now else {

@@ -184,12 +184,14 @@ pub struct Progress {
 
 /// Content of a member's volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+#[serde(rename_all_fields = "camelCase")]
 pub enum Volume {
     /// There is no data, and no record of an earlier start. Also reported while etcd starts for the
     /// first time and creates its data.
+    #[serde(rename = "empty")]
     Empty,
     /// There is a member's data.
+    #[serde(rename = "data")]
     Data {
         /// Id of the member, from the WAL.
         member: MemberId,
@@ -199,6 +201,7 @@ pub enum Volume {
         starts: u64,
     },
     /// There is something that can't be read. No new cluster is ever formed on such a volume.
+    #[serde(rename = "unreadable")]
     Unreadable(String),
 }
 
@@ -219,13 +222,15 @@ pub(crate) fn has_no_vote(
 
 /// Role of a member in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub enum Role {
     /// The member replicates the Raft log, but has no vote.
+    #[serde(rename = "learner")]
     Learner,
     /// The member votes.
+    #[serde(rename = "voter")]
     Voter,
     /// The member votes, and leads the cluster.
+    #[serde(rename = "leader")]
     Leader,
 }
 
@@ -272,81 +277,96 @@ impl Waiting {
 /// Why a member waits. The set is closed, so that conditions and metrics have a bounded number of
 /// reasons. The aliases are the names that older releases wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
-#[serde(rename_all = "PascalCase")]
 pub enum WaitReason {
     /// The controller has not started the bootstrap yet.
-    #[serde(alias = "NoWord")]
+    #[serde(rename = "AwaitingBootstrap", alias = "NoWord")]
     #[strum(serialize = "AwaitingBootstrap")]
     AwaitingBootstrap,
     /// The API server doesn't answer, or the answer lacks what the agent needs.
+    #[serde(rename = "ApiServer")]
     #[strum(serialize = "ApiServer")]
     ApiServer,
     /// No endpoint answers of the cluster that the member belongs to or joins.
+    #[serde(rename = "Unreachable")]
     #[strum(serialize = "Unreachable")]
     Unreachable,
     /// This member or a peer rejects a certificate.
+    #[serde(rename = "Certificate")]
     #[strum(serialize = "Certificate")]
     Certificate,
     /// The cluster requires a user with a password, and the agent has none.
+    #[serde(rename = "Authentication")]
     #[strum(serialize = "Authentication")]
     Authentication,
     /// The source members in the spec and in the live cluster differ, or the data of the source
     /// can't be copied.
-    #[serde(alias = "SourceDiffers")]
+    #[serde(rename = "SourceMismatch", alias = "SourceDiffers")]
     #[strum(serialize = "SourceMismatch")]
     SourceMismatch,
     /// A voter of the cluster is unhealthy, or an alarm is raised.
+    #[serde(rename = "Unhealthy")]
     #[strum(serialize = "Unhealthy")]
     Unhealthy,
     /// Another member is a learner. Members join one at a time.
+    #[serde(rename = "OtherLearner")]
     #[strum(serialize = "OtherLearner")]
     OtherLearner,
     /// The version of this etcd isn't compatible with the cluster's.
+    #[serde(rename = "Version")]
     #[strum(serialize = "Version")]
     Version,
     /// The volume or the quota is too small for the cluster's database.
+    #[serde(rename = "Space")]
     #[strum(serialize = "Space")]
     Space,
     /// The volume holds data of another cluster or another member. A person must decide what
     /// happens to the data.
+    #[serde(rename = "ForeignData")]
     #[strum(serialize = "ForeignData")]
     ForeignData,
     /// The volume was rolled back, emptied or damaged.
-    #[serde(alias = "LostData")]
+    #[serde(rename = "DataLost", alias = "LostData")]
     #[strum(serialize = "DataLost")]
     DataLost,
     /// Another member has this member's name or one of this member's URLs.
+    #[serde(rename = "Collision")]
     #[strum(serialize = "Collision")]
     Collision,
     /// The member was removed from the cluster.
+    #[serde(rename = "Removed")]
     #[strum(serialize = "Removed")]
     Removed,
     /// The member has not caught up enough to be promoted.
+    #[serde(rename = "CatchingUp")]
     #[strum(serialize = "CatchingUp")]
     CatchingUp,
     /// etcd exits again and again.
-    #[serde(alias = "EtcdEnds")]
+    #[serde(rename = "EtcdCrashLooping", alias = "EtcdEnds")]
     #[strum(serialize = "EtcdCrashLooping")]
     EtcdCrashLooping,
     /// The image or the configuration can't be used.
+    #[serde(rename = "Configuration")]
     #[strum(serialize = "Configuration")]
     Configuration,
     /// The Etcd is being deleted. This pod has no member yet, and doesn't join any more.
-    #[serde(alias = "Ending")]
+    #[serde(rename = "Terminating", alias = "Ending")]
     #[strum(serialize = "Terminating")]
     Terminating,
     /// The volume was rolled back to an older state, so the member has forgotten acknowledged
     /// entries.
+    #[serde(rename = "RolledBack")]
     #[strum(serialize = "RolledBack")]
     RolledBack,
     /// The cluster is restored from a backup, which is being recovered.
+    #[serde(rename = "Restoring")]
     #[strum(serialize = "Restoring")]
     Restoring,
     /// The backup that the cluster is restored from can't be recovered.
+    #[serde(rename = "RestoreFailed")]
     #[strum(serialize = "RestoreFailed")]
     RestoreFailed,
     /// A reason that only a later release knows. The message has the explanation.
-    #[serde(other)]
+    #[serde(rename = "Other", other)]
     #[strum(serialize = "Other")]
     Other,
 }
@@ -435,7 +455,7 @@ impl WaitReason {
 /// Error for a report that is too long for the annotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the report has {0} bytes; at most {max} are read", max = Report::BYTES_MAX)]
-pub struct TooLong(usize);
+pub struct ReportSizeError(usize);
 
 impl Report {
     /// Longest report that is read, in bytes.
@@ -514,7 +534,7 @@ impl Report {
     /// Reads an annotation. The error explains what is wrong with the text.
     pub fn read(annotation: &str) -> Result<Self, String> {
         if annotation.len() > Self::BYTES_MAX {
-            return Err(TooLong(annotation.len()).to_string());
+            return Err(ReportSizeError(annotation.len()).to_string());
         }
 
         let mut report: Self = decode(annotation)?;
@@ -527,7 +547,7 @@ impl Report {
     /// Returns the annotation's text. If the text is too long, cuts the beginning of the message,
     /// since the end of a program's output explains most. If that isn't enough, leaves out the
     /// member list.
-    pub fn annotation(&self) -> Result<String, TooLong> {
+    pub fn annotation(&self) -> Result<String, ReportSizeError> {
         let mut report = self.clone();
         let mut written = encode(&report);
         while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX)
@@ -539,7 +559,11 @@ impl Report {
             report.members.clear();
             written = encode(&report);
         }
-        if written.len() <= Self::BYTES_MAX { Ok(written) } else { Err(TooLong(written.len())) }
+        if written.len() <= Self::BYTES_MAX {
+            Ok(written)
+        } else {
+            Err(ReportSizeError(written.len()))
+        }
     }
 
     /// Cuts the beginning of the message, given that the report has `excess` bytes too many.
@@ -671,7 +695,7 @@ mod tests {
         let mut json: serde_json::Value =
             serde_json::from_str(&report().annotation().unwrap()).unwrap();
         json["more"] = 1.into();
-        json["role"] = "Witness".into();
+        json["role"] = "NewRole".into();
         json["waiting"] =
             serde_json::json!({"why": "NewReason", "message": "m", "since": "", "more": 1});
 

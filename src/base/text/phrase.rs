@@ -56,6 +56,13 @@ enum WordRole {
     Suggestion(Suggestion),
 }
 
+/// Whether a quote is shown in quotation marks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum QuoteStyle {
+    Quoted,
+    Bare,
+}
+
 /// The text of a manifest from which a quote was made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Original {
@@ -105,21 +112,21 @@ pub(crate) enum FixAction {
     Remove,
 }
 
-/// A problem and the fix.
+/// What a check has found in an input: the problem and the fix. A rule adds the field and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mistake {
+pub(crate) struct InputFinding {
     /// Empty if the rejected value needs no explanation.
     pub(crate) problem: Phrase,
     pub(crate) fix: Phrase,
 }
 
-impl Mistake {
+impl InputFinding {
     pub(crate) fn new(problem: impl Into<Phrase>, fix: impl Into<Phrase>) -> Self {
         Self { problem: problem.into(), fix: fix.into() }
     }
 }
 
-impl Display for Mistake {
+impl Display for InputFinding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let separator = if self.problem.is_empty() { "" } else { "; " };
         write!(formatter, "{}{separator}{}", self.problem, self.fix)
@@ -237,7 +244,8 @@ impl Phrase {
         self
     }
 
-    fn quoting(text: &str, has_marks: bool) -> Self {
+    fn quoting(text: &str, style: QuoteStyle) -> Self {
+        let has_marks = style == QuoteStyle::Quoted;
         let shown = Quote { text: None, has_marks, substitute: None }.show(text);
         let mark = usize::from(has_marks);
         let original = if shown.get(mark..shown.len() - mark) == Some(text) {
@@ -298,12 +306,12 @@ pub(crate) const fn count_holes(template: &str) -> usize {
 
 /// Quotes a text that is taken or derived from the manifest, in quotation marks.
 pub(crate) fn quote(text: &str) -> Phrase {
-    Phrase::quoting(text, /* has_marks */ true)
+    Phrase::quoting(text, QuoteStyle::Quoted)
 }
 
 /// Quotes like [`quote`], but without quotation marks.
 pub(crate) fn bare(text: impl Display) -> Phrase {
-    Phrase::quoting(&text.to_string(), /* has_marks */ false)
+    Phrase::quoting(&text.to_string(), QuoteStyle::Bare)
 }
 
 /// Returns words that hold no value of the manifest, such as the path of a field.

@@ -13,7 +13,7 @@ use crate::controller::render::Target;
 use crate::etcd::desired::{FORMER_PEER_URLS, FurtherUrls, Port};
 use crate::etcd::effects;
 use crate::etcd::extras::reserved;
-use crate::etcd::settings::faults;
+use crate::etcd::settings::check_settings;
 
 /// Returns why the controller ignores a field, such as `spec.backup.port`. Returns `None` if the
 /// controller acts on the field.
@@ -43,7 +43,7 @@ pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let ignored = ignored.into_iter().map(|(field, why)| (field, why.to_string()));
     let fields = ignored.chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
-    let settings = faults(&etcd.spec.etcd.settings, None).into_iter();
+    let settings = check_settings(&etcd.spec.etcd.settings, None).into_iter();
     let settings = settings.map(|(name, why)| format!("spec.etcd.settings.{name}: {why}"));
 
     fields
@@ -202,7 +202,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::etcd::crd::{Strength, schema};
+    use crate::etcd::crd::{Cel, Strength, schema};
 
     fn said(spec: &Value) -> Vec<String> {
         let metadata = json!({"name": "main", "namespace": "shop"});
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn what_the_crd_fills_in_is_not_held_against_anybody() {
-        let schema = schema(Strength::Structural, false).unwrap();
+        let schema = schema(Strength::Structural, Cel::Omitted).unwrap();
         let default =
             |path: &str| schema.pointer(path).and_then(|field| field.get("default")).cloned();
         let timeout =

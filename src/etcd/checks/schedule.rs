@@ -1,14 +1,16 @@
 //! Schedules: cron expressions as in a `CronJob`, and the expressions that etcd-druid's CRD
 //! accepts.
 
+use std::ops::RangeInclusive;
+
 use super::druid_schedule::{check_druid_schedule, split_fields};
 use super::{CheckResult, invalid};
 use crate::base::text::phrase::{Phrase, phrase, quote, string};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
-use chrono::DateTime;
-use croner::parser::CronParser;
-use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::tz::Offset;
+use jiff::{Timestamp, ToSpan as _};
 
 /// The values of one field of a schedule.
 struct CronField {
@@ -141,35 +143,33 @@ impl Schedule {
 
     /// Whether the schedule is ever due, unlike the 31st of February.
     pub(crate) fn is_ever_due(&self) -> bool {
-        let [minutes, hours, days, months, weekdays] = self.numbers;
-        let has_date = (1..=12).any(|month| {
-            months & (1 << month) != 0
-                && days.trailing_zeros() <= croner::time::days_in_month(2000, month)
-        });
-        let has_day =
-            if self.is_either_day { has_date || weekdays != 0 } else { has_date && weekdays != 0 };
-        has_day && ![minutes, hours, months].contains(&0)
+        self.next(Timestamp::UNIX_EPOCH).is_some()
     }
 
     /// Returns the first time after `after` at which the schedule is due, in UTC. Returns `None` if
     /// there is no such time within five years, as for the 31st of February.
     pub(crate) fn next(&self, after: Timestamp) -> Option<Timestamp> {
-        const FIVE_YEARS_IN_SECONDS: i64 = 5 * 366 * 86_400;
+        const FIVE_YEARS_IN_DAYS: usize = 5 * 366;
 
-        // croner would search thousands of years for a date that doesn't exist.
-        if !self.is_ever_due() {
-            return None;
-        }
+        let [minutes, hours, ..] = self.numbers;
+        let after = Offset::UTC.to_datetime(after);
+        let dates = after.date().series(1.day()).take(FIVE_YEARS_IN_DAYS);
+        // The times of the first date may be over, but not those of the second.
+        let next = dates.filter(|date| self.has_date(*date)).take(2).find_map(|date| {
+            let times_in = |hour| list(minutes, 0..=59).map(move |min| date.at(hour, min, 0, 0));
+            list(hours, 0..=23).flat_map(times_in).find(|time| *time > after)
+        })?;
+        Offset::UTC.to_timestamp(next).ok()
+    }
 
-        let cron = CronParser::builder()
-            .dom_and_dow(!self.is_either_day)
-            .build()
-            .parse(&self.for_kubernetes())
-            .ok()?;
-        let start = DateTime::from_timestamp(after.as_second(), 0)?;
-        let next = cron.find_next_occurrence(&start, false).ok()?;
-        let next = Timestamp::from_second(next.timestamp()).ok()?;
-        (next.as_second() - after.as_second() <= FIVE_YEARS_IN_SECONDS).then_some(next)
+    fn has_date(&self, date: Date) -> bool {
+        let [_, _, days, months, weekdays] = self.numbers;
+        let has_day = contains(days, date.day());
+        // Sunday is day 0 or day 7.
+        let has_weekday = contains(weekdays, date.weekday().to_sunday_zero_offset())
+            || contains(weekdays, date.weekday().to_monday_one_offset());
+        let fits = if self.is_either_day { has_day || has_weekday } else { has_day && has_weekday };
+        fits && contains(months, date.month())
     }
 
     /// Formats the schedule for a `CronJob`, which knows neither weekday 7 nor all of these ranges.
@@ -186,12 +186,14 @@ impl Schedule {
             _ => (days, weekdays, is_and),
         };
 
+        // With a `*` in one of the two day fields, a match of either is no longer enough.
+        let format_days = if is_and { format_field } else { format_list };
         [
-            format_field(minutes, 0..=59, /* may_be_any */ true),
-            format_field(hours, 0..=23, /* may_be_any */ true),
-            format_field(days, 1..=31, is_and),
-            format_field(months, 1..=12, /* may_be_any */ true),
-            format_field(weekdays, 0..=6, is_and),
+            format_field(minutes, 0..=59),
+            format_field(hours, 0..=23),
+            format_days(days, 1..=31),
+            format_field(months, 1..=12),
+            format_days(weekdays, 0..=6),
         ]
         .join(" ")
     }
@@ -206,15 +208,22 @@ fn has_wildcard(field: &str) -> bool {
     field.split(',').any(|item| matches!(item, "*" | "?" | "*/1" | "?/1"))
 }
 
-/// Formats the bits in `numbers` as a list. If all numbers are present and `may_be_any` is set, the
-/// result is `*`.
-fn format_field(numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bool) -> String {
-    let contained: Vec<String> = all
-        .clone()
-        .filter(|number| numbers & (1 << number) != 0)
-        .map(|number| number.to_string())
-        .collect();
-    if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
+/// Formats the bits in `numbers` as `*` if all are set, and otherwise as a list.
+fn format_field(numbers: u64, all: RangeInclusive<i8>) -> String {
+    let has_all = all.clone().all(|number| contains(numbers, number));
+    if has_all { "*".to_owned() } else { format_list(numbers, all) }
+}
+
+fn format_list(numbers: u64, all: RangeInclusive<i8>) -> String {
+    list(numbers, all).map(|number| number.to_string()).collect::<Vec<_>>().join(",")
+}
+
+fn list(numbers: u64, all: RangeInclusive<i8>) -> impl Iterator<Item = i8> {
+    all.filter(move |number| contains(numbers, *number))
+}
+
+const fn contains(numbers: u64, number: i8) -> bool {
+    numbers & (1 << number) != 0
 }
 
 /// Checks that a field is a five-field cron expression.

@@ -25,7 +25,7 @@ pub(crate) use names::{
     member_labels,
 };
 pub(crate) use pods::{
-    Container, RESIZABLE, default_resources, keep_sizes, mounts, normalize, variables,
+    Container, RESIZABLE, Sizes, default_resources, keep_sizes, mounts, normalize, variables,
 };
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};
@@ -95,7 +95,7 @@ impl<'a> Desired<'a> {
             .filter_map(|(name, value)| Some((name.clone(), settings::text(value)?.into())))
             .collect();
 
-        for (name, _) in settings::faults(written, None) {
+        for (name, _) in settings::check_settings(written, None) {
             let is_time = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
             usable.retain(|other, _| other != name && !(is_time(name) && is_time(other)));
         }

@@ -4,21 +4,25 @@ use strum::{AsRefStr, EnumIter, IntoEnumIterator as _};
 
 use super::Desired;
 use crate::etcd::resource::security::{DEFAULT_PASSWORD_KEY, OwnedIssuerRef};
-use crate::etcd::users::{OwnedUser, USERS_MAX, faults};
+use crate::etcd::users::{OwnedUser, USERS_MAX, check_users};
 
 /// A Secret of an Etcd, apart from the Secrets with a certificate or with the CAs.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
-#[strum(serialize_all = "kebab-case")]
 pub(crate) enum OwnSecret {
     /// The generated password of root.
+    #[strum(serialize = "root")]
     Root,
     /// The key that signs tokens.
+    #[strum(serialize = "token-key")]
     TokenKey,
     /// What applications connect with.
+    #[strum(serialize = "binding")]
     Binding,
     /// The peers' certificate of cert-manager, with all CAs that the peers currently trust.
+    #[strum(serialize = "peer-bundle")]
     PeerBundle,
     /// The former and the new CA of the client port, during their overlap.
+    #[strum(serialize = "client-bundle")]
     ClientBundle,
 }
 
@@ -30,13 +34,17 @@ impl OwnSecret {
 
 /// Who has an issued certificate. The holder's name is a part of the Secret's name.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
-#[strum(serialize_all = "kebab-case")]
 pub(crate) enum Holder {
+    #[strum(serialize = "peer")]
     Peer,
+    #[strum(serialize = "server")]
     Server,
+    #[strum(serialize = "agent")]
     Agent,
+    #[strum(serialize = "app")]
     App,
     /// A client of the JSON gateway.
+    #[strum(serialize = "gateway")]
     Gateway,
 }
 
@@ -103,10 +111,10 @@ impl<'a> Desired<'a> {
     /// Lists the binding for all keys, and the bindings of the declared users whose entries are
     /// valid.
     pub(crate) fn bindings(self) -> impl Iterator<Item = Binding<'a>> {
-        let faults = faults(self.users());
+        let findings = check_users(self.users());
         let users = self.users().iter().enumerate().take(USERS_MAX);
         let valid =
-            users.filter(move |(index, _)| faults.iter().all(|fault| fault.entry != *index));
+            users.filter(move |(index, _)| findings.iter().all(|finding| finding.entry != *index));
         std::iter::once(Binding { user: None })
             .chain(valid.map(|(_, user)| Binding::from_user(user)))
     }

@@ -1,4 +1,6 @@
 //! `status.dataOrigin`: which data the cluster has begun with.
+//!
+//! [`super`] explains how to read the declarations.
 
 use crate::etcd::json::fields::owned;
 use crate::etcd::json::schema::Time;
@@ -33,9 +35,14 @@ owned! {
 /// The `type` of a [`DataOrigin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
 pub(crate) enum OriginType {
+    #[strum(serialize = "Empty")]
     Empty,
+    #[strum(serialize = "Joined")]
     Joined,
+    #[strum(serialize = "Restored")]
     Restored,
+    #[strum(serialize = "Recovered")]
     Recovered,
+    #[strum(serialize = "Reverted")]
     Reverted,
 }

@@ -12,7 +12,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::webhook::audit::Stage;
 
-use super::answer::{HttpRejection, close};
+use super::answer::{HttpError, close};
+use super::connections::Answered;
 use super::handler::Webhooks;
 use super::listener::Caller;
 
@@ -21,8 +22,8 @@ pub(super) fn router(webhooks: Arc<Webhooks>, draining: CancellationToken) -> Ro
     Router::new()
         .route("/validate", post(validate))
         .route("/mutate", post(mutate))
-        .method_not_allowed_fallback(async || HttpRejection::NotPost)
-        .fallback(async || HttpRejection::NoSuchPath)
+        .method_not_allowed_fallback(async || HttpError::NotPost)
+        .fallback(async || HttpError::NoSuchPath)
         .with_state(webhooks)
         .layer(from_fn_with_state(draining, track_connection))
 }
@@ -56,6 +57,7 @@ async fn track_connection(
     }
 
     // Only a review is answered with 200. Every other response of this port is an error.
-    peer.has_been_answered(response.status() == StatusCode::OK);
+    let is_review = response.status() == StatusCode::OK;
+    peer.has_been_answered(if is_review { Answered::WithReview } else { Answered::WithoutReview });
     response
 }

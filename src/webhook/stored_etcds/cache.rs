@@ -20,6 +20,7 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
 use super::watched::WatchedEtcd;
+use crate::base::util::ready_state::ReadyState;
 use crate::etcd::{BackupPlace, BackupPlaces};
 use crate::rules::RuleLevel;
 use crate::rules::input::Join;
@@ -86,17 +87,6 @@ impl Metrics {
     }
 }
 
-/// Whether the cache is complete and up to date.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Health {
-    /// The cache is complete and up to date.
-    Good,
-    /// Some Etcds are missing, or the cache may be outdated.
-    Degraded(String),
-    /// The first list isn't complete yet.
-    Waiting(String),
-}
-
 /// All Etcds of the cluster, within the limits of the cache.
 #[derive(Debug)]
 pub(crate) struct Etcds {
@@ -124,14 +114,14 @@ struct CacheState {
     /// A list in progress, which replaces `kept` once the list is complete.
     listing: Option<CachedEtcds>,
     synced: bool,
-    fault: Option<WatchFault>,
+    error: Option<WatchError>,
 }
 
 /// Why the watch is interrupted.
 #[derive(Debug)]
-struct WatchFault {
-    message: String,
-    is_crd_missing: bool,
+pub(super) struct WatchError {
+    pub(super) message: String,
+    pub(super) is_crd_missing: bool,
 }
 
 #[derive(Debug, Default)]
@@ -312,7 +302,7 @@ impl Etcds {
         }
 
         // A list that has only begun doesn't prove that the watch works again.
-        if state.listing.is_none() && state.fault.take().is_some() {
+        if state.listing.is_none() && state.error.take().is_some() {
             tracing::info!(etcds = state.kept.entries.len(), "Etcds are watched again");
         }
         self.update_metrics(&state);
@@ -331,32 +321,34 @@ impl Etcds {
         self.read().kept.entries.get(&change.key).is_some_and(|it| it.has_reached(&change.version))
     }
 
-    /// Records that a list or watch failed. Returns whether the fault is new.
-    pub(super) fn record_fault(&self, message: String, is_crd_missing: bool) -> bool {
+    /// Records that a list or watch failed. Returns whether the error is new.
+    pub(super) fn record_error(&self, error: WatchError) -> bool {
         self.metrics.errors.inc();
         let mut state = self.write();
-        let is_new = state.fault.as_ref().is_none_or(|known| known.message != message);
-        state.fault = Some(WatchFault { message, is_crd_missing });
+        let is_new = state.error.as_ref().is_none_or(|known| known.message != error.message);
+        state.error = Some(error);
         is_new
     }
 
-    /// Returns whether the cache is complete and up to date.
-    pub(crate) fn health(&self) -> Health {
+    /// Returns whether the cache is complete and up to date. It isn't ready before its first list.
+    pub(crate) fn health(&self) -> ReadyState {
         let state = self.read();
-        match (&state.fault, state.synced) {
+        match (&state.error, state.synced) {
             // Without the CRD there are no Etcds to wait for.
-            (Some(WatchFault { message, is_crd_missing: true }), _) => Health::Degraded(format!(
-                "there are no Etcds in this cluster, install the CRD: {message}"
-            )),
-            (Some(fault), false) => Health::Waiting(fault.message.clone()),
-            (None, false) => Health::Waiting("the first list of all Etcds is under way".to_owned()),
-            (Some(fault), true) => {
-                Health::Degraded(format!("the watch is interrupted: {}", fault.message))
+            (Some(WatchError { message, is_crd_missing: true }), _) => ReadyState::Degraded(
+                format!("there are no Etcds in this cluster, install the CRD: {message}").into(),
+            ),
+            (Some(error), false) => ReadyState::NotReady(error.message.clone().into()),
+            (None, false) => {
+                ReadyState::NotReady("the first list of all Etcds is under way".into())
+            }
+            (Some(error), true) => {
+                ReadyState::Degraded(format!("the watch is interrupted: {}", error.message).into())
             }
             (None, true) if !state.kept.left_out.is_empty() => {
-                Health::Degraded(self.describe_full(&state.kept))
+                ReadyState::Degraded(self.describe_full(&state.kept).into())
             }
-            (None, true) => Health::Good,
+            (None, true) => ReadyState::Good,
         }
     }
 
@@ -476,7 +468,7 @@ impl Stored for Etcds {
                     }
                 };
             }
-            Some(_) if state.fault.is_some() => {
+            Some(_) if state.error.is_some() => {
                 "this server's watch is interrupted, and the Etcd has changed since"
             }
             Some(_) => "this server has not seen the Etcd's last change yet",
@@ -555,14 +547,14 @@ mod tests {
     #[test]
     fn lookup_before_the_list_is_complete_fails() {
         let etcds = Etcds::new(Metrics::default());
-        assert!(matches!(etcds.health(), Health::Waiting(_)));
+        assert!(matches!(etcds.health(), ReadyState::NotReady(_)));
         etcds.apply_event(Event::Init);
         etcds.apply_event(Event::InitApply(etcd("main", "u", "1", "")));
 
         assert!(look_up(&etcds, "main", "u", "1").unwrap_err().contains("not listed"));
         etcds.apply_event(Event::InitDone);
         assert!(look_up(&etcds, "main", "u", "1").unwrap().contains("main"));
-        assert_eq!(etcds.health(), Health::Good);
+        assert_eq!(etcds.health(), ReadyState::Good);
     }
 
     #[test]
@@ -580,9 +572,10 @@ mod tests {
         let etcds = cache(&[etcd("main", "u", "1", "")]);
         assert!(look_up(&etcds, "main", "u", "0").is_ok());
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("last change"));
-        assert!(etcds.record_fault("away".to_owned(), false));
-        assert!(!etcds.record_fault("away".to_owned(), false), "said once");
-        assert_eq!(etcds.health(), Health::Degraded("the watch is interrupted: away".to_owned()));
+        let away = || WatchError { message: "away".to_owned(), is_crd_missing: false };
+        assert!(etcds.record_error(away()));
+        assert!(!etcds.record_error(away()), "said once");
+        assert_eq!(etcds.health(), ReadyState::Degraded("the watch is interrupted: away".into()));
         assert!(look_up(&etcds, "main", "u", "2").unwrap_err().contains("interrupted"));
         assert!(look_up(&etcds, "main", "u", "1").is_ok());
 
@@ -622,8 +615,8 @@ mod tests {
     #[test]
     fn health_without_the_crd_is_degraded() {
         let etcds = Etcds::new(Metrics::default());
-        etcds.record_fault("404".to_owned(), true);
-        assert!(matches!(etcds.health(), Health::Degraded(why) if why.contains("CRD")));
+        etcds.record_error(WatchError { message: "404".to_owned(), is_crd_missing: true });
+        assert!(matches!(etcds.health(), ReadyState::Degraded(why) if why.contains("CRD")));
     }
 
     #[test]
@@ -636,22 +629,20 @@ mod tests {
                 .unwrap_err()
                 .contains("spec.replicas of the Etcd itself")
         );
-        assert!(
-            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
-        );
+        let ReadyState::Degraded(why) = etcds.health() else { panic!("not degraded") };
+        assert!(why.starts_with("1 Etcds are not kept"), "{why}");
 
         // An update of an Etcd without room doesn't make it two.
         etcds.apply_event(Event::Apply(etcd("c", "u", "2", "")));
-        assert!(
-            matches!(etcds.health(), Health::Degraded(why) if why.starts_with("1 Etcds are not kept"))
-        );
+        let ReadyState::Degraded(why) = etcds.health() else { panic!("not degraded") };
+        assert!(why.starts_with("1 Etcds are not kept"), "{why}");
 
         // An Etcd that is already in the cache is updated, not left out.
         etcds.apply_event(Event::Apply(etcd("a", "u", "2", "changed")));
         assert!(look_up(&etcds, "a", "u", "2").unwrap().contains("changed"));
 
         etcds.apply_event(Event::Delete(etcd("c", "u", "2", "")));
-        assert_eq!(etcds.health(), Health::Good);
+        assert_eq!(etcds.health(), ReadyState::Good);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::fragments::{all_of, any_of, has, is_stored, matches, quoted, text_rule};
 use super::{Reason, Validation, literal};
-use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
+use crate::etcd::checks::{Zero, own_schedule_pattern, schedule_pattern};
 use crate::etcd::json::declaration::ValueCheck;
 use crate::etcd::resource::declared::declared;
 use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT, StoreType};
@@ -35,8 +35,8 @@ fn field_validations(check: ValueCheck, path: &'static str) -> Vec<Validation> {
         ValueCheck::quantities => vec![quantity(path)],
         ValueCheck::storage_capacity => vec![quantity(path), too_small(path)],
         ValueCheck::quota => vec![quantity(path), too_small(path), too_large(path)],
-        ValueCheck::durations => vec![duration(path, false)],
-        ValueCheck::durations_or_off => vec![duration(path, true)],
+        ValueCheck::durations => vec![duration(path, Zero::Rejected)],
+        ValueCheck::durations_or_off => vec![duration(path, Zero::Allowed)],
         ValueCheck::durations_with_days => vec![duration_with_days(path)],
         ValueCheck::schedules => vec![schedule(path)],
         ValueCheck::own_schedules => vec![own_schedule(path)],
@@ -188,41 +188,48 @@ fn number(path: &'static str) -> Validation {
 const TOO_LONG: &str = r"(^|[a-zµ])0*[1-9]([0-9]{6,}(\.[0-9]+)?h|[0-9]{8,}(\.[0-9]+)?m([^s]|$)|[0-9]{9,}(\.[0-9]+)?s|[0-9]{12,}(\.[0-9]+)?ms|[0-9]{15,}(\.[0-9]+)?[uµ]s|[0-9]{18,}(\.[0-9]+)?ns)";
 const DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
 
-fn duration(path: &'static str, allows_zero: bool) -> Validation {
+fn duration(path: &'static str, zero: Zero) -> Validation {
     // CEL can't convert longer durations, and the error would block every change of an object that
     // is already stored.
     let shape =
         format!("self.matches({}) && !self.matches({})", literal(DURATION), literal(TOO_LONG));
 
     // A text without any digit from 1 to 9 is a duration of 0.
-    let expression = if allows_zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
-    let above = if allows_zero { "" } else { " above 0" };
-    let fault = format!(
+    let (expression, above) = match zero {
+        Zero::Allowed => (shape, ""),
+        Zero::Rejected => (format!("{shape} && self.matches('[1-9]')"), " above 0"),
+    };
+    let message = format!(
         " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \
          \"30s\" or \"1h30m\" (a day is \"24h\")"
     );
-    text_rule("durations", path, expression, &fault)
+    text_rule("durations", path, expression, &message)
 }
 
 fn duration_with_days(path: &'static str) -> Validation {
     let shape = matches("self", r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h|d))+$");
     let too_long =
         matches("self", &format!("{TOO_LONG}|(^|[a-zµ])0*[1-9][0-9]{{5,}}(\\.[0-9]+)?d"));
-    let fault = " is no duration above 0: write numbers with the units s, m, h or d, such as \
+    let message = " is no duration above 0: write numbers with the units s, m, h or d, such as \
                  \"90d\" or \"1h30m\"";
-    text_rule("durations", path, format!("{shape} && !{too_long} && self.matches('[1-9]')"), fault)
+    text_rule(
+        "durations",
+        path,
+        format!("{shape} && !{too_long} && self.matches('[1-9]')"),
+        message,
+    )
 }
 
 fn schedule(path: &'static str) -> Validation {
-    let fault = " is no schedule: write minute, hour, day of month, month and day of week (1-7), \
+    let message = " is no schedule: write minute, hour, day of month, month and day of week (1-7), \
                  each as *, a number, a-b, a/step or */step, such as \"0 */24 * * *\"";
-    text_rule("schedules", path, matches("self", &schedule_pattern()), fault)
+    text_rule("schedules", path, matches("self", &schedule_pattern()), message)
 }
 
 fn own_schedule(path: &'static str) -> Validation {
-    let fault = " is no schedule: write minute, hour, day of month, month and day of week, such as \
-                 \"0 3 * * 1-5\"";
-    text_rule("schedules", path, matches("self", &own_schedule_pattern()), fault)
+    let message = " is no schedule: write minute, hour, day of month, month and day of week, such \
+                   as \"0 3 * * 1-5\"";
+    text_rule("schedules", path, matches("self", &own_schedule_pattern()), message)
 }
 
 /// The condition that the mode is `revision`.
@@ -351,25 +358,25 @@ fn providers(is_listed: fn(StoreType) -> bool) -> String {
 }
 
 fn provider(path: &'static str) -> Validation {
-    let fault =
+    let message =
         format!(" is no provider: write one of {}", StoreType::providers(|_| true).join(", "));
-    text_rule("backup-store", path, format!("self in {}", providers(|_| true)), &fault)
+    text_rule("backup-store", path, format!("self in {}", providers(|_| true)), &message)
 }
 
 fn container(path: &'static str) -> Validation {
-    let fault = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning \
-                 and ending with a letter or a digit";
+    let message = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, \
+                   beginning and ending with a letter or a digit";
     text_rule(
         "backup-store",
         path,
         matches("self", "^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$"),
-        fault,
+        message,
     )
 }
 
 fn endpoint(path: &'static str) -> Validation {
     let url = matches("self", r"^(?i:https?)://[^/?#\s[:cntrl:]]+[^\s[:cntrl:]]*$");
-    let fault = " is no address of a store: write an http or https URL with a host, such as \
+    let message = " is no address of a store: write an http or https URL with a host, such as \
                  \"https://minio.example:9000\"";
-    text_rule("backup-store", path, url, fault)
+    text_rule("backup-store", path, url, message)
 }
