@@ -17,6 +17,7 @@ use kube::api::ListParams;
 use kube::core::DynamicObject;
 use kube::{Api, Resource};
 
+use crate::backup::cipher::Keys;
 use crate::backup::store::{Credentials, Location, Provider, Store};
 use crate::base::kubernetes::{CallError, Cluster, Target};
 use crate::base::member::PasswordRef;
@@ -121,6 +122,15 @@ impl Named {
     /// Opens the store that an Etcd is backed up to, with the credentials in the store's Secret.
     /// Returns `None` if the store is a directory of the nodes.
     pub(crate) async fn store(&self, etcd: &Etcd) -> Result<Option<Store>, RemoteError> {
+        self.store_with_keys(etcd, None).await
+    }
+
+    /// Like [`Self::store`], but `keys` replace the encryption keys of the Etcd's Secret.
+    pub(crate) async fn store_with_keys(
+        &self,
+        etcd: &Etcd,
+        keys: Option<Keys>,
+    ) -> Result<Option<Store>, RemoteError> {
         let BackupStore { url, endpoint_url, secret } =
             backup_store(etcd).map_err(RemoteError::Store)?;
         let location: Location =
@@ -129,10 +139,14 @@ impl Named {
             return Ok(None);
         }
 
-        let credentials = match secret {
+        let mut credentials = match secret {
             Some(secret) => self.credentials(&secret).await?,
             None => Credentials::default(),
         };
+        if keys.is_some() {
+            credentials.encryption_keys = keys;
+        }
+
         let location = Location { endpoint: endpoint_url, ..location };
         if credentials.exposes_own_identity(&location) {
             return Err(RemoteError::Store(format!(

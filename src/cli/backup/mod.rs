@@ -251,9 +251,17 @@ impl StoreArgs {
                  names its own endpoint"
             )));
         }
-        let (named, etcd) = self.find_etcd(name).await?;
+        // The Etcd's author chooses the endpoint, and must not get another person's credentials.
+        if self.access.credentials.is_some() {
+            return Err(CommandError::Usage(format!(
+                "--credentials needs a store's URL, such as s3://BUCKET/PREFIX: the Etcd {name} \
+                 names its own Secret"
+            )));
+        }
 
-        named.store(&etcd).await?.ok_or_else(|| {
+        let keys = self.access.read_keys().map_err(failed)?;
+        let (named, etcd) = self.find_etcd(name).await?;
+        named.store_with_keys(&etcd, keys).await?.ok_or_else(|| {
             let message = format!(
                 "{name} is backed up to a directory of its nodes, which this machine can't see: \
                  run the command on a node, with that directory as the store"
@@ -294,13 +302,19 @@ impl StoreAccess {
         let location = Location { endpoint: self.endpoint_url.clone(), ..location.clone() };
         let mut credentials = credentials.unwrap_or_default();
 
-        if let Some(path) = &self.encryption_key {
-            let keys = Keys::read(path)
-                .map_err(|error| StoreError::Credentials(format!("{}: {error}", path.display())))?;
+        if let Some(keys) = self.read_keys()? {
             credentials.encryption_keys = Some(keys);
         }
 
         Store::open(location, &credentials)
+    }
+
+    /// Reads the file of `--encryption-key`.
+    fn read_keys(&self) -> Result<Option<Keys>, StoreError> {
+        let Some(path) = &self.encryption_key else { return Ok(None) };
+        let keys = Keys::read(path)
+            .map_err(|error| StoreError::Credentials(format!("{}: {error}", path.display())))?;
+        Ok(Some(keys))
     }
 }
 

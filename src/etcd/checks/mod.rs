@@ -30,21 +30,23 @@ pub(super) use store::{container, endpoint_override, provider};
 use super::json::field::Field;
 use super::json::scalar::{Int, Int32};
 use crate::base::text::phrase::{InputFinding, Phrase, phrase, plain, removal, value};
+use serde_json::Value;
 use std::borrow::Cow;
 use validator::ValidationError;
 
 /// The parameter of a [`ValidationError`] that holds the cause type.
 pub(crate) const CAUSE: &str = "cause";
 
+/// The parameter that holds problem and fix as JSON text, which is much cheaper than a tree.
+const FINDING: &str = "finding";
+
 /// The result of a check.
 type CheckResult = Result<(), ValidationError>;
 
-/// Creates the error for a value that violates a rule. The mistake doesn't repeat the value.
-///
-/// The error's message is the mistake as JSON, which is much cheaper than a parameter's tree.
+/// Creates the error for a value that violates a rule. `why` doesn't repeat the value.
 fn reject(rule: &'static str, cause: &'static str, why: &InputFinding) -> ValidationError {
-    let mut error = ValidationError::new(rule);
-    error.message = serde_json::to_string(why).ok().map(Cow::Owned);
+    let mut error = ValidationError::new(rule).with_message(why.to_string().into());
+    error.params.insert(Cow::Borrowed(FINDING), serde_json::to_string(why).ok().into());
     error.params.insert(Cow::Borrowed(CAUSE), cause.into());
     error
 }
@@ -59,7 +61,8 @@ fn invalid(
 
 /// Returns problem and fix of an error that one of these checks has created.
 pub(crate) fn finding_of(error: &ValidationError) -> InputFinding {
-    let why = error.message.as_ref().and_then(|json| serde_json::from_str(json).ok());
+    let json = error.params.get(FINDING).and_then(Value::as_str);
+    let why = json.and_then(|json| serde_json::from_str(json).ok());
     why.unwrap_or_else(|| InputFinding::new("", plain(error)))
 }
 

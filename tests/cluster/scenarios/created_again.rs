@@ -343,6 +343,19 @@ fn replaced_encryption_key_shows_in_the_status() {
     main.until_within(ROLLOUTS, "BackupReady", "False", "add the key of that time");
     set_keys(&format!("{new}\n{former}"));
     main.until_within(ROLLOUTS, "BackupReady", "True", "every second from ");
+
+    // The manual's check whether the former key is still needed.
+    let key_file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&key_file, &new).unwrap();
+    let list = |flags: &[&str]| {
+        let arguments = [&["backup", "list", "main", "--namespace", &shop.name], flags].concat();
+        Output::run(&mut without_proxy(main.program(&arguments)), "")
+    };
+    list(&[]).ok();
+    let rejection = list(&["--encryption-key", key_file.path().to_str().unwrap()]).rejected();
+    assert!(rejection.contains("key"), "{rejection}");
+    let rejection = list(&["--credentials", "."]).rejected();
+    assert!(rejection.contains("--credentials needs a store's URL"), "{rejection}");
 }
 
 #[test]
