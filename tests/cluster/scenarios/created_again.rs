@@ -353,7 +353,7 @@ fn replaced_encryption_key_shows_in_the_status() {
     };
     list(&[]).ok();
     let rejection = list(&["--encryption-key", key_file.path().to_str().unwrap()]).rejected();
-    assert!(rejection.contains("key"), "{rejection}");
+    assert!(rejection.contains("add the key of that time"), "{rejection}");
     let rejection = list(&["--credentials", "."]).rejected();
     assert!(rejection.contains("--credentials needs a store's URL"), "{rejection}");
 }
