@@ -1,4 +1,6 @@
 //! Reads the records that the servers keep in the cluster, and says what they cover.
+//!
+//! The records are in ConfigMaps, and a *segment* is the content of one such ConfigMap.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -16,7 +18,8 @@ use crate::webhook::cluster_log::{Dropped, LineId, Store, StoreError, WRITE_INTE
 /// How long a server's write takes, at most, on a healthy cluster.
 const WRITE_TIME: Duration = Duration::from_millis(500);
 
-/// What lets an installation's servers write. The chart removes it if they keep no records.
+/// The binding that lets the servers write the ConfigMaps. The chart omits it if the log in the
+/// cluster is switched off.
 const ROLE_BINDING: &str = "etcd-warden-audit";
 
 /// Why the records can't be read.
@@ -40,7 +43,7 @@ pub(crate) struct ClusterRecords {
     store: Store,
     /// The stored records that [`Self::take_new`] has returned.
     taken: HashSet<LineId>,
-    /// Whether the permission with which an installation's servers write is known to be missing.
+    /// Whether [`ROLE_BINDING`] is known to be missing.
     lacks_binding: bool,
 }
 
@@ -54,16 +57,17 @@ impl ClusterRecords {
             return Err(ClusterLogError::Missing(escaped(namespace)));
         }
 
-        // A server pauses after each write, so it may still hold a record of a moment ago.
+        // A server pauses for `WRITE_INTERVAL` after each write, and holds new records back
+        // meanwhile. If that pause isn't over, wait for the next write, and read again.
         let last_write = store.segments().map(|segment| segment.header.written_at).max();
-        let since = Timestamp::now().duration_since(last_write.unwrap_or_default());
-        let since = Duration::try_from(since).unwrap_or_default();
-        if let Some(left) = (WRITE_INTERVAL + WRITE_TIME).checked_sub(since) {
-            sleep(left).await;
+        let elapsed = Timestamp::now().duration_since(last_write.unwrap_or_default());
+        let elapsed = Duration::try_from(elapsed).unwrap_or_default();
+        if let Some(remaining) = (WRITE_INTERVAL + WRITE_TIME).checked_sub(elapsed) {
+            sleep(remaining).await;
             store.refresh().await?;
         }
 
-        // Not every reader may see it.
+        // The user may lack the permission to read the binding, so only "not found" counts.
         let target = Target::in_namespace("get", "rolebindings", namespace, ROLE_BINDING);
         let binding = target.call(bindings.get_metadata(ROLE_BINDING)).await;
         let lacks_binding = binding.is_err_and(|error| error.is_not_found());
@@ -113,6 +117,7 @@ impl ClusterRecords {
 pub(crate) struct Coverage {
     since: Timestamp,
     written_at: Timestamp,
+    /// For each namespace, how many records the servers have dropped.
     dropped: Dropped,
     /// The names of deleted ConfigMaps.
     deleted: Vec<String>,

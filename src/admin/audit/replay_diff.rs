@@ -31,7 +31,9 @@ pub(crate) struct ChangeCounts {
     pub(crate) now_accepted: u64,
     pub(crate) now_rejected: u64,
     pub(crate) other_rules: u64,
+    /// Records that can't be validated again, by the id of the reason.
     pub(crate) not_validated: BTreeMap<&'static str, u64>,
+    /// The counts of `not_validated` by their type, without [`VALUE_REMOVED`].
     #[serde(skip)]
     pub(crate) missing: BTreeMap<ReplayBlocker, u64>,
 }
@@ -95,6 +97,7 @@ impl ChangeCounts {
                 self.now_rejected += 1;
                 Some(ChangedRecord::new(entry, VerdictChange::NowRejected, &[], &now))
             }
+            // Not reached: the arm for equal verdicts has matched.
             (Replayed::Accepted, Replayed::Accepted) => None,
         }
     }

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use crate::etcd_client::Endpoint;
 
-/// The least number of revisions to keep. An idle source has hardly any history, although it would
-/// keep that of a busy time.
+/// The least number of revisions to keep. A source that compacts by time keeps hardly any revisions
+/// while it is idle, but many while it is busy.
 const REVISIONS_MIN: i64 = 1000;
 
 /// The longest plausible retention in hours.
@@ -20,7 +20,7 @@ pub(super) enum History {
     /// The source has compacted, and keeps this many revisions now.
     Revisions(i64),
     /// The source has never compacted.
-    Whole,
+    NeverCompacted,
     /// The API server of Kubernetes compacts the source.
     CompactedByClient,
     /// The source doesn't let this user read.
@@ -39,24 +39,27 @@ impl History {
         }
 
         match endpoint.kept_revisions().await {
-            Ok(kept) if *kept.start() == 1 => Self::Whole,
+            Ok(kept) if *kept.start() == 1 => Self::NeverCompacted,
             Ok(kept) => Self::Revisions(kept.end() - kept.start()),
             Err(_) => Self::Unknown,
         }
     }
 
-    /// A command line without the flags proves nothing, since etcd also reads variables. With a
-    /// configuration file, etcd ignores its flags.
+    /// Returns the compaction that a member's flags switch on, or `None` if they prove none.
+    /// Missing flags don't mean that it is off, since etcd also reads environment variables.
     fn from_command_line(arguments: &[String]) -> Option<Self> {
+        // With a configuration file, etcd ignores its flags.
         if flag_value(arguments, "config-file").is_some() {
             return None;
         }
 
         let retention = flag_value(arguments, "auto-compaction-retention")?;
+        // A retention of zero, such as `0` or `0h`, switches compaction off.
         let is_on = retention.contains(|digit| ('1'..='9').contains(&digit));
         let mode = match flag_value(arguments, "auto-compaction-mode") {
             Some(mode) => mode,
-            // A variable may set the mode, and such a number would be more than a month.
+            // The default mode reads a bare number as hours. A larger number probably counts
+            // revisions, with the mode in an environment variable, so the mode is unknown.
             None if retention.parse::<u64>().is_ok_and(|hours| hours > HOURS_MAX) => return None,
             None => "periodic",
         };
@@ -73,7 +76,7 @@ impl History {
                 let retention = round_up(*kept).to_string();
                 json!({"autoCompactionMode": "revision", "autoCompactionRetention": retention})
             }
-            Self::Whole | Self::CompactedByClient | Self::Unknown => {
+            Self::NeverCompacted | Self::CompactedByClient | Self::Unknown => {
                 json!({"autoCompactionRetention": "0"})
             }
         }
@@ -81,26 +84,26 @@ impl History {
 
     /// Explains the choice, unless it is the source's own setting.
     pub(super) fn note(&self) -> Option<String> {
-        const COPY: &str = "If the source has ETCD_AUTO_COMPACTION_RETENTION or that setting in a \
-                            file, write it and its mode in spec.sharedConfig";
+        const COPY_SETTING: &str = "If the source has ETCD_AUTO_COMPACTION_RETENTION or that \
+                                    setting in a file, write it and its mode in spec.sharedConfig";
         const GROWS: &str = "The database then grows with each write, until it reaches its quota";
 
         match self {
             Self::Configured { .. } => None,
             Self::Revisions(kept) => Some(format!(
-                "the source keeps {kept} revisions now, so the manifest keeps {}. {COPY}",
+                "the source keeps {kept} revisions now, so the manifest keeps {}. {COPY_SETTING}",
                 round_up(*kept)
             )),
-            Self::Whole => Some(format!(
+            Self::NeverCompacted => Some(format!(
                 "the source has never compacted, so the manifest keeps its history too. {GROWS}. \
-                 {COPY}"
+                 {COPY_SETTING}"
             )),
             Self::CompactedByClient => {
                 Some("the manifest leaves the compaction to the API server".to_owned())
             }
             Self::Unknown => Some(format!(
                 "the source's history can't be read, so the manifest keeps all of it. {GROWS}. \
-                 {COPY}"
+                 {COPY_SETTING}"
             )),
         }
     }
@@ -117,7 +120,7 @@ fn flag_value<'a>(arguments: &'a [String], name: &str) -> Option<&'a str> {
     })
 }
 
-/// Rounds a number of revisions up to two significant digits.
+/// Rounds a number of revisions up to two significant digits, and to at least [`REVISIONS_MIN`].
 fn round_up(revisions: i64) -> i64 {
     let revisions = revisions.max(REVISIONS_MIN);
     let step = 10_i64.pow(revisions.ilog10() - 1);

@@ -10,7 +10,7 @@ use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, Minor};
 use crate::etcd_client::{DEFAULT_TXN_OPS, V2Keys};
 
-/// The notes, the most important first.
+/// Each function returns its note, or `None` if that doesn't apply. The most important is first.
 const NOTES: &[fn(&PlannedJoin<'_>) -> Option<String>] = &[
     control_plane,
     no_replicas,
@@ -35,6 +35,7 @@ const NOTES: &[fn(&PlannedJoin<'_>) -> Option<String>] = &[
 
 struct PlannedJoin<'a> {
     survey: &'a Survey,
+    /// What the user has asked for.
     wish: &'a Wish,
     manifest: &'a Value,
 }
@@ -44,6 +45,7 @@ pub(super) fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<Strin
 }
 
 impl PlannedJoin<'_> {
+    /// Returns the name of the Secret that a reference below `spec.etcd` names.
     fn secret(&self, path: &str) -> Option<&str> {
         at(self.manifest, &format!("spec.etcd.{path}.name")).as_str()
     }
@@ -64,6 +66,7 @@ impl PlannedJoin<'_> {
         urls.map(|url| MemberUrl::read(url).host()).collect()
     }
 
+    /// Whether the source may serve the v2 API, which etcd 3.6 has removed.
     fn may_have_v2(&self) -> bool {
         self.survey.release().is_some_and(|oldest| oldest.minor < Minor::new(3, 6))
     }
@@ -118,7 +121,7 @@ fn describe_silence(name: &str, silent: &Silent) -> Option<String> {
     let why = &silent.why;
     match silent.evidence {
         SignOfLife::Runs(_) => Some(format!("{name} answers only at its peer port ({why})")),
-        SignOfLife::None => {
+        SignOfLife::Unknown => {
             Some(format!("{name} can't be reached from here, and wasn't compared ({why})"))
         }
         SignOfLife::Down => None,
@@ -140,6 +143,7 @@ fn not_compared(join: &PlannedJoin<'_>) -> Option<String> {
 /// Warns of a file that takes more than half of the quota. A leader can't reuse the pages of the
 /// database while sending a snapshot, and large values may not fit into the free ones.
 fn little_room(join: &PlannedJoin<'_>) -> Option<String> {
+    // A quota of 0 means that it couldn't be read.
     let known = join.survey.statuses.values().filter(|status| status.db_size_quota > 0);
     let Some(fullest) = known.min_by_key(|status| status.db_size_quota - status.db_size) else {
         return Some(
@@ -157,9 +161,10 @@ fn little_room(join: &PlannedJoin<'_>) -> Option<String> {
 
     let defragment = "run etcdctl defrag on one member at a time, which pauses that member";
     let raise = "raise --quota-backend-bytes to twice what is used";
+    let is_defragmentation_useful = file.saturating_sub(in_use) > quota / 10;
     let remedy = if in_use <= quota / 2 {
         defragment.to_owned()
-    } else if file.saturating_sub(in_use) > quota / 10 {
+    } else if is_defragmentation_useful {
         format!("{defragment}, and {raise}")
     } else {
         raise.to_owned()
@@ -212,7 +217,8 @@ fn peer_secret(join: &PlannedJoin<'_>) -> Option<String> {
     let pods = (0..replicas)
         .map(|ordinal| format!("{}-{ordinal}.{}", join.wish.name, join.service("peer")));
     let hosts = comma_separated(pods.chain(join.additional_hosts()))?;
-    let automatic = match join.wish.peer_auto_tls {
+    let auto_tls_hint = match join.wish.peer_auto_tls {
+        // No peer could be reached, so its kind of certificate is unknown.
         None => ". If the source has --peer-auto-tls, give that flag instead",
         Some(_) => "",
     };
@@ -221,7 +227,7 @@ fn peer_secret(join: &PlannedJoin<'_>) -> Option<String> {
         "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and \
          tls.key from that CA: for {hosts}, with serverAuth and clientAuth. etcd also checks the \
          caller's IP address: if the source can't resolve the pods' names, or sees the pods \
-         through NAT, add the addresses that it sees{automatic}"
+         through NAT, add the addresses that it sees{auto_tls_hint}"
     ))
 }
 
@@ -263,12 +269,12 @@ fn root_certificate(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn network(join: &PlannedJoin<'_>) -> Option<String> {
-    let is_inside = join
+    let is_source_in_kubernetes = join
         .survey
         .members
         .iter()
         .all(|member| member.peer_urls.iter().any(|url| url.contains(".svc")));
-    (!is_inside && join.additional_hosts().is_empty()).then(|| {
+    (!is_source_in_kubernetes && join.additional_hosts().is_empty()).then(|| {
         format!(
             "the source must resolve and reach *.{}, or the URLs that you add in \
              spec.etcd.additionalAdvertisePeerURLs",
@@ -313,10 +319,11 @@ fn request_limit(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn guessed_quota(join: &PlannedJoin<'_>) -> Option<String> {
-    let is_chosen =
+    let is_in_patch =
         join.wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
-    let is_known = join.survey.statuses.values().any(|status| status.db_size_quota > 0);
-    (!is_chosen && !is_known).then(|| {
+    let is_source_quota_known =
+        join.survey.statuses.values().any(|status| status.db_size_quota > 0);
+    (!is_in_patch && !is_source_quota_known).then(|| {
         "spec.etcd.quota is a guess, since the source shows none: compare it with its \
          --quota-backend-bytes"
             .to_owned()

@@ -38,6 +38,7 @@ pub(crate) struct Import {
 /// or else of the oldest supported minor.
 pub(crate) fn image_for(running: Release) -> String {
     let tested = Release::tested().into_iter().find(|tested| tested.minor >= running.minor);
+    // Never choose an older release than the running one.
     tested.unwrap_or(running).max(running).image()
 }
 
@@ -46,10 +47,13 @@ pub(crate) fn image_for(running: Release) -> String {
 pub(crate) fn takeover_blockers(survey: &Survey) -> Vec<String> {
     let live = survey.live();
     let unhealthy = live.members.iter().filter(|member| member.unhealthy.is_some());
-    obstacles(survey, &Value::Null).chain(unhealthy.map(facts::Member::trouble)).collect()
+    // A takeover has no new manifest, so no image, quota or volume of one is checked.
+    let no_manifest = Value::Null;
+    obstacles(survey, &no_manifest).chain(unhealthy.map(facts::Member::trouble)).collect()
 }
 
-/// Lists what the agents of a manifest would wait for.
+/// Runs the check that an agent makes before it joins, and lists what would keep it waiting. A
+/// quota or a capacity that the manifest lacks counts as unlimited.
 fn obstacles(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> + use<> {
     let bytes = |path| Quantity::read(at(manifest, path).as_str()?)?.rounded_up();
     let candidate = Joiner {
@@ -93,7 +97,8 @@ fn disagreement(survey: &Survey) -> Option<String> {
     }
 }
 
-/// A member of the source's own minor crashes in a cluster whose downgrade is enabled.
+/// Blocks the join if the source has a downgrade enabled: a new member of the source's own minor
+/// would crash.
 fn enabled_downgrade(survey: &Survey) -> Option<String> {
     let target = survey.settings.downgrade.as_ref()?.target.as_ref();
     let to_target = target.map_or_default(|target| format!(" to etcd {target}"));
@@ -103,7 +108,8 @@ fn enabled_downgrade(survey: &Survey) -> Option<String> {
     ))
 }
 
-/// Agents log in at the source by root's password, or by their client certificate.
+/// Blocks the join if the agents couldn't log in at the source. They need root's password, or a
+/// client certificate.
 fn missing_login(survey: &Survey, manifest: &Value) -> Option<String> {
     let has_certificate = !at(manifest, "spec.etcd.clientUrlTls").is_null();
     (survey.settings.is_root_passwordless && !has_certificate).then(|| {
@@ -113,7 +119,7 @@ fn missing_login(survey: &Survey, manifest: &Value) -> Option<String> {
     })
 }
 
-/// The Etcd's StatefulSet and pods can't have the names of the source's.
+/// Blocks the join if a pod of the source has a name that the Etcd needs for its own pods.
 fn taken_pod_name(survey: &Survey, wish: &Wish) -> Option<String> {
     let mut urls = survey.members.iter().flat_map(|member| &member.peer_urls);
     let url = urls.find(|url| takes_pod_name(url, &wish.name, wish.namespace.as_deref()))?;
@@ -128,7 +134,7 @@ fn taken_pod_name(survey: &Survey, wish: &Wish) -> Option<String> {
 pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let mut manifest = manifest(survey, wish);
     if let Some(patch) = &wish.patch {
-        // A retention means something else in each mode, so the patch replaces both.
+        // A retention means something else in each mode, so drop both before the patch sets one.
         if !at(patch, "spec.sharedConfig").is_null() {
             json_patch::merge(&mut manifest, &json!({"spec": {"sharedConfig": null}}));
         }
@@ -149,8 +155,10 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     import.blockers.extend(taken_pod_name(survey, wish));
 
     let namespace = wish.namespace.as_deref().unwrap_or("default");
-    let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
-    if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
+    // If this Etcd has joined already, that is the only blocker worth showing.
+    let first_member_url = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
+    let mut listed_urls = survey.members.iter().flat_map(|member| &member.peer_urls);
+    if listed_urls.any(|url| url.contains(&first_member_url)) {
         import.blockers = vec![format!(
             "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give \
              another name to add a second Etcd",
@@ -158,8 +166,8 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
         )];
     }
 
-    // A member without a name breaks rules, too, so the rules are only asked if there is no other
-    // blocker.
+    // Run the rules only without another blocker, which they might repeat: a member without a name,
+    // for example, is an obstacle and also breaks rules.
     if import.blockers.is_empty() {
         import.blockers = rule_violations(&import.manifest, namespace);
     }
@@ -172,6 +180,7 @@ fn rule_violations(manifest: &Value, namespace: &str) -> Vec<String> {
     let text = manifest.to_string();
     let Some(etcd) = Etcd::parse(&text) else { return Vec::new() };
 
+    // Any `controller_user` tells the rules that etcd-warden runs the Etcd, and not etcd-druid.
     let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
     let view = View::new(&etcd, namespace);
     let verdict = rules::validate(&Request::Create(&view), &settings, "");
@@ -199,6 +208,7 @@ fn has_peer_tls(survey: &Survey) -> bool {
     survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| is_https(url))
 }
 
+/// Whether another host could use the URL, judging by its text. A loopback address fails.
 fn is_reachable(url: &str) -> bool {
     Address::with_underscores(url, Address::read)
         .is_ok_and(|address| address.unreachable().is_none())
@@ -208,8 +218,9 @@ fn advertised_urls(survey: &Survey) -> impl Iterator<Item = &String> {
     survey.members.iter().flat_map(|member| &member.client_urls).filter(|url| is_reachable(url))
 }
 
-/// Returns the endpoints for the new pods: the given endpoints, unless these belong to a tunnel
-/// from this machine.
+/// Returns the endpoints for the new pods: the given ones, or the members' advertised URLs if the
+/// given ones work only on this machine, as those of a tunnel do. Keeps only URLs with the scheme
+/// that the user has given.
 fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
     const ENDPOINTS_MAX: usize = 10;
 
@@ -255,15 +266,17 @@ fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
 }
 
 fn manifest(survey: &Survey, wish: &Wish) -> Value {
-    let of_source = survey
+    let source_quota = survey
         .statuses
         .values()
         .map(|status| status.db_size_quota.unsigned_abs())
         .max()
         .unwrap_or_default();
-    let quota =
-        DEFAULT_QUOTA_BYTES.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
-    let capacity = capacity_for(quota.saturating_mul(GIBIBYTE), wal_bytes(None));
+    let quota_gib = DEFAULT_QUOTA_BYTES
+        .max(source_quota)
+        .max(survey.size().saturating_mul(2))
+        .div_ceil(GIBIBYTE);
+    let capacity = capacity_for(quota_gib.saturating_mul(GIBIBYTE), wal_bytes(None));
 
     let members = survey.members.iter().zip(names_in_spec(survey, wish));
     let members = members.map(
@@ -275,8 +288,8 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
             "replicas": wish.replicas, "labels": {}, "backup": {},
             "storageCapacity": quantity(capacity),
             "etcd": {
-                "quota": format!("{quota}Gi"),
-                // The gateway is on in a plain etcd, and APISIX needs the gateway.
+                "quota": format!("{quota_gib}Gi"),
+                // The gateway is on in a plain etcd, and clients such as APISIX need it.
                 "enableGRPCGateway": true,
                 "bootstrapWithExistingCluster": {
                     "members": members.collect::<Vec<_>>(),
@@ -287,7 +300,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
     });
 
     let secret = |purpose: &str| json!({"name": format!("{}-{purpose}", wish.name)});
-    let peers = match wish.peer_auto_tls {
+    let peer_tls = match wish.peer_auto_tls {
         _ if !has_peer_tls(survey) => json!({}),
         Some(true) => json!({"security": {"peerAutoTLS": true}}),
         _ => {
@@ -302,7 +315,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         }
     };
 
-    let clients = match wish.client_auto_tls {
+    let client_tls = match wish.client_auto_tls {
         _ if !wish.endpoints.iter().any(|url| is_https(url)) => json!({}),
         true => json!({"security": {"clientAutoTLS": true}}),
         false => json!({"etcd": {"clientUrlTls": {
@@ -314,13 +327,14 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
 
     let image = wish.image.clone().or_else(|| survey.release().map(image_for));
     let has_password = survey.has_authentication && !survey.settings.is_root_passwordless;
-    let others = json!({
+    let image_and_login = json!({
         "etcd": {
             "image": image,
             "authSecretRef": has_password.then(|| secret("password"))
         }
     });
-    for spec in [peers, clients, others].into_iter().chain(kept_settings(survey)) {
+    // A merge patch leaves out each field that is `null`, such as a missing image or namespace.
+    for spec in [peer_tls, client_tls, image_and_login].into_iter().chain(kept_settings(survey)) {
         json_patch::merge(
             &mut manifest,
             &json!({"metadata": {"namespace": wish.namespace}, "spec": spec}),
@@ -424,7 +438,7 @@ mod tests {
 
     #[test]
     fn member_is_down_only_on_proof() {
-        for evidence in [SignOfLife::None, SignOfLife::Runs(None)] {
+        for evidence in [SignOfLife::Unknown, SignOfLife::Runs(None)] {
             let mut survey = survey();
             silence(&mut survey, evidence);
             let Import { blockers, notes, .. } = plan(&survey, &wish());

@@ -36,10 +36,11 @@ pub(crate) async fn discover_endpoints(
     let servers: Vec<SocketAddr> =
         config.get_nameservers_or_local().iter().map(|ip| (IpAddr::from(ip), 53).into()).collect();
 
+    // As a resolver does, also try the search domains, unless the name is fully qualified.
     let mut domains = vec![domain.to_owned()];
     if !domain.ends_with('.') {
         domains
-            .extend(config.get_last_search_or_domain().map(|suffix| format!("{domain}.{suffix}")));
+            .extend(config.get_last_search_or_domain().map(|search| format!("{domain}.{search}")));
     }
     let suffix = name.map_or_default(|name| format!("-{name}"));
 
@@ -68,11 +69,13 @@ pub(crate) async fn discover_endpoints(
 async fn look_up(servers: &[SocketAddr], name: &str) -> io::Result<Vec<String>> {
     let mut query = Packet::new_query(fastrand::u16(..));
     query.set_flags(PacketFlag::RECURSION_DESIRED);
+    // Only multicast DNS uses this flag.
+    let unicast_response = false;
     query.questions.push(Question::new(
         Name::new(name).map_err(io::Error::other)?,
         TYPE::SRV.into(),
         CLASS::IN.into(),
-        false,
+        unicast_response,
     ));
 
     let mut answer = Err(io::Error::other("no name server"));
@@ -90,6 +93,7 @@ async fn look_up(servers: &[SocketAddr], name: &str) -> io::Result<Vec<String>> 
     answer
 }
 
+/// Sends a query by UDP. If the answer is cut off, asks again by TCP.
 async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> {
     let bytes = query.build_bytes_vec().map_err(io::Error::other)?;
     let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
@@ -99,7 +103,10 @@ async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> 
     let mut buffer = vec![0; 4096];
     let length = socket.recv(&mut buffer).await?;
     buffer.truncate(length);
-    if Packet::parse(&buffer).map_or(true, |answer| answer.has_flags(PacketFlag::TRUNCATION)) {
+    let is_cut_off =
+        Packet::parse(&buffer).map_or(true, |answer| answer.has_flags(PacketFlag::TRUNCATION));
+    if is_cut_off {
+        // Over TCP, each message follows its length in two bytes.
         let mut stream = TcpStream::connect(server).await?;
         let length = u16::try_from(bytes.len()).map_err(io::Error::other)?;
         stream.write_all(&[&length.to_be_bytes(), &bytes[..]].concat()).await?;
@@ -108,6 +115,7 @@ async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> 
     }
 
     let answer = Packet::parse(&buffer).map_err(io::Error::other)?;
+    // `NameError` is NXDOMAIN: a valid answer without records.
     if answer.id() != query.id() || !matches!(answer.rcode(), RCODE::NoError | RCODE::NameError) {
         return Err(io::Error::other(format!(
             "the answer is {:?}, or about another query",

@@ -28,7 +28,7 @@ use crate::etcd_client::{Endpoint, EtcdError, Kind, List, V2Keys};
 
 /// Every Kubernetes API server writes this key, unless `--etcd-prefix` is changed.
 const KUBERNETES_KEY: &[u8] = b"/registry/namespaces/kube-system";
-/// How often a comparison may decide nothing. The pause in between doubles.
+/// How often the members are compared while the verdict is `Undecided`.
 const COMPARISON_ATTEMPTS: u32 = 4;
 
 /// A running cluster.
@@ -47,7 +47,7 @@ pub(crate) struct Survey {
     pub(super) has_kubernetes_keys: bool,
     /// `None` if fewer than two members could be asked.
     pub(crate) comparison: Option<Comparison>,
-    /// The first key in which the members differ. It is for the person who runs `import` alone.
+    /// The first key in which the members differ. Only the user of `import` may see it.
     pub(super) differing_key: Option<Vec<u8>>,
     pub(super) settings: SourceSettings,
 }
@@ -75,7 +75,8 @@ impl SourceSettings {
     }
 }
 
-/// Asks no member in which the question could raise an alarm.
+/// Finds a member's `--max-txn-ops` by sending transactions. Skips a member before 3.6 whose file
+/// has reached its quota, or whose quota is unknown: any transaction could raise `NOSPACE` there.
 async fn probe_txn_ops(member: &AtClientPort) -> Option<usize> {
     let release: Release = member.status.version.parse().ok()?;
     if release.minor < Minor::new(3, 6) && member.status.db_size >= member.quota().await? {
@@ -95,13 +96,13 @@ pub(super) struct Silent {
 /// What shows whether a silent member runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SignOfLife {
-    /// The member answers at a peer URL.
+    /// The member answers at a peer URL; contains its release, if the answer shows it.
     Runs(Option<Release>),
     /// The member answers nowhere, and the members that answer have no connection to the member
     /// either.
     Down,
-    /// The member may only be out of reach from here.
-    None,
+    /// The member answers nowhere, but may only be out of reach from here.
+    Unknown,
 }
 
 /// Why a cluster can't be surveyed.
@@ -123,8 +124,8 @@ impl From<EtcdError> for SurveyError {
 }
 
 impl Survey {
-    /// Asks these endpoints. With `dial`, also asks the members that no endpoint leads to, and
-    /// compares all members.
+    /// Asks these endpoints. With `dial`, which connects to the URLs in the member list, also asks
+    /// the members that no endpoint leads to, reads the settings, and compares all members.
     pub(crate) async fn collect(
         endpoints: &[Endpoint],
         dial: Option<(&dyn Dial, ComparisonOptions<'_>)>,
@@ -146,17 +147,15 @@ impl Survey {
             });
         }
 
-        let known: Vec<AtClientPort> =
-            answers.iter().flatten().map(|(known, _)| known.clone()).collect();
-        let answering: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
+        let reached: Vec<AtClientPort> =
+            answers.iter().flatten().map(|(member, _)| member.clone()).collect();
+        let answering: Vec<Endpoint> = reached.iter().map(|it| it.endpoint.clone()).collect();
         let mut survey = Self {
             cluster: list.cluster,
             members: list.members.clone(),
-            statuses: known
+            statuses: reached
                 .iter()
-                .map(|known| {
-                    (known.status.header.unwrap_or_default().member_id, known.status.clone())
-                })
+                .map(|it| (it.status.header.unwrap_or_default().member_id, it.status.clone()))
                 .collect(),
             silent: BTreeMap::new(),
             v2_keys: V2Keys::find(&answering).await,
@@ -177,7 +176,7 @@ impl Survey {
             let asked = survey
                 .members
                 .iter()
-                .map(|member| Contact::find(dial, list.cluster, member.clone(), &known));
+                .map(|member| Contact::find(dial, list.cluster, member.clone(), &reached));
             let contacts = join_all(asked).await;
             survey.add_members(&contacts).await;
             survey.settings =
@@ -190,6 +189,7 @@ impl Survey {
         Ok(survey)
     }
 
+    /// Adds each member to `statuses`, or to `silent` if it doesn't answer at a client URL.
     async fn add_members(&mut self, contacts: &[Contact]) {
         for contact in contacts {
             let id = contact.member.id;
@@ -206,7 +206,7 @@ impl Survey {
             let evidence = match &contact.peer {
                 Ok(peer) => SignOfLife::Runs(peer.answer.release),
                 Err(_) if is_disconnected(MemberId(id), contacts).await => SignOfLife::Down,
-                Err(_) => SignOfLife::None,
+                Err(_) => SignOfLife::Unknown,
             };
             self.silent.insert(id, Silent { why: error.without_advice(), evidence });
         }
@@ -235,6 +235,7 @@ impl Survey {
             if verdict != Verdict::Undecided {
                 return;
             }
+            // Pause for 1, 2 and 4 seconds, but at least as long as the comparison took.
             pause = began.elapsed().max(Duration::from_secs(1 << attempt));
         }
     }
@@ -354,7 +355,8 @@ pub(crate) async fn has_automatic_tls(url: &str) -> Option<bool> {
     let handshake = async {
         let stream =
             TcpStream::connect((host.as_str(), url.port_or_known_default()?)).await.ok()?;
-        // With TLS 1.2, a server that demands a certificate ends the handshake.
+        // With TLS 1.2, the handshake fails if the server demands a client certificate. A server
+        // with automatic TLS demands none.
         let Ok(stream) = connector.connect(ServerName::try_from(host.clone()).ok()?, stream).await
         else {
             return Some(false);

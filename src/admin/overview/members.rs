@@ -1,4 +1,7 @@
-//! Lists the members of the cluster, of this Etcd and others, and counts their votes.
+//! Lists the members of the cluster, of this Etcd and others, and counts the voters.
+//!
+//! What is known about members outside of this Etcd comes from the report of one pod, the
+//! *observer*: the pod whose member list is most likely to be recent.
 
 use std::collections::BTreeSet;
 
@@ -52,7 +55,7 @@ pub(crate) enum Of {
     Other,
 }
 
-/// The votes of a cluster.
+/// The number of a cluster's voters, by what is known of their health.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Votes {
@@ -66,7 +69,7 @@ pub(crate) struct Votes {
     /// Number of voters outside of this Etcd that this Etcd's members find unreachable or
     /// unhealthy.
     pub down: usize,
-    /// Number of the other voters outside of this Etcd.
+    /// Number of voters outside of this Etcd that aren't counted in `down`.
     #[serde(rename = "unseen")]
     pub external: usize,
 }
@@ -82,20 +85,21 @@ impl Votes {
 pub(super) fn members(etcd: &Etcd, pods: &[Pod]) -> Vec<Member> {
     let mut members: Vec<Member> =
         (0..ordinals(etcd, pods)).map(|ordinal| own_member(etcd, pods, ordinal)).collect();
-    let ids: BTreeSet<String> = members.iter().filter_map(|member| member.id.clone()).collect();
+    let own_ids: BTreeSet<String> = members.iter().filter_map(|member| member.id.clone()).collect();
 
     let list = newest_member_list(pods);
     // The report of a member without a quorum may be old.
     let observer = find_observer(pods).filter(|pod| pod.proves_quorum());
-    let found = |id| observer?.stamp().cluster.others.get(&id);
-    let others = list.iter().filter(|listed| !ids.contains(&listed.id.to_string()));
+    let observed = |id| observer?.stamp().cluster.others.get(&id);
+    let others = list.iter().filter(|listed| !own_ids.contains(&listed.id.to_string()));
     let mut others: Vec<Member> =
-        others.map(|listed| listed_member(etcd, listed, found(listed.id))).collect();
+        others.map(|listed| listed_member(etcd, listed, observed(listed.id))).collect();
     others.sort_by(|one, other| one.name.cmp(&other.name));
     members.extend(others);
 
+    // Until a pod reports a member list, only the names of the source's members are known.
     if list.is_empty() && !etcd.status.holds(ConditionType::SourcesLeft) {
-        members.extend(sources(etcd).map(external_source_member));
+        members.extend(sources(etcd).map(source_member_by_name));
     }
     members
 }
@@ -111,7 +115,6 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
     let listed: BTreeSet<String> =
         list.iter().filter(|listed| !listed.learner).map(|listed| listed.id.to_string()).collect();
 
-    // A member's own report is newer than another member's list.
     let voters: Vec<&Member> = members.iter().filter(|member| is_voter(member, &listed)).collect();
     if voters.is_empty() {
         return None;
@@ -128,6 +131,8 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
     })
 }
 
+/// Whether a member is a voter. Its own role counts first, since its report is newer than another
+/// member's list.
 fn is_voter(member: &Member, listed_voters: &BTreeSet<String>) -> bool {
     match member.role {
         Some(role) => role != Role::Learner,
@@ -141,6 +146,8 @@ fn newest_member_list(pods: &[Pod]) -> Vec<Listed> {
     report.map_or_default(|report| report.members.clone())
 }
 
+/// Returns the pod whose member list is most likely to be recent. Prefers a ready pod, then the
+/// list with the most ready members, then the leader.
 fn find_observer(pods: &[Pod]) -> Option<&Pod> {
     let listing =
         pods.iter().filter(|pod| pod.report().is_some_and(|report| !report.members.is_empty()));
@@ -197,6 +204,7 @@ fn explain_suspected_down(pod: &Pod, pods: &[Pod]) -> Option<String> {
         return None;
     }
 
+    // Find a voter that reports no quorum, but that this pod's report still calls healthy.
     let seen = &pod.report()?.members;
     let is_seen_healthy = |id| seen.iter().any(|listed| listed.id == id && !listed.unhealthy);
     let other = pods
@@ -222,29 +230,32 @@ fn trouble(etcd: &Etcd, ordinal: u32, pod: Option<&Pod>) -> Option<String> {
     }
 }
 
-fn listed_member(etcd: &Etcd, listed: &Listed, found: Option<&OtherMember>) -> Member {
+/// Describes a member outside of this Etcd. `observed` is what the observer has found out about it.
+fn listed_member(etcd: &Etcd, listed: &Listed, observed: Option<&OtherMember>) -> Member {
     let is_source = sources(etcd).any(|name| name == listed.name);
     let role = if listed.learner {
         Role::Learner
-    } else if found.is_some_and(|found| found.leads) {
+    } else if observed.is_some_and(|it| it.leads) {
         Role::Leader
     } else {
         Role::Voter
     };
-    let is_known = listed.unhealthy || (found.is_some() && !listed.learner);
+    // A list can say "unhealthy" by itself. "Ready" needs the observer, and a member that votes.
+    let is_readiness_known = listed.unhealthy || (observed.is_some() && !listed.learner);
 
     Member {
         of: if is_source { Of::Source } else { Of::Other },
         id: Some(listed.id.to_string()),
         role: Some(role),
-        ready: is_known.then_some(!listed.unhealthy),
-        etcd_version: found.and_then(|found| found.version.clone()),
-        watches: found.and_then(|found| found.watches),
-        ..external_source_member(&listed.name)
+        ready: is_readiness_known.then_some(!listed.unhealthy),
+        etcd_version: observed.and_then(|it| it.version.clone()),
+        watches: observed.and_then(|it| it.watches),
+        ..source_member_by_name(&listed.name)
     }
 }
 
-fn external_source_member(source: &str) -> Member {
+/// Returns a member of the source about which only the name is known.
+fn source_member_by_name(source: &str) -> Member {
     Member {
         name: source.to_owned(),
         of: Of::Source,

@@ -24,10 +24,11 @@ pub(crate) struct Migration {
     step: Step,
     /// The names of the source's members that are still listed.
     sources: Vec<String>,
-    /// The names of those that the join has recorded.
+    /// The names of the source's members that the status has recorded at the end of the join.
     recorded: Vec<String>,
-    /// The command that removes a source member which the join hasn't named.
+    /// The command that removes a voter of the source which the spec didn't list for the join.
     removal_by_hand: Option<String>,
+    /// Whether the members have different data.
     has_difference: bool,
     /// Whether a running source member can't be compared, which needs a person's decision.
     lacks_comparison: bool,
@@ -52,21 +53,24 @@ impl Migration {
     pub(super) fn find(etcd: &Etcd, members: &[Member]) -> Option<Self> {
         let sources: Vec<&Member> = members.iter().filter(|it| it.of == Of::Source).collect();
         let is_joined = etcd.status.bootstrap_with_existing_cluster.is_some();
-        let names_source = etcd.spec.source().is_some();
-        let unnamed = etcd.status.recommendations.iter().find(|it| it.kind == UNNAMED_VOTER);
+        let has_source_in_spec = etcd.spec.source().is_some();
+        let unnamed_voter = etcd.status.recommendations.iter().find(|it| it.kind == UNNAMED_VOTER);
         let has_left = etcd.status.holds(ConditionType::SourcesLeft)
-            || (sources.is_empty() && unnamed.is_none());
+            || (sources.is_empty() && unnamed_voter.is_none());
 
-        let step = match (is_joined, names_source) {
+        // The first arm that matches counts. Once the source has left, a deletion cancels nothing.
+        let step = match (is_joined, has_source_in_spec) {
             (false, false) => return None,
             (true, _) if has_left && etcd.is_terminating => return None,
-            // This Etcd may be the source of the next migration, and its members must keep running.
+            // Other voters mean that this Etcd may be the source of the next migration. The last
+            // steps say to stop the old members, which could then be taken to mean its own.
             (true, _) if has_left && !etcd.status.other_voters.is_empty() => return None,
             (true, _) if has_left => {
                 let left =
                     etcd.status.find(ConditionType::SourcesLeft).filter(|it| !it.is_bad())?;
                 Step::Over(left.last_transition_time.parse().ok()?)
             }
+            // Deleting the Etcd cancels the migration, if the source has members to go on with.
             _ if etcd.is_terminating && sources.is_empty() => return None,
             _ if etcd.is_terminating => Step::Cancel,
             (false, true) => Step::Join,
@@ -82,7 +86,7 @@ impl Migration {
             step,
             sources: sources.iter().map(|source| source.name.clone()).collect(),
             recorded: recorded.map(|member| clean(&member.name)).collect(),
-            removal_by_hand: unnamed.map(|recommendation| escaped(&recommendation.command)),
+            removal_by_hand: unnamed_voter.map(|recommendation| escaped(&recommendation.command)),
             has_difference: agreement.is_some_and(OwnedCondition::is_bad),
             lacks_comparison: are_running
                 && agreement.is_some_and(|condition| condition.reason == Reason::NotCompared),
@@ -97,12 +101,13 @@ impl Migration {
         matches!(self.step, Step::Over(_)) && !self.is_long_over(Some(now))
     }
 
+    /// Whether the migration ended more than [`SHOWN_FOR`] ago. `false` if `now` is unknown.
     pub(super) fn is_long_over(&self, now: Option<Timestamp>) -> bool {
         let Step::Over(since) = self.step else { return false };
         now.is_some_and(|now| now.duration_since(since) > SHOWN_FOR)
     }
 
-    /// Whether every migration has this condition at the present step.
+    /// Whether this condition is normal at the present step, and so is no problem to show.
     pub(super) fn causes(&self, condition: &OwnedCondition) -> bool {
         let reasons: &[Reason] = match self.step {
             Step::Join => &[
@@ -118,7 +123,7 @@ impl Migration {
         reasons.iter().any(|reason| condition.reason == *reason)
     }
 
-    /// Says whether clients still watch the source. Other requests leave no such trace.
+    /// Says whether clients still watch the source. Clients that only read or write don't show.
     fn describe_watches(&self) -> Option<Line> {
         if self.watches.is_empty() || !matches!(self.step, Step::MoveClients | Step::Leave) {
             return None;
@@ -134,7 +139,7 @@ impl Migration {
         let etcd = format!("etcd/{} -n {}", clean(name), clean(namespace));
         let wait = |goal: &str| format!("kubectl wait {etcd} --for={goal} --timeout=1h");
         let clients = format!("point the clients at the Service {}-client", clean(name));
-        let (now, next, command) = match self.step {
+        let (current_step, next, command) = match self.step {
             Step::Join => (
                 "step 2 of 4: the new members join".to_owned(),
                 format!("{clients}, once this returns"),
@@ -173,7 +178,7 @@ impl Migration {
             return [halt, keep_running].into_iter().chain(choose).collect();
         }
 
-        let mut lines = vec![line(Mark::Plain, format!("  {now}")), keep_running];
+        let mut lines = vec![line(Mark::Plain, format!("  {current_step}")), keep_running];
         lines.extend(self.describe_watches());
         if self.lacks_comparison && self.step == Step::MoveClients {
             // The decision comes first, while the migration can still be cancelled.
@@ -210,6 +215,7 @@ fn instruction(text: &str, command: &str) -> [Line; 2] {
     [line(Mark::Plain, format!("  {text}:")), line(Mark::Plain, format!("    {command}"))]
 }
 
+/// Lists the three ways to let a source member leave whose keys couldn't be compared.
 fn ways_without_comparison(etcd: &str, step: Step) -> Vec<Line> {
     let annotate = |key, value: &str| format!("kubectl annotate {etcd} --overwrite {key}={value}");
 

@@ -1,5 +1,8 @@
 //! Formats the summary of a cluster that is down or rejects writes for one screen: what is down,
 //! why, and the next command.
+//!
+//! A controller stores the next command, the *way out*, as a recommendation. Up to 0.7.0 it wrote
+//! the command only into messages, so those are parsed if the status has no way out.
 
 use textwrap::{Options, WordSeparator, WordSplitter};
 
@@ -8,7 +11,7 @@ use super::members::{Member, Of};
 use super::row::abridge;
 use super::stored_messages::{Message, NextStep, quotes_member, without_hint, without_pod_name};
 use super::summary::{Event, Summary};
-use super::text::{Ages, DISASTERS, errors, join_parts, operation, since, titled, votes};
+use super::text::{Ages, DISASTERS, errors, join_parts, operation, time_with_age, titled, votes};
 use crate::base::member::WaitReason;
 use crate::controller::render::selector;
 use crate::controller::status::explanations;
@@ -27,11 +30,11 @@ struct OutageCause {
 }
 
 impl Summary {
-    /// Formats what a person needs now.
+    /// Formats the short summary during an outage, and otherwise the whole summary.
     pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
         let Some(outage) = &self.outage else { return self.all_lines(ages) };
         let state = if outage.kind == ConditionType::Ready { "down" } else { "rejects writes" };
-        let time = since(self.outage_began(outage), ages);
+        let time = time_with_age(self.outage_began(outage), ages);
         let mut head = vec![line(
             Mark::Title,
             format!("Etcd {}/{}: {state} since {time}", self.namespace, self.name),
@@ -39,9 +42,12 @@ impl Summary {
         head.extend(self.votes.map(votes));
 
         let causes = self.causes(outage);
-        let most = (LINES_OF_CAUSES / causes.len().max(1)).max(1);
-        let why = causes.iter().flat_map(|cause| wrap(&line(Mark::Bad, cause.describe()), most));
+        let lines_per_cause = (LINES_OF_CAUSES / causes.len().max(1)).max(1);
+        let why = causes
+            .iter()
+            .flat_map(|cause| wrap(&line(Mark::Bad, cause.describe()), lines_per_cause));
         let active = self.operations.iter().filter(|operation| operation.is_active()).take(2);
+        // The first line is the section's title.
         let errors = errors(self, ages).into_iter().skip(1).take(2);
 
         let step = self.next_step(&causes);
@@ -66,8 +72,9 @@ impl Summary {
         ])
     }
 
-    /// Returns since when clients can't read or write. `Ready` changes between `Unknown` and
-    /// `False` whenever a pod goes or comes, while `Writable` stays `Unknown` without a quorum.
+    /// Returns since when clients can't read or write: the earlier of the last transitions of
+    /// `outage` and of a `Writable` without a quorum. That of `Ready` alone may be too late, since
+    /// `Ready` changes between `Unknown` and `False` whenever a pod goes or comes.
     fn outage_began<'s>(&'s self, outage: &'s OwnedCondition) -> &'s str {
         let without_quorum = self.conditions.iter().filter(|condition| {
             condition.kind == ConditionType::Writable && condition.reason == Reason::NotQuorate
@@ -81,11 +88,12 @@ impl Summary {
     fn causes(&self, outage: &OwnedCondition) -> Vec<OutageCause> {
         let conditions = self.conditions.iter().filter(|condition| is_cause_of_outage(condition));
         let mut causes: Vec<OutageCause> =
-            conditions.map(|condition| self.cause_in(&condition.message)).collect();
+            conditions.map(|condition| self.cause_from_text(&condition.message)).collect();
         let mut of_members: Vec<OutageCause> =
-            self.members.iter().filter_map(|member| self.cause_of(member)).collect();
+            self.members.iter().filter_map(|member| self.cause_of_member(member)).collect();
         of_members.sort_by_key(OutageCause::only_waits);
 
+        // If some member has a cause of its own, those that only wait for it share one short line.
         let is_explained = of_members.first().is_some_and(|first| !first.only_waits());
         for mut cause in of_members {
             if is_explained && cause.only_waits() {
@@ -104,35 +112,37 @@ impl Summary {
         if let Some(obstacle) = self.further_obstacle()
             && !causes.iter().any(|cause| repeats(obstacle, cause))
         {
-            causes.insert(0, self.cause_in(obstacle));
+            causes.insert(0, self.cause_from_text(obstacle));
         }
 
         if causes.is_empty() {
-            causes.push(self.cause_in(without_hint(&outage.message)));
+            causes.push(self.cause_from_text(without_hint(&outage.message)));
         }
         causes
     }
 
-    /// Only the messages of earlier releases are searched for a way out.
-    fn read(&self, text: &str) -> Message {
+    /// Reads a message. Splits a command off it only if the status has no way out.
+    fn read_message(&self, text: &str) -> Message {
         if self.way_out().is_some() { Message::whole(text) } else { Message::parse(text) }
     }
 
-    fn cause_in(&self, text: &str) -> OutageCause {
-        OutageCause { members: Vec::new(), reason: None, message: self.read(text) }
+    fn cause_from_text(&self, text: &str) -> OutageCause {
+        OutageCause { members: Vec::new(), reason: None, message: self.read_message(text) }
     }
 
     /// Returns what hinders the controller, unless the members' own lines show it.
     fn further_obstacle(&self) -> Option<&str> {
         if let Some(way_out) = self.way_out() {
+            // The evidence of the other kind, `MEMBER_WAY_OUT`, only repeats what a pod shows.
             return (way_out.kind == WAY_OUT).then_some(&way_out.evidence);
         }
         let obstacle = self.obstacle()?;
         (!self.members.iter().any(|member| quotes_member(obstacle, member))).then_some(obstacle)
     }
 
-    fn cause_of(&self, member: &Member) -> Option<OutageCause> {
+    fn cause_of_member(&self, member: &Member) -> Option<OutageCause> {
         let name = &member.name;
+        let has_quorum = self.may_fail.is_some();
         let text = match (&member.trouble, &member.waiting) {
             (_, Some(waiting)) => without_pod_name(&waiting.message, name),
             (Some(trouble), None) => {
@@ -146,7 +156,7 @@ impl Summary {
                 )
             }
             (None, None) if member.ready == Some(false) => "doesn't answer".to_owned(),
-            (None, None) if member.of != Of::Own && self.may_fail.is_none() => {
+            (None, None) if member.of != Of::Own && !has_quorum => {
                 "votes, and isn't seen from here".to_owned()
             }
             (None, None) => return None,
@@ -155,11 +165,11 @@ impl Summary {
         Some(OutageCause {
             members: vec![name.clone()],
             reason: member.waiting.as_ref().map(|waiting| waiting.why),
-            message: self.read(&text),
+            message: self.read_message(&text),
         })
     }
 
-    /// Returns what hinders the controller, apart from an alarm.
+    /// Returns the message of `Stalled`, unless it only says that the cluster rejects writes.
     fn obstacle(&self) -> Option<&str> {
         let stalled =
             self.conditions.iter().find(|condition| condition.kind == ConditionType::Stalled)?;
@@ -200,7 +210,9 @@ impl Summary {
         }
 
         let pods = format!("-n {namespace} -l {}", selector(&self.name));
-        if causes.first().is_some_and(|cause| cause.reason.is_some()) {
+        // A reason comes from an agent, so its container runs and has a log.
+        let is_reported_by_agent = causes.first().is_some_and(|cause| cause.reason.is_some());
+        if is_reported_by_agent {
             let command = format!("kubectl logs {pods} -c etcd --prefix --tail 30");
             return NextStep { purpose: "read the members' logs".to_owned(), command };
         }
@@ -214,7 +226,8 @@ impl Summary {
     fn page(&self, outage: &OwnedCondition) -> Option<String> {
         let steps_for =
             |reason: &str| explanations().find(|explanation| explanation.id == reason)?.steps;
-        // The steps for any other outage may end the pod that keeps the volume.
+        // A deleted PVC comes first. Its volume lasts only as long as its pod, which the steps for
+        // any other outage may delete.
         if let Some(deleted) =
             self.conditions.iter().find(|condition| condition.reason == Reason::ClaimDeleted)
         {
@@ -239,6 +252,7 @@ impl Summary {
 }
 
 impl OutageCause {
+    /// Whether the member only waits for the others, and so isn't the cause itself.
     const fn only_waits(&self) -> bool {
         matches!(self.reason, Some(WaitReason::Unhealthy | WaitReason::CatchingUp))
     }

@@ -71,15 +71,16 @@ impl Row {
         let phase = status.phase.clone().unwrap_or_default();
         let is_bad = |condition: &&OwnedCondition| condition.is_bad();
         let outage = find_outage(status, status.ready_replicas.is_some_and(|ready| ready > 0));
-        // A restore stops the members on purpose.
-        let stop = status.find(ConditionType::Ready).filter(is_bad);
+        // Unlike `outage`, this includes members that are stopped on purpose, as by a restore.
+        let not_ready = status.find(ConditionType::Ready).filter(is_bad);
 
-        // An error says more than that the controller is at work.
-        let is_telling = |condition: &&OwnedCondition| {
+        // With an error, skip `Reconciling`, which only says that the controller is at work.
+        let is_worth_showing = |condition: &&OwnedCondition| {
             condition.kind != ConditionType::Reconciling || status.last_errors.is_empty()
         };
-        let bad =
-            stop.or(outage).or_else(|| status.conditions.iter().filter(is_telling).find(is_bad));
+        let bad = not_ready
+            .or(outage)
+            .or_else(|| status.conditions.iter().filter(is_worth_showing).find(is_bad));
         let problem = bad
             .map(|condition| format!("{}: {}", condition.kind, without_hint(&condition.message)));
         let problem =
@@ -87,6 +88,8 @@ impl Row {
 
         let is_current = status.observed_generation == Some(etcd.generation);
         let is_hindered = !status.last_errors.is_empty() || status.holds(ConditionType::Stalled);
+        // The first arm that matches counts. An outage is `Down` in any managed phase, while
+        // `not_ready` is normal in the phases that start or stop the members.
         let level = match Phase::from_status(status) {
             _ if phase.is_empty() => RowLevel::Unknown,
             Some(Phase::Unmanaged) if status.holds(ConditionType::Stalled) => RowLevel::Degraded,
@@ -102,7 +105,7 @@ impl Row {
                 | Phase::Hibernated
                 | Phase::Deleting,
             ) if !is_hindered => RowLevel::Changing,
-            _ if stop.is_some() => RowLevel::Down,
+            _ if not_ready.is_some() => RowLevel::Down,
             Some(Phase::Running) if problem.is_some() => RowLevel::Degraded,
             _ if is_hindered => RowLevel::Degraded,
             _ if !status.holds(ConditionType::Ready) => RowLevel::Unknown,
@@ -127,8 +130,8 @@ impl Row {
     }
 }
 
-/// Puts the troubled rows first. In a namespace without a controller, nothing counts as being in
-/// order.
+/// Sorts the rows, the most troubled first. `absence` says why no controller manages a namespace.
+/// The status may be outdated there, so a row that looks better than `Unknown` becomes `Unknown`.
 pub(crate) fn ranked(
     rows: impl IntoIterator<Item = Row>,
     absence: impl Fn(&str) -> Option<LastError>,

@@ -35,6 +35,7 @@ impl Message {
         }
     }
 
+    /// Splits the step off a message, if it ends with one.
     pub(super) fn parse(text: &str) -> Self {
         let (problem, step) = split_off_step(text).unzip();
         Self {
@@ -55,11 +56,13 @@ pub(super) fn without_hint(message: &str) -> &str {
 fn split_off_step(message: &str) -> Option<(&str, NextStep)> {
     let (before, last) = message.rsplit_once(". ")?;
     let (purpose, command) = last.rsplit_once(": ")?;
+    // Drop what follows in brackets, such as a member's wait reason.
     let command = command.split(" [").next()?;
 
     let is_command =
         ["etcd-warden ", "kubectl "].iter().any(|program| command.starts_with(program));
-    if !is_command || command.contains([',', ';', '(']) {
+    let has_prose = command.contains([',', ';', '(']);
+    if !is_command || has_prose {
         return None;
     }
     Some((before, NextStep { purpose: purpose.to_owned(), command: command.to_owned() }))

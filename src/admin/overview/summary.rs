@@ -67,7 +67,7 @@ pub(crate) struct Summary {
     pub(crate) operations: Vec<Operation>,
     /// The former clusters whose data is kept.
     pub(crate) former_clusters: Vec<FormerCluster>,
-    /// The advice in parts, with the commands.
+    /// The recommendations from which `advice` is made, in the same order, with their commands.
     pub(crate) recommendations: Vec<Recommendation>,
     /// The values that autoscaling has put in force.
     pub(crate) autoscaling: Option<Autoscaled>,
@@ -161,8 +161,8 @@ pub(super) fn is_way_out(recommendation: &Recommendation) -> bool {
     [WAY_OUT, MEMBER_WAY_OUT].contains(&recommendation.kind.as_str())
 }
 
-/// Returns the condition that shows that clients can't read or write. Ready members that don't
-/// report may still serve.
+/// Returns the condition that shows that clients can't read or write. Missing reports count as an
+/// outage only if no pod is ready, since a ready member may serve without reporting.
 pub(super) fn find_outage(status: &OwnedStatus, has_ready_pod: bool) -> Option<&OwnedCondition> {
     let ready = status.find(ConditionType::Ready)?;
     let is_down = ready.reason == Reason::QuorumLost
@@ -174,8 +174,8 @@ pub(super) fn find_outage(status: &OwnedStatus, has_ready_pod: bool) -> Option<&
     }
 }
 
-/// Lists the conditions with a problem. The members' own lines show why members aren't ready,
-/// except in a partition.
+/// Lists the conditions with a problem. Leaves out `AllMembersReady`, since each member's line
+/// shows why it isn't ready. A partition shows in no such line, so the condition stays for that.
 pub(super) fn problems(conditions: &[OwnedCondition]) -> impl Iterator<Item = OwnedCondition> {
     let bad = conditions.iter().filter(|condition| {
         condition.is_bad()
@@ -195,8 +195,8 @@ pub(crate) fn sentence(recommendation: &Recommendation) -> String {
 fn latest_events(events: &[KubernetesEvent]) -> Vec<Event> {
     let mut events: Vec<(Timestamp, Event)> = events.iter().map(read_event).collect();
     events.sort_by_key(|(time, _)| *time);
-    let before = events.len().saturating_sub(EVENTS_MAX);
-    events.into_iter().skip(before).map(|(_, event)| event).collect()
+    let too_old = events.len().saturating_sub(EVENTS_MAX);
+    events.into_iter().skip(too_old).map(|(_, event)| event).collect()
 }
 
 fn read_event(event: &KubernetesEvent) -> (Timestamp, Event) {

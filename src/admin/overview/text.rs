@@ -18,7 +18,7 @@ use crate::etcd::{
     ConditionStatus, ConditionType, FormerCluster, Operation, OwnedCondition, Reason,
 };
 
-/// A longer message is shown for one condition only.
+/// If a condition repeats an earlier one's message of more bytes than this, it refers to that one.
 const REPEATED_MAX: usize = 80;
 
 /// The recommendations that come before all else, each with its section of the manual.
@@ -48,6 +48,7 @@ impl Summary {
         let has_reason =
             |reason: Reason| self.conditions.iter().any(|condition| condition.reason == reason);
         let lacks_data = has_reason(Reason::DataLost) || has_reason(Reason::ForeignData);
+        // The worst trouble comes first. Some conditions are normal outside of `Running`.
         match self.phase.as_deref().unwrap_or_default().parse() {
             Ok(Phase::Running) if is_false(ConditionType::Ready) => ", but down",
             _ if has_reason(Reason::QuorumLost) && lacks_data => ", but down",
@@ -140,7 +141,11 @@ fn head(summary: &Summary) -> Vec<Line> {
     lines.extend(summary.votes.map(votes));
 
     lines.extend(
-        summary.conditions.iter().find(|it| it.kind == ConditionType::MembersAgree).and_then(keys),
+        summary
+            .conditions
+            .iter()
+            .find(|it| it.kind == ConditionType::MembersAgree)
+            .and_then(comparison_line),
     );
     lines
 }
@@ -164,8 +169,9 @@ fn data_origin(summary: &Summary) -> Option<Line> {
     Some(line(Mark::Waiting, format!("data     {text}")))
 }
 
-/// Shows the last comparison. A difference is shown with the conditions.
-fn keys(agreement: &OwnedCondition) -> Option<Line> {
+/// Shows the last comparison of the members' keys, from the condition `MembersAgree`. Returns
+/// `None` for a difference, which is shown among the bad conditions.
+fn comparison_line(agreement: &OwnedCondition) -> Option<Line> {
     let mark = match agreement.status.parse().ok()? {
         ConditionStatus::True => Mark::Good,
         ConditionStatus::Unknown => Mark::Waiting,
@@ -243,20 +249,19 @@ fn row(member: &Member) -> [String; 6] {
     ]
 }
 
-/// Returns the lines below a member's row. Each line has the member's name, because a new line may
-/// be shown alone.
+/// Returns the lines below a member's row. Each line has the member's name, because `--watch` may
+/// print a changed line without its row.
 fn details(member: &Member, ages: Ages) -> Vec<Line> {
     let waiting = member.waiting.as_ref().map(|waiting| {
         let since = if waiting.since.is_empty() {
             String::new()
         } else {
-            format!(" since {}", since(&waiting.since, ages))
+            format!(" since {}", time_with_age(&waiting.since, ages))
         };
         format!("{} waits{since}: {} [{}]", member.name, clean(&waiting.message), waiting.why)
     });
 
-    let progress =
-        member.progress.map(|behind| format!("{} is at {}", member.name, progress(behind)));
+    let progress = member.progress.map(|it| format!("{} is at {}", member.name, progress(it)));
     let details = [member.trouble.as_deref().map(clean), waiting, progress];
     details.into_iter().flatten().map(|text| line(Mark::Waiting, format!("  {text}"))).collect()
 }
@@ -273,17 +278,17 @@ fn progress(progress: Progress) -> String {
 }
 
 /// Formats a time, and with [`Ages::At`] also the time's age.
-pub(super) fn since(time: &str, ages: Ages) -> String {
+pub(super) fn time_with_age(time: &str, ages: Ages) -> String {
     let age = match (ages, time.parse::<Timestamp>()) {
         (Ages::At(now), Ok(then)) => Some(now.as_second() - then.as_second()),
         _ => None,
     };
-    let age = age.map_or_default(|seconds| format!(" ({})", span(seconds.max(0))));
+    let age = age.map_or_default(|seconds| format!(" ({})", format_age(seconds.max(0))));
     format!("{}{age}", clean(time))
 }
 
 /// Formats seconds as kubectl does, with two units at most.
-fn span(seconds: i64) -> String {
+fn format_age(seconds: i64) -> String {
     let days = seconds / 86_400;
     let hours = seconds / 3600 % 24;
     let minutes = seconds / 60 % 60;
@@ -310,7 +315,10 @@ pub(super) fn operation(operation: &Operation, ages: Ages) -> Line {
         operation.deadline.as_ref().map_or_default(|time| format!(", deadline {}", clean(time)));
     let [title, state, message] =
         [&operation.title(), &operation.state, &operation.message].map(|text| clean(text));
-    line(mark, format!("  {title} {state} since {}{deadline}: {message}", since(time, ages)))
+    line(
+        mark,
+        format!("  {title} {state} since {}{deadline}: {message}", time_with_age(time, ages)),
+    )
 }
 
 fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
@@ -324,7 +332,7 @@ fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
 
         shown.push(condition.clone());
         let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = &condition;
-        let since = since(last_transition_time, ages);
+        let since = time_with_age(last_transition_time, ages);
         let [kind, status, reason, message] =
             [kind, status, reason, message].map(|text| clean(text));
         line(Mark::Bad, format!("  {kind} is {status} since {since}, {reason}: {message}"))
@@ -363,7 +371,7 @@ fn steps(summary: &Summary) -> Vec<Line> {
 
 pub(super) fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
     let errors = summary.errors.iter().map(|error| {
-        let since = since(&error.observed_at, ages);
+        let since = time_with_age(&error.observed_at, ages);
         line(
             Mark::Bad,
             format!("  {} since {since}: {}", clean(&error.code), clean(&error.description)),
@@ -382,11 +390,13 @@ fn next_step(summary: &Summary) -> Vec<Line> {
 
     let mut lines = Vec::new();
     if !is_stalled(summary) {
-        // An obstacle may pass, and a hasty step could harm a cluster. Before the bootstrap there
-        // is none, and no member's line has this cause.
-        let is_new =
+        // Until `Stalled` is true, the obstacle may pass, and a hasty step could harm the cluster.
+        // So show the way out early only if there is no cluster yet, and nothing else shows why.
+        let is_bootstrapping =
             summary.phase.as_deref().unwrap_or_default().parse() == Ok(Phase::Bootstrapping);
-        if !is_new || !summary.clusters.is_empty() || way_out.kind != WAY_OUT {
+        let may_have_cluster = !is_bootstrapping || !summary.clusters.is_empty();
+        let is_shown_by_member = way_out.kind != WAY_OUT;
+        if may_have_cluster || is_shown_by_member {
             return lines;
         }
         lines.push(line(Mark::Bad, format!("  {}", clean(&way_out.evidence))));
@@ -403,16 +413,18 @@ enum AdviceTopic {
     Other,
 }
 
+/// Formats the advice of one topic. Leaves out the way out, which [`next_step`] shows.
 fn advice(summary: &Summary, wanted: AdviceTopic) -> Vec<Line> {
     let mut lines = Vec::new();
     for (at, text) in summary.advice.iter().enumerate() {
-        let parts = summary.recommendations.get(at);
+        // Each sentence of `advice` is made from the recommendation with the same index.
+        let recommendation = summary.recommendations.get(at);
         let disaster =
-            parts.and_then(|parts| DISASTERS.iter().find(|(kind, _)| *kind == parts.kind));
+            recommendation.and_then(|it| DISASTERS.iter().find(|(kind, _)| *kind == it.kind));
         let topic = if disaster.is_some() { AdviceTopic::Disaster } else { AdviceTopic::Other };
-        if topic == wanted && !parts.is_some_and(is_way_out) {
+        if topic == wanted && !recommendation.is_some_and(is_way_out) {
             lines.push(line(Mark::Waiting, format!("  {}", clean(text))));
-            let command = parts.map(|parts| format!("    {}", escaped(&parts.command)));
+            let command = recommendation.map(|it| format!("    {}", escaped(&it.command)));
             let steps =
                 disaster.map(|(_, page)| format!("  all steps: etcd-warden explain {page}"));
             lines.extend(command.into_iter().chain(steps).map(|text| line(Mark::Plain, text)));
@@ -440,7 +452,7 @@ fn event_line(event: &Event, ages: Ages) -> Line {
     };
     let reason = clean(&event.reason);
     let message = clean(&event.message);
-    line(mark, format!("  {} {reason}{name}{often}: {message}", since(&event.time, ages)))
+    line(mark, format!("  {} {reason}{name}{often}: {message}", time_with_age(&event.time, ages)))
 }
 
 pub(super) fn titled(title: &str, lines: impl IntoIterator<Item = Line>) -> Vec<Line> {
@@ -461,7 +473,7 @@ mod tests {
         for (seconds, shown) in
             [(0, "0s"), (59, "59s"), (61, "1m1s"), (3600, "1h0m"), (90_000, "1d1h")]
         {
-            assert_eq!(span(seconds), shown);
+            assert_eq!(format_age(seconds), shown);
         }
     }
 }

@@ -1,4 +1,8 @@
 //! Checks a cluster's registration. Sends only reads and dry runs.
+//!
+//! Each dry run creates a *probe*: an Etcd whose answer shows whether a webhook has seen it.
+//! `/validate` warns of those in `WARNED`, `/mutate` changes a URL in `RESPELLED`, and `INVALID`
+//! breaks a rule.
 
 use k8s_openapi::api::admissionregistration::v1::{
     MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
@@ -21,9 +25,10 @@ pub(crate) struct Checker {
     namespace: String,
     /// The user's merge patch of each Etcd.
     patch: Option<Value>,
+    /// The registration in this release's manifests, with which the cluster's is compared.
     shipped: Registration,
-    /// The probes for `/validate` that have broken no rule yet. Each violation leaves an audit
-    /// record, so none is repeated.
+    /// The probes for `/validate` that have broken no rule yet. A probe that breaks one leaves an
+    /// audit record, so later checks don't send it again.
     probes: Vec<Probe>,
 }
 
@@ -62,7 +67,8 @@ impl Checker {
         };
         let mut report = Report::new(operator, &runs, webhooks.as_ref());
 
-        // Only a mistake shows warn-only mode. It leaves an audit record, so it comes last.
+        // Only an invalid Etcd shows whether the server is in warn-only mode. It leaves an audit
+        // record, so it is sent only once all else works.
         if report.is_complete() {
             report.add_enforcement(&self.send(INVALID, operator).await?);
         }
@@ -84,6 +90,7 @@ impl Checker {
             }
 
             let reply = Reply::from_warned(&answer, probe.id);
+            // A policy may deny only this Etcd, but any other failure would hit the next one too.
             let may_try_another = answer.failure().is_none_or(probe::is_denial);
             last = Some((reply, answer));
             if reply == Reply::Answers || !may_try_another {

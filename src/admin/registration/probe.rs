@@ -36,8 +36,9 @@ pub(super) struct Probe {
     patch: fn() -> Value,
 }
 
-/// An accepted Etcd with a URL that `/mutate` respells. Only a join has URLs in every CRD. The
-/// warning quotes that URL, so it shows the patch even if the API server returns no Etcd.
+/// An accepted Etcd with a URL whose host `/mutate` turns into lower case. It is a join, since only
+/// a join has URLs in every CRD. The URL also has the peer port, so the warning `swapped-port`
+/// quotes it. That shows the change even if the API server returns no Etcd.
 pub(super) const RESPELLED: Probe = Probe {
     id: "swapped-port",
     patch: || {
@@ -65,7 +66,8 @@ pub(super) const WARNED: [Probe; 3] = [
     Probe { id: "even-replicas", patch: || json!({"replicas": 2}) },
 ];
 
-/// An Etcd with a mistake that only the CRD of `crd --validation full` rejects.
+/// An Etcd that breaks a rule. The webhooks get to see it, since no CRD rejects it except that of
+/// `crd --validation full`.
 pub(super) const INVALID: Probe =
     Probe { id: "labels", patch: || json!({"labels": {"check": "not a label"}}) };
 
@@ -80,13 +82,15 @@ pub(super) struct Answer {
 }
 
 impl Probe {
-    /// Returns the Etcd. The user's merge patch comes first, so that the finding stays.
+    /// Returns the Etcd. The probe's own patch is applied after the user's, so that the user's
+    /// can't undo the finding.
     pub(super) fn etcd(self, operator: Operator, user_patch: Option<&Value>) -> Value {
         let file = manifest::read(ETCD);
         let etcd = file.documents.first().map(|document| document.root(ETCD).value());
         let mut etcd = etcd.unwrap_or_default();
 
-        // Only etcd-druid needs the field. Its warning could be raised.
+        // Only etcd-druid needs `backup.tls`. With etcd-warden it causes a warning, whose level an
+        // administrator may have raised to a rejection.
         if operator == Operator::Warden {
             json_patch::merge(&mut etcd, &json!({"spec": {"backup": {"tls": null}}}));
         }
@@ -141,7 +145,7 @@ fn read_warning(header: &[u8]) -> String {
     text.strip_suffix('"').unwrap_or(text).to_owned()
 }
 
-/// Whether the API server serves no Etcds. If the namespace is missing, the error names it.
+/// Whether the API server serves no Etcds. A missing namespace or a denial can be a 404 too.
 fn lacks_crd(status: &Status) -> bool {
     status.code == 404
         && status.details.as_ref().is_none_or(|details| details.kind != "namespaces")

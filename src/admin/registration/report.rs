@@ -7,25 +7,30 @@ use super::webhooks::{Installed, MUTATE, REINVOKE, VALIDATE, Webhooks};
 use crate::base::text::escaped;
 use crate::etcd::Operator;
 
+// The subjects of the report's lines, apart from the webhooks.
 const CRD: &str = "CRD";
 const DRY_RUN: &str = "dry run";
 const MISTAKES: &str = "mistakes";
 
-const REGISTER: &str = "reapply your manifests, or the output of `etcd-warden registration` with your --url or --service";
-const REACH: &str =
+const HOW_TO_REGISTER: &str = "reapply your manifests, or the output of \
+                               `etcd-warden registration` with your --url or --service";
+const CHECK_CONNECTION: &str =
     "check that the server runs, that the API server reaches it, and that caBundle has its CA";
 const TROUBLESHOOT: &str = "see `etcd-warden explain docs/server-failures.md`";
 const UNPROVED: &str = "isn't proved to answer: the dry run failed";
 const PRUNED: &str = "isn't proved to answer: the CRD lacks spec.etcd.bootstrapWithExistingCluster, \
                       which this check needs. Upgrade the CRD";
-const LOWERED: &str = "either its matchConditions skip the Etcd of this check, or the rule levels \
-                       switch its warnings off. Name another namespace with -n";
-const PATCH: &str = r#"adapt the Etcd, as in --patch '{"metadata":{"labels":{"owner":"me"}}}'"#;
+const SKIPPED_OR_SWITCHED_OFF: &str = "either its matchConditions skip the Etcd of this check, or \
+                                       the rule levels switch its warnings off. Name another \
+                                       namespace with -n";
+const HOW_TO_PATCH: &str =
+    r#"adapt the Etcd, as in --patch '{"metadata":{"labels":{"owner":"me"}}}'"#;
 
-/// What the dry runs show about a stage. Only `Answers` passes.
+/// What the dry runs show about `/mutate` or `/validate`. Only `Answers` passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reply {
     Answers,
+    /// The dry run got past the webhook's turn, and shows no sign of the webhook.
     Silent,
     /// The dry run failed, perhaps before the API server called the webhook.
     Unknown,
@@ -34,13 +39,14 @@ pub(super) enum Reply {
 }
 
 impl Reply {
-    /// Reads the reply of `/mutate`.
+    /// Reads the reply of `/mutate` to [`RESPELLED`], an Etcd with a URL that it should change.
     pub(super) fn from_respelled(answer: &Answer) -> Self {
         if answer.is_mutated() {
             Self::Answers
         } else if answer.is_pruned() {
             Self::Pruned
         } else if answer.failure().is_none() || answer.warns_of(RESPELLED.id) {
+            // Even in a failed dry run, our warning shows that the URL arrived unchanged.
             Self::Silent
         } else {
             Self::Unknown
@@ -59,7 +65,7 @@ impl Reply {
     }
 }
 
-/// What the accepted Etcds have shown.
+/// What the dry runs of the valid Etcds have shown.
 #[derive(Clone, Debug)]
 pub(super) struct DryRuns {
     pub(super) mutate: Reply,
@@ -150,14 +156,15 @@ impl Report {
         report
     }
 
-    /// Adds why a dry run failed. Another party's error counts only if it may hide an answer.
+    /// Adds why a dry run failed. An error that isn't from our webhooks fails the check only if
+    /// `may_hide_answer`: it may have ended the request before they were called.
     fn add_error(&mut self, error: &str, may_hide_answer: bool) {
         let is_foreign = !is_own_error(error);
         if is_foreign && !may_hide_answer {
             let text = format!("is rejected, but not by etcd-warden: {error}");
             self.add(Mark::Notice, DRY_RUN, text);
         } else if is_foreign && is_denial(error) {
-            self.add(Mark::Fails, DRY_RUN, format!("{error}; {PATCH}"));
+            self.add(Mark::Fails, DRY_RUN, format!("{error}; {HOW_TO_PATCH}"));
         } else {
             self.add(Mark::Fails, DRY_RUN, format!("{error}; {TROUBLESHOOT}"));
         }
@@ -172,9 +179,9 @@ impl Report {
                 self.add(Mark::Works, REINVOKE, "is registered");
             }
             Some(installed) => self.add_differences(REINVOKE, installed),
-            // The first webhook has another name, and so may the second.
+            // `/mutate` answers under another name, so this entry may have another name too.
             None if mutate.is_none() && runs.mutate == Reply::Answers => {}
-            None => self.add(Mark::Fails, REINVOKE, format!("isn't registered: {REGISTER}")),
+            None => self.add(Mark::Fails, REINVOKE, format!("isn't registered: {HOW_TO_REGISTER}")),
         }
 
         self.add_stage(VALIDATE, runs.validate, validate.as_ref(), mutate.as_ref());
@@ -184,6 +191,7 @@ impl Report {
         }
     }
 
+    /// Adds the lines of the mutating or the validating webhook. `other` is the other of the two.
     fn add_stage(
         &mut self,
         name: &'static str,
@@ -194,9 +202,10 @@ impl Report {
         match installed {
             Some(installed) => {
                 let mut cause = explain_silence(installed, other);
-                // A failed call would have failed the dry run.
+                // Without `failurePolicy: Ignore`, a failed call would have failed the dry run. So
+                // the connection isn't the cause, and without a selector only two causes remain.
                 if reply == Reply::Silent && !installed.fails_open && !installed.has_selector {
-                    cause = Some(LOWERED);
+                    cause = Some(SKIPPED_OR_SWITCHED_OFF);
                 }
                 self.add_reply(name, reply, cause);
                 self.add_differences(name, installed);
@@ -205,14 +214,14 @@ impl Report {
                 let text = "isn't registered under this name, but another webhook answers for it";
                 self.add(Mark::Notice, name, text);
             }
-            None => self.add(Mark::Fails, name, format!("isn't registered: {REGISTER}")),
+            None => self.add(Mark::Fails, name, format!("isn't registered: {HOW_TO_REGISTER}")),
         }
     }
 
     fn add_reply(&mut self, name: &'static str, reply: Reply, cause: Option<&str>) {
         let text = match (reply, cause) {
             (Reply::Answers, _) => return self.add(Mark::Works, name, "answers"),
-            (Reply::Silent, _) => format!("doesn't answer: {}", cause.unwrap_or(REACH)),
+            (Reply::Silent, _) => format!("doesn't answer: {}", cause.unwrap_or(CHECK_CONNECTION)),
             (Reply::Unknown, Some(cause)) => format!("{UNPROVED}, and {cause}"),
             (Reply::Unknown, None) => UNPROVED.to_owned(),
             (Reply::Pruned, _) => PRUNED.to_owned(),
@@ -222,11 +231,11 @@ impl Report {
 
     fn add_differences(&mut self, name: &'static str, installed: &Installed) {
         for difference in &installed.differences {
-            self.add(Mark::Fails, name, format!("{difference}: {REGISTER}"));
+            self.add(Mark::Fails, name, format!("{difference}: {HOW_TO_REGISTER}"));
         }
     }
 
-    /// Adds what became of the invalid Etcd.
+    /// Adds whether mistakes are rejected, from the answer to the dry run of [`INVALID`].
     pub(super) fn add_enforcement(&mut self, answer: &Answer) {
         let id = INVALID.id;
         let failure = answer.failure();
@@ -237,10 +246,13 @@ impl Report {
             self.is_final = answer.breaks_a_rule();
             self.add(Mark::Fails, DRY_RUN, format!("{error}; {TROUBLESHOOT}"));
         } else if answer.rejection_by(id).is_some_and(|error| !names_webhook(error, VALIDATE)) {
+            // `/mutate` has rejected it, and so comes before the CRD's validation.
             self.add(Mark::Works, MISTAKES, "are rejected");
         } else if answer.is_rejected()
             || (failure.is_some() && answer.warns_of(id) && !answer.tolerates(id))
         {
+            // Either only `/validate` rejects, which runs after the CRD's validation, or `/mutate`
+            // has only warned, and the CRD has rejected.
             let text = format!(
                 "are rejected, but the CRD answers first, without a fix: run the server with \
                  --audit-after-mutation, and let {REINVOKE} select the same Etcds as {MUTATE}"

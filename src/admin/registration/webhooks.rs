@@ -1,5 +1,5 @@
-//! Compares a cluster's webhooks with those of the registration. A dry run can't show these
-//! differences, since it creates no Etcd whose status or scale it could update.
+//! Compares a cluster's webhooks with those of the registration. Dry runs can't replace
+//! this: they store no Etcd, and so can't test the rules for updates, the status and the scale.
 
 use k8s_openapi::api::admissionregistration::v1::{
     MutatingWebhook, MutatingWebhookConfiguration, RuleWithOperations, ValidatingWebhook,
@@ -32,7 +32,9 @@ pub(super) enum Difference {
 pub(super) struct Installed {
     pub(super) differences: Vec<Difference>,
     pub(super) ca_bundle: Vec<u8>,
+    /// Whether it has a namespace selector or an object selector.
     pub(super) has_selector: bool,
+    /// Whether `failurePolicy` is `Ignore`.
     pub(super) fails_open: bool,
 }
 
@@ -54,13 +56,13 @@ impl Webhooks {
         let mut mutate = Vec::new();
         let mut reinvoke = Vec::new();
         for webhooks in mutating.iter().filter_map(|all| all.webhooks.as_ref()) {
-            let mut first = None;
+            let mut mutate_before = None;
             for webhook in webhooks {
                 if webhook.name == MUTATE {
-                    first = Some(webhook);
+                    mutate_before = Some(webhook);
                     mutate.push(compare_mutate(webhook, shipped));
                 } else if webhook.name == REINVOKE {
-                    reinvoke.push(compare_reinvoke(webhook, first, shipped));
+                    reinvoke.push(compare_reinvoke(webhook, mutate_before, shipped));
                 }
             }
         }
@@ -75,28 +77,29 @@ impl Webhooks {
 }
 
 fn compare_mutate(webhook: &MutatingWebhook, shipped: &Registration) -> Installed {
-    let mut installed = compare_mutating(webhook, shipped);
+    let mut installed = compare_any_mutating(webhook, shipped);
     if webhook.reinvocation_policy.as_deref() != Some("IfNeeded") {
         installed.differences.push(Difference::NotReinvoked);
     }
     installed
 }
 
+/// `mutate_before` is the [`MUTATE`] webhook, if it precedes this one in the same configuration.
 fn compare_reinvoke(
     webhook: &MutatingWebhook,
-    first: Option<&MutatingWebhook>,
+    mutate_before: Option<&MutatingWebhook>,
     shipped: &Registration,
 ) -> Installed {
-    let mut installed = compare_mutating(webhook, shipped);
-    match first {
-        Some(first) if first.client_config == webhook.client_config => {}
+    let mut installed = compare_any_mutating(webhook, shipped);
+    match mutate_before {
+        Some(mutate_before) if mutate_before.client_config == webhook.client_config => {}
         Some(_) => installed.differences.push(Difference::OtherServer),
         None => installed.differences.push(Difference::Order),
     }
     installed
 }
 
-fn compare_mutating(webhook: &MutatingWebhook, shipped: &Registration) -> Installed {
+fn compare_any_mutating(webhook: &MutatingWebhook, shipped: &Registration) -> Installed {
     let wanted = shipped.mutating.webhooks.iter().flatten().filter(|one| one.name == webhook.name);
     let wanted = wanted.flat_map(|one| one.rules.iter().flatten());
     Installed {
@@ -161,6 +164,7 @@ fn matches(rule: &RuleWithOperations, operation: &str, resource: &str) -> bool {
         && lists(rule.operations.as_ref(), operation)
         && lists(rule.api_groups.as_ref(), GROUP)
         && lists(rule.api_versions.as_ref(), VERSION)
+        // Etcds are namespaced.
         && rule.scope.as_deref() != Some("Cluster")
 }
 

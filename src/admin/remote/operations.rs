@@ -86,8 +86,9 @@ pub(crate) async fn annotate(
     annotation: &'static str,
     mode: WriteMode,
 ) -> Result<Submitted, RemoteError> {
-    // The creation times of pods have whole seconds.
+    // Whole seconds, since the controller compares this time with the creation times of pods.
     let time = format!("{:.0}", Timestamp::now());
+    // The value is `TIME`, or `MEMBER TIME` for an operation on one member.
     let member = request.parameters.get("member").and_then(|member| member.as_str());
     let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
     patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), mode).await?;
@@ -117,8 +118,9 @@ pub(crate) enum Earlier {
     Rival(String),
 }
 
-/// Finds what an interrupted command or another person has requested, for the kinds of operation
-/// that give data up each time.
+/// Finds an unfinished request that equals or excludes this one, perhaps from an interrupted
+/// command or another person. Checks only the kinds of operation that discard data, and so must not
+/// run twice.
 pub(crate) async fn earlier_request(
     named: &Named,
     request: &OpRequest,
@@ -127,7 +129,7 @@ pub(crate) async fn earlier_request(
         return Ok(None);
     }
 
-    let (etcd, new) = with_all_operations(named).await?;
+    let (etcd, new_tasks) = with_all_operations(named).await?;
     let mut active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     if let Some(operation) = active
         .find(|operation| !has_lost_quorum(&etcd, operation) && is_for_request(operation, request))
@@ -135,14 +137,15 @@ pub(crate) async fn earlier_request(
         return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
     }
 
+    // A rival is another succession, since only one can replace the cluster at a time.
     if let Err(error) = check_rivals_in_status(&etcd, request) {
         return Ok(Some(Earlier::Rival(error.message)));
     }
-    if let Some(task) = new.iter().find(|task| OpRequest::from_task(task) == *request) {
+    if let Some(task) = new_tasks.iter().find(|task| OpRequest::from_task(task) == *request) {
         return Ok(Some(Earlier::Task(Box::new(task.clone()))));
     }
 
-    let rival = new
+    let rival = new_tasks
         .iter()
         .find(|task| request.is_succession() && OpRequest::from_task(task).is_succession());
     Ok(rival.map(|OpsTask { name, .. }| {
@@ -157,9 +160,9 @@ pub(crate) async fn earlier_request(
 /// Whether the new cluster of an operation has lost its quorum again, and so needs another
 /// operation.
 fn has_lost_quorum(etcd: &Etcd, operation: &Operation) -> bool {
-    operation.cluster_id.is_some()
-        && operation.is_at(&[OpStage::Join])
-        && !etcd.status.holds(ConditionType::Ready)
+    let has_new_cluster = operation.cluster_id.is_some();
+    // At the stage `Join`, the new cluster has started, and the other members join it.
+    has_new_cluster && operation.is_at(&[OpStage::Join]) && !etcd.status.holds(ConditionType::Ready)
 }
 
 fn is_for_request(operation: &Operation, request: &OpRequest) -> bool {
@@ -179,7 +182,7 @@ pub(crate) async fn with_all_operations(
     let began = Instant::now();
     loop {
         let etcd = named.etcd().await?;
-        // A user may have no permission to list tasks.
+        // An error counts as no tasks, since a user may have no permission to list them.
         let tasks =
             Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
         let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
@@ -192,7 +195,8 @@ pub(crate) async fn with_all_operations(
     }
 }
 
-/// Returns the end of an operation that the Etcd's status has forgotten already.
+/// Returns the final state and the message of a request's task, for an operation that the Etcd's
+/// status doesn't list. `None` if there is no task to read, or if it is still active.
 pub(crate) async fn end_of_task(
     named: &Named,
     submitted: Option<&Submitted>,
@@ -238,6 +242,7 @@ pub(crate) async fn withdraw_request(
     } else if operation.is_from(OpSource::Spec) {
         return Ok(Err(WithdrawalBlocker::InSpec));
     } else {
+        // The remaining source is `OpSource::Alarm`.
         return Ok(Err(WithdrawalBlocker::QuotaAlarm));
     }
     Ok(Ok(()))

@@ -1,5 +1,6 @@
-//! Keeps of objects and container logs only what is known to be harmless. Sidecars, other tools and
-//! etcd's clients put values there that the Etcd never had, and that its filter can't know.
+//! Redacts objects and container logs for a bug report, and keeps only what is known to be
+//! harmless. `Withheld` removes the secret values of the Etcd itself. But sidecars, other tools and
+//! etcd's clients add values that the Etcd never had, and those are removed here.
 
 use serde_json::{Map, Value};
 
@@ -15,9 +16,9 @@ pub(super) const INSTALLATION_CONTAINERS: &[&str] = &["controller", "server"];
 const KNOWN_DOMAINS: [&str; 4] =
     ["etcd-warden.dev", "druid.gardener.cloud", "pv.kubernetes.io", "volume.kubernetes.io"];
 
-/// The last words of the fields in etcd's log that keep their text. Others, such as `request`, can
-/// quote keys and tokens.
-const KNOWN_FIELDS: [&str; 27] = [
+/// A field in etcd's log keeps its text if its name ends in one of these words, as
+/// `local-member-id` does. Other fields, such as `request`, can quote keys and tokens.
+const KNOWN_LAST_WORDS: [&str; 27] = [
     "addr",
     "address",
     "alarm",
@@ -47,23 +48,25 @@ const KNOWN_FIELDS: [&str; 27] = [
     "version",
 ];
 
-/// Removes the free text that people and sidecars put into Kubernetes objects, at any depth. `own`
-/// are the known containers.
-pub(super) fn object(value: &mut Value, own: &[&str]) {
+/// Removes the free text that people and sidecars put into Kubernetes objects, at any depth. Only
+/// `own_containers` keep their arguments, and the messages of their events.
+pub(super) fn clean_object(value: &mut Value, own_containers: &[&str]) {
     match value {
-        Value::String(text) => *text = until_request(text),
-        Value::Array(items) => items.iter_mut().for_each(|item| object(item, own)),
+        Value::String(text) => *text = cut_at_request(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| clean_object(item, own_containers)),
         Value::Object(fields) => {
             fields.remove("managedFields");
 
             // An event about a container can quote the output of the container's probe.
-            if involved_container(fields).is_some_and(|container| !own.contains(&container)) {
+            if involved_container(fields)
+                .is_some_and(|container| !own_containers.contains(&container))
+            {
                 keep_only(fields, |key| key != "message");
             }
 
             for (name, value) in fields {
-                clean_field(name, value, own);
-                object(value, own);
+                clean_field(name, value, own_containers);
+                clean_object(value, own_containers);
             }
         }
         _ => {}
@@ -73,10 +76,11 @@ pub(super) fn object(value: &mut Value, own: &[&str]) {
 /// Returns the container that an event is about.
 fn involved_container(event: &Map<String, Value>) -> Option<&str> {
     let path = event.get("involvedObject")?.get("fieldPath")?.as_str()?;
+    // The path is like `spec.containers{etcd}`.
     path.split(['{', '}']).nth(1)
 }
 
-fn clean_field(name: &str, value: &mut Value, own: &[&str]) {
+fn clean_field(name: &str, value: &mut Value, own_containers: &[&str]) {
     match (name, value) {
         ("annotations", Value::Object(all)) => {
             keep_only(all, |key| {
@@ -87,8 +91,8 @@ fn clean_field(name: &str, value: &mut Value, own: &[&str]) {
         ("volumeAttributes" | "options", Value::Object(all)) => keep_only(all, |_| false),
         ("env", Value::Array(all)) => {
             for variable in all.iter_mut().filter_map(Value::as_object_mut) {
-                let is_flag = name_of(variable).starts_with("ETCD_WARDEN_");
-                keep_only(variable, |key| is_flag || key != "value");
+                let is_own_setting = name_of(variable).starts_with("ETCD_WARDEN_");
+                keep_only(variable, |key| is_own_setting || key != "value");
             }
         }
         (
@@ -101,7 +105,7 @@ fn clean_field(name: &str, value: &mut Value, own: &[&str]) {
             Value::Array(all),
         ) => {
             for container in all.iter_mut().filter_map(Value::as_object_mut) {
-                let is_own = own.contains(&name_of(container));
+                let is_own = own_containers.contains(&name_of(container));
                 keep_only(container, |key| {
                     is_own
                         || ["name", "image", "resources", "ports", "ready", "restartCount"]
@@ -117,6 +121,7 @@ fn name_of(fields: &Map<String, Value>) -> &str {
     fields.get("name").and_then(Value::as_str).unwrap_or_default()
 }
 
+/// Replaces each value whose key `is_kept` rejects with [`REMOVED`]. The keys stay.
 fn keep_only(fields: &mut Map<String, Value>, is_kept: impl Fn(&str) -> bool) {
     fields
         .iter_mut()
@@ -125,7 +130,7 @@ fn keep_only(fields: &mut Map<String, Value>, is_kept: impl Fn(&str) -> bool) {
 }
 
 /// Cleans the log of a member's container, which has lines of both etcd-warden and etcd.
-pub(super) fn member_log(log: &str) -> String {
+pub(super) fn clean_member_log(log: &str) -> String {
     log.lines().map(|line| clean_member_line(line) + "\n").collect()
 }
 
@@ -133,18 +138,18 @@ fn clean_member_line(line: &str) -> String {
     match serde_json::from_str::<Map<String, Value>>(line) {
         Ok(fields) if is_own_line(&fields) => clean_own_line(fields.into()),
         Ok(fields) => clean_etcd_line(fields),
-        Err(_) => until_quoted_field(line),
+        Err(_) => cut_at_quoted_field(line),
     }
 }
 
 fn clean_etcd_line(mut fields: Map<String, Value>) -> String {
     for (key, value) in &mut fields {
         let is_known =
-            key.rsplit(['-', '_', ' ']).next().is_some_and(|word| KNOWN_FIELDS.contains(&word));
+            key.rsplit(['-', '_', ' ']).next().is_some_and(|word| KNOWN_LAST_WORDS.contains(&word));
         match value {
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
             _ if !is_known => *value = REMOVED.into(),
-            Value::String(text) => *text = until_quoted_field(text),
+            Value::String(text) => *text = cut_at_quoted_field(text),
             Value::Array(_) | Value::Object(_) => {}
         }
     }
@@ -152,28 +157,30 @@ fn clean_etcd_line(mut fields: Map<String, Value>) -> String {
     Value::Object(fields).to_string()
 }
 
+/// Whether etcd-warden has logged a line. etcd names the time `ts`, and an audit record `time`.
 fn is_own_line(fields: &Map<String, Value>) -> bool {
     fields.contains_key("timestamp") && fields.contains_key("level")
 }
 
 /// Cleans a line of etcd-warden's log. JSON stays valid, so that `jq` can read the file.
 fn clean_own_line(mut fields: Value) -> String {
-    object(&mut fields, &[]);
+    clean_object(&mut fields, &[]);
     fields.to_string()
 }
 
 /// Cuts a message from etcd before a quoted request, as in `put:<key:"…"`. The quotation marks may
 /// be escaped.
-pub(super) fn until_request(text: &str) -> String {
+pub(super) fn cut_at_request(text: &str) -> String {
     let mut colons = text.match_indices(':').map(|(at, _)| text.split_at(at));
-    let field = colons.find(|(name, rest)| {
-        name.ends_with(char::is_alphabetic) && rest.trim_start_matches([':', '\\']).starts_with('"')
+    let field = colons.find(|(before, rest)| {
+        before.ends_with(char::is_alphabetic)
+            && rest.trim_start_matches([':', '\\']).starts_with('"')
     });
     field.map_or_else(|| text.to_owned(), |(start, _)| format!("{start} {REMOVED}"))
 }
 
 /// Cuts a text at the first field with a quoted value, in the notation of Protocol Buffers or JSON.
-fn until_quoted_field(text: &str) -> String {
+fn cut_at_quoted_field(text: &str) -> String {
     let first = [":\"", "\": "]
         .into_iter()
         .filter_map(|mark| Some(text.split_once(mark)?.0))
@@ -181,9 +188,9 @@ fn until_quoted_field(text: &str) -> String {
     first.map_or_else(|| text.to_owned(), |start| format!("{start} {REMOVED}"))
 }
 
-/// Removes the lines about other Etcds from the log of a controller or a server, and audit records,
-/// which contain manifests.
-pub(super) fn shared_log(log: &str, namespace: &str, name: &str) -> String {
+/// Cleans the log of a controller or a server, which all Etcds share. Drops the lines about other
+/// Etcds, and all audit records, since they contain manifests.
+pub(super) fn clean_shared_log(log: &str, namespace: &str, name: &str) -> String {
     let wanted = [("namespace", namespace), ("name", name)];
     log.lines()
         .filter_map(|line| clean_shared_line(line, &wanted))
@@ -199,7 +206,8 @@ fn clean_shared_line(line: &str, wanted: &[(&str, &str)]) -> Option<String> {
         is_own_line(fields)
             && wanted.iter().all(|(key, own)| fields.get(*key).is_none_or(|value| value == own))
     } else {
-        // Text, such as a panic. A piece of an audit record has quoted names.
+        // Text, such as a panic. Drop it if it has `":`, as a piece of an audit record does, or if
+        // a word such as `name=other` shows another Etcd.
         let is_foreign =
             |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
         !line.contains("\":")
@@ -209,7 +217,7 @@ fn clean_shared_line(line: &str, wanted: &[(&str, &str)]) -> Option<String> {
         return None;
     }
 
-    Some(parsed.map_or_else(|_| until_request(line), clean_own_line))
+    Some(parsed.map_or_else(|_| cut_at_request(line), clean_own_line))
 }
 
 #[cfg(test)]
@@ -259,7 +267,7 @@ mod tests {
                 "volumes": [{"csi": {"volumeAttributes": {"token": "PLANTED"}}}],
             },
         });
-        object(&mut pod, ETCD_CONTAINERS);
+        clean_object(&mut pod, ETCD_CONTAINERS);
         assert_clean(&pod.to_string(), 5);
     }
 
@@ -270,14 +278,14 @@ mod tests {
 2026-01-01 warn KEPT {"token": "PLANTED"}
 {"level":"warn","request":"PLANTED, cut o
 {"timestamp":"2026-01-01","level":"INFO","step":"KEPT","said":"value:\"PLANTED\""}"#;
-        assert_clean(&member_log(log), 5);
+        assert_clean(&clean_member_log(log), 5);
     }
 
     #[test]
     fn own_line_that_quotes_a_request_stays_json() {
         let log =
             r#"{"timestamp":"1","level":"WARN","said":"KEPT put:<key:\"PLANTED\">","step":"KEPT"}"#;
-        for clean in [member_log(log), shared_log(log, "shop", "main")] {
+        for clean in [clean_member_log(log), clean_shared_log(log, "shop", "main")] {
             assert_clean(&serde_json::from_str::<Value>(&clean).unwrap().to_string(), 2);
         }
     }
@@ -290,6 +298,6 @@ mod tests {
 ue":"PLANTED"}}
 INFO PLANTED namespace=bank name=main
 thread 'main' panicked: KEPT"#;
-        assert_clean(&shared_log(log, "shop", "main"), 2);
+        assert_clean(&clean_shared_log(log, "shop", "main"), 2);
     }
 }

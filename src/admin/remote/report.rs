@@ -34,8 +34,11 @@ use crate::controller::{Kind, TASKS, ops_tasks};
 const LOG_LINES: i64 = 10_000;
 
 pub(crate) struct Report<'a> {
+    /// The Etcd that the report is about.
     named: &'a Named,
+    /// The values that were redacted in the Etcd, and are removed from every file too.
     withheld: Withheld,
+    /// The text of each file, by its path in the archive.
     files: BTreeMap<String, String>,
     /// The names of the collected objects, whose events are collected too.
     names: BTreeSet<String>,
@@ -44,10 +47,11 @@ pub(crate) struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
-    /// Fails only without the Etcd itself. `home` is the namespace of the controller.
+    /// Collects all files. Fails only if the Etcd itself can't be read. `home_namespace` is where
+    /// the controller runs.
     pub(crate) async fn collect(
         named: &'a Named,
-        home: &str,
+        home_namespace: &str,
         version: &str,
     ) -> Result<Self, RemoteError> {
         let mut etcd = json!(named.read().await?);
@@ -59,25 +63,25 @@ impl<'a> Report<'a> {
             missing: BTreeSet::new(),
         };
         if let Some(status) = etcd.get_mut("status") {
-            redact::object(status, ETCD_CONTAINERS);
+            redact::clean_object(status, ETCD_CONTAINERS);
         }
         report.add_text("objects/etcd.json".to_owned(), &format!("{:#}\n", json!([etcd])));
 
-        let summary = report.note(named.summary().await);
+        let summary = report.ok_or_note_missing(named.summary().await);
         let lines =
             summary.iter().flat_map(|summary| summary.all_lines(Ages::At(Timestamp::now())));
         report.add_text(
             "status.txt".to_owned(),
-            &lines.map(|line| redact::until_request(&line.text) + "\n").collect::<String>(),
+            &lines.map(|line| redact::cut_at_request(&line.text) + "\n").collect::<String>(),
         );
 
         let pods = report.collect_objects().await;
-        report.collect_logs(&pods, ETCD_CONTAINERS, redact::member_log).await;
+        report.collect_logs(&pods, ETCD_CONTAINERS, redact::clean_member_log).await;
         report.collect_webhooks().await;
-        let shared = report.collect_installation(home).await;
+        let installation_pods = report.collect_installation(home_namespace).await;
         report
-            .collect_logs(&shared, INSTALLATION_CONTAINERS, |log| {
-                redact::shared_log(log, &named.namespace, &named.name)
+            .collect_logs(&installation_pods, INSTALLATION_CONTAINERS, |log| {
+                redact::clean_shared_log(log, &named.namespace, &named.name)
             })
             .await;
 
@@ -86,12 +90,12 @@ impl<'a> Report<'a> {
         let members = summary.iter().flat_map(|summary| &summary.members);
         let images = pods
             .iter()
-            .chain(&shared)
+            .chain(&installation_pods)
             .flat_map(container_statuses)
             .filter_map(|container| container.get("image")?.as_str());
         let versions = json!({
             "command": version,
-            "kubernetes": report.note(server).map(|server| server.git_version),
+            "kubernetes": report.ok_or_note_missing(server).map(|server| server.git_version),
             "etcd": members.map(|member| (&member.name, &member.etcd_version)).collect::<BTreeMap<_,
             _>>(),
             "images": images.collect::<BTreeSet<_>>(),
@@ -116,9 +120,10 @@ impl<'a> Report<'a> {
     /// Adds the objects in the Etcd's namespace, and their events. Returns the pods.
     async fn collect_objects(&mut self) -> Vec<DynamicObject> {
         let Named { namespace, name, .. } = self.named;
-        let own = selector(name);
+        let own_labels = selector(name);
         let verification = format!("app.kubernetes.io/name={}", verification_name(name));
-        let rendered = Kind::ALL.map(|kind| (kind.resource(), kind.api_resource(), own.as_str()));
+        let rendered =
+            Kind::ALL.map(|kind| (kind.resource(), kind.api_resource(), own_labels.as_str()));
         let others = [
             ("cronjobs.batch", ApiResource::erase::<CronJob>(&()), verification.as_str()),
             ("resourcequotas", ApiResource::erase::<ResourceQuota>(&()), ""),
@@ -134,11 +139,11 @@ impl<'a> Report<'a> {
         tasks.retain(|task| text_at(task, "/spec/etcdName") == name);
         self.add_objects("objects/etcdopstasks", &tasks, ETCD_CONTAINERS);
 
-        let mut pods = self.list_pods(namespace, &own).await;
+        let mut pods = self.list_pods(namespace, &own_labels).await;
         if pods.is_empty() {
             self.missing.insert(format!(
-                "no pod has the labels {own}: the Etcd is hibernated, is etcd-druid's, or has no \
-                 pods yet"
+                "no pod has the labels {own_labels}: the Etcd is hibernated, is etcd-druid's, or \
+                 has no pods yet"
             ));
         }
 
@@ -155,7 +160,8 @@ impl<'a> Report<'a> {
         pods
     }
 
-    /// Adds the Etcd's PVCs. PVCs that a person has created have no labels.
+    /// Adds the PVCs that have the Etcd's labels, or that its pods mount: a PVC that a person has
+    /// created has no labels.
     async fn collect_claims(&mut self, pods: &[DynamicObject]) {
         let Named { namespace, name, .. } = self.named;
         let volumes =
@@ -182,7 +188,7 @@ impl<'a> Report<'a> {
             pods.iter().filter_map(|pod| pod.data.pointer("/spec/nodeName")?.as_str()).collect();
         for name in names {
             let read = Target::all("get", "nodes").call(api.get(name)).await;
-            if let Some(Node { spec, status, .. }) = self.note(read) {
+            if let Some(Node { spec, status, .. }) = self.ok_or_note_missing(read) {
                 let taints = spec.and_then(|spec| spec.taints);
                 let conditions = status.and_then(|status| status.conditions);
                 let state = json!({"taints": taints, "conditions": conditions});
@@ -210,19 +216,24 @@ impl<'a> Report<'a> {
     }
 
     /// Adds etcd-warden's own objects. Returns etcd-warden's pods.
-    async fn collect_installation(&mut self, home: &str) -> Vec<DynamicObject> {
+    async fn collect_installation(&mut self, home_namespace: &str) -> Vec<DynamicObject> {
         const LABEL: &str = "app.kubernetes.io/name=etcd-warden";
 
         let deployments = self
-            .list(Some(home), "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL)
+            .list(
+                Some(home_namespace),
+                "deployments.apps",
+                &ApiResource::erase::<Deployment>(&()),
+                LABEL,
+            )
             .await;
         self.add_objects("installation/deployments", &deployments, INSTALLATION_CONTAINERS);
-        let pods = self.list_pods(home, LABEL).await;
+        let pods = self.list_pods(home_namespace, LABEL).await;
         self.add_objects("installation/pods", &pods, INSTALLATION_CONTAINERS);
 
         if pods.is_empty() {
             self.missing.insert(format!(
-                "no pod of etcd-warden was found in the namespace {home}: check \
+                "no pod of etcd-warden was found in the namespace {home_namespace}: check \
                  --controller-namespace"
             ));
         }
@@ -234,20 +245,19 @@ impl<'a> Report<'a> {
     async fn collect_logs(
         &mut self,
         pods: &[DynamicObject],
-        own: &[&str],
+        own_containers: &[&str],
         clean: impl Fn(&str) -> String,
     ) {
         let named = self.named;
         let wanted = pods.iter().flat_map(|pod| {
             container_runs(pod)
-                .filter(|(container, _)| own.contains(container))
-                .map(move |run| (pod, run))
+                .filter(|(container, _)| own_containers.contains(container))
+                .map(move |log| (pod, log))
         });
-        let reads =
-            wanted.map(|(pod, (container, previous))| read_log(named, pod, container, previous));
+        let reads = wanted.map(|(pod, (container, run))| read_log(named, pod, container, run));
 
         for read in join_all(reads).await {
-            if let Some((file, log)) = self.note(read) {
+            if let Some((file, log)) = self.ok_or_note_missing(read) {
                 self.add_text(file, &clean(&log));
             }
         }
@@ -257,6 +267,8 @@ impl<'a> Report<'a> {
         self.list(Some(namespace), "pods", &ApiResource::erase::<Pod>(&()), labels).await
     }
 
+    /// Lists objects, or notes why they are missing. `title` names the resource in that note. An
+    /// empty `labels` selects all objects.
     async fn list(
         &mut self,
         namespace: Option<&str>,
@@ -275,18 +287,19 @@ impl<'a> Report<'a> {
         };
 
         let listed = Target::list(title, namespace).call(api.list(&params)).await;
-        self.note(listed).map_or_default(|list| list.items)
+        self.ok_or_note_missing(listed).map_or_default(|list| list.items)
     }
 
-    fn note<T>(&mut self, read: Result<T, impl Into<RemoteError>>) -> Option<T> {
+    /// Returns the value, or adds the error to `missing`.
+    fn ok_or_note_missing<T>(&mut self, read: Result<T, impl Into<RemoteError>>) -> Option<T> {
         read.map_err(|error| self.missing.insert(error.into().to_string())).ok()
     }
 
-    fn add_objects(&mut self, file: &str, objects: &[DynamicObject], own: &[&str]) {
+    fn add_objects(&mut self, file: &str, objects: &[DynamicObject], own_containers: &[&str]) {
         self.names.extend(objects.iter().map(DynamicObject::name_any));
         if !objects.is_empty() {
             let mut all = json!(objects);
-            redact::object(&mut all, own);
+            redact::clean_object(&mut all, own_containers);
             self.add_text(format!("{file}.json"), &format!("{all:#}\n"));
         }
     }
@@ -299,14 +312,22 @@ impl<'a> Report<'a> {
     }
 }
 
+/// The run of a container that a log is from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ContainerRun {
+    Present,
+    Previous,
+}
+
 /// Reads the log of a container's present or previous run. Returns the file name for the report,
 /// and the log.
 async fn read_log(
     named: &Named,
     pod: &DynamicObject,
     container: &str,
-    previous: bool,
+    run: ContainerRun,
 ) -> Result<(String, String), RemoteError> {
+    let previous = run == ContainerRun::Previous;
     let namespace = pod.namespace().unwrap_or_default();
     let name = pod.name_any();
 
@@ -321,8 +342,8 @@ async fn read_log(
         .call(api.logs(&name, &params))
         .await?;
 
-    let run = if previous { ".previous" } else { "" };
-    Ok((format!("logs/{name}/{container}{run}.log"), log))
+    let suffix = if previous { ".previous" } else { "" };
+    Ok((format!("logs/{name}/{container}{suffix}.log"), log))
 }
 
 fn text_at<'o>(object: &'o DynamicObject, pointer: &str) -> &'o str {
@@ -335,13 +356,13 @@ fn container_statuses(pod: &DynamicObject) -> impl Iterator<Item = &Value> {
     lists.into_iter().filter_map(|list| pod.data.pointer(list)?.as_array()).flatten()
 }
 
-/// Lists the container logs that a pod has: each with the container's name, and whether the log is
-/// from the previous run.
-fn container_runs(pod: &DynamicObject) -> impl Iterator<Item = (&str, bool)> {
+/// Lists the container logs that a pod has: each with the container's name, and its run. A waiting
+/// container has no present run.
+fn container_runs(pod: &DynamicObject) -> impl Iterator<Item = (&str, ContainerRun)> {
     container_statuses(pod).flat_map(|status| {
         let name = status.get("name").and_then(Value::as_str);
-        let present = status.pointer("/state/waiting").is_none().then_some(false);
-        let previous = status.pointer("/lastState/terminated").map(|_| true);
-        present.into_iter().chain(previous).filter_map(move |previous| Some((name?, previous)))
+        let present = status.pointer("/state/waiting").is_none().then_some(ContainerRun::Present);
+        let previous = status.pointer("/lastState/terminated").map(|_| ContainerRun::Previous);
+        present.into_iter().chain(previous).filter_map(move |run| Some((name?, run)))
     })
 }

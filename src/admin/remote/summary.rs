@@ -27,13 +27,13 @@ impl Named {
         let Some(found) = self.find().await? else { return Ok(None) };
         let etcd = Etcd::read(&found)?;
 
-        let set = self.stateful_set().await?;
-        let pods = match &set {
-            Some(set) => self.pods(&etcd, set).await?,
+        let set_uid = self.stateful_set_uid().await?;
+        let pods = match &set_uid {
+            Some(set_uid) => self.pods(&etcd, set_uid).await?,
             None => Vec::new(),
         };
 
-        let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
+        let events = self.events(&event_selectors(&etcd, set_uid.as_deref(), &pods)).await?;
         let join = etcd.status.bootstrap_with_existing_cluster.clone();
         let mut summary = Summary::new(etcd, &pods, events.as_deref());
         if let Some(join) = join
@@ -43,6 +43,8 @@ impl Named {
             migration.is_source_gone = self.are_pods_gone(&join.members).await;
         }
 
+        // Put the absence of a controller first among the errors. Without a phase, the summary
+        // already asks whether the controller runs, so only an unmanaged namespace is news.
         if let Some(lease) = ControllerLease::find(&self.cluster.client).await
             && (summary.phase.is_some() || !lease.managed.contains(&self.namespace))
         {
@@ -70,20 +72,20 @@ impl Named {
     }
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.
-    async fn stateful_set(&self) -> Result<Option<String>, RemoteError> {
+    async fn stateful_set_uid(&self) -> Result<Option<String>, RemoteError> {
         let sets = self.objects::<StatefulSet>();
         let set = self.target("get", "statefulsets.apps").call(sets.get_opt(&self.name)).await?;
         Ok(set.and_then(|set| set.metadata.uid))
     }
 
-    async fn pods(&self, etcd: &Etcd, set: &str) -> Result<Vec<Pod>, RemoteError> {
+    async fn pods(&self, etcd: &Etcd, set_uid: &str) -> Result<Vec<Pod>, RemoteError> {
         let pods = self.objects::<KubernetesPod>();
         let labelled = ListParams::default().labels(&render::selector(&etcd.name));
         let pods = Target::list("pods", Some(&self.namespace)).call(pods.list(&labelled)).await?;
         let mut pods: Vec<Pod> = pods
             .items
             .iter()
-            .filter_map(|pod| Pod::read(Whole::from_json(&json!(pod)).ok()?, etcd, set))
+            .filter_map(|pod| Pod::read(Whole::from_json(&json!(pod)).ok()?, etcd, set_uid))
             .collect();
         for pod in &mut pods {
             pod.expire_report(jiff::Timestamp::now());
@@ -116,13 +118,13 @@ impl Named {
 /// Returns field selectors for the relevant events. These are the events of the Etcd, and warnings
 /// about its StatefulSet and pods while no agent runs that could report the problem: a pod that may
 /// not be created, or a missing Secret.
-fn event_selectors(etcd: &Etcd, set: Option<&str>, pods: &[Pod]) -> Vec<String> {
+fn event_selectors(etcd: &Etcd, set_uid: Option<&str>, pods: &[Pod]) -> Vec<String> {
     let selector = |kind: &str, uid: &str| format!("regarding.kind={kind},regarding.uid={uid}");
     let warnings = |kind, uid| selector(kind, uid) + ",type=Warning";
 
     let mut selectors = vec![selector(KIND, &etcd.uid)];
     let lacks_pods = usize::try_from(etcd.spec.replicas).is_ok_and(|wanted| pods.len() < wanted);
-    if lacks_pods && let Some(uid) = set {
+    if lacks_pods && let Some(uid) = set_uid {
         selectors.push(warnings("StatefulSet", uid));
     }
     selectors

@@ -1,4 +1,5 @@
 //! The parts of a takeover that need the members' answers, or an administrator's permissions.
+//! In a takeover, etcd-warden begins to run a cluster of etcd-druid in place.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -22,6 +23,7 @@ use crate::etcd::Minor;
 use crate::etcd::desired::Port;
 use crate::etcd_client::ClientFactory;
 
+/// Asks each member through a tunnel to its pod. Fails if a listed member hasn't answered.
 pub(crate) async fn survey(
     kubectl: impl Fn() -> Command,
     named: &Named,
@@ -46,16 +48,17 @@ pub(crate) async fn survey(
     }
 }
 
+/// Returns each requirement of a takeover, with why the cluster fails it, or `None` if it is met.
 pub(crate) fn checks_of_cluster(
     survey: &Survey,
     config: &Config,
     image: &str,
 ) -> [TakeoverCheck; 5] {
-    let unlisted =
-        (0..config.replicas).find_map(|ordinal| why_unlisted(&survey.members, config, ordinal));
+    let mismatch = (0..config.replicas)
+        .find_map(|ordinal| compare_with_spec(&survey.members, config, ordinal));
 
     let mut releases = survey.statuses.values().map(|status| &status.version);
-    let other = releases.find(|version| {
+    let unfit_version = releases.find(|version| {
         Minor::of_version(version) != Minor::of_image(image)
             || Minor::of_version(version) < Some(Minor::new(3, 5))
     });
@@ -66,10 +69,10 @@ pub(crate) fn checks_of_cluster(
             "all members are healthy voters, without an alarm",
             takeover_blockers(survey).into_iter().next(),
         ),
-        ("they have the names and URLs of the spec", unlisted),
+        ("they have the names and URLs of the spec", mismatch),
         (
             "the image has their minor, 3.5 or later",
-            other.map(|version| {
+            unfit_version.map(|version| {
                 format!(
                     "a member runs {version}, and the image is {image}: give --image, or let \
                      etcd-druid update 3.4"
@@ -90,8 +93,8 @@ pub(crate) fn checks_of_cluster(
 }
 
 /// Says how the member list differs from the name and the peer URLs that the spec gives an ordinal.
-/// No advice drops a URL, which a peer may depend on.
-fn why_unlisted(members: &[Member], config: &Config, ordinal: u32) -> Option<String> {
+/// The advice never removes a URL from the member, since a peer may depend on it.
+fn compare_with_spec(members: &[Member], config: &Config, ordinal: u32) -> Option<String> {
     let name = config.member(ordinal);
     let Some(member) = members.iter().find(|member| member.name == name) else {
         return Some(format!("the cluster has no member {name}: let etcd-druid repair it first"));
@@ -124,8 +127,8 @@ pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError
     Ok(found?.map(|_| format!("kubectl delete validatingwebhookconfiguration {NAME}")))
 }
 
-/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller may only write its own
-/// Secrets.
+/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller can't do that, since
+/// it may write only its own Secrets.
 pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), RemoteError> {
     let spec = json!(etcd.spec);
     let mut secrets = BTreeSet::new();
@@ -155,7 +158,9 @@ pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Re
 fn collect_secret_names<'v>(value: &'v Value, names: &mut BTreeSet<&'v str>) {
     for (key, value) in value.as_object().into_iter().flatten() {
         let name = value.get("name").and_then(Value::as_str);
-        names.extend(name.filter(|name| key.ends_with("ecretRef") && !name.is_empty()));
+        // Matches both `secretRef` and names such as `authSecretRef`.
+        let is_secret_ref = key.ends_with("ecretRef");
+        names.extend(name.filter(|name| is_secret_ref && !name.is_empty()));
         collect_secret_names(value, names);
     }
 }
@@ -172,7 +177,7 @@ mod tests {
         let check = |config: &Config, urls: &[&str]| {
             let peer_urls = urls.iter().map(|url| (*url).to_owned()).collect();
             let member = Member { id: 10, name: "main-0".into(), peer_urls, ..Member::default() };
-            why_unlisted(&[member], config, 0).unwrap_or_default()
+            compare_with_spec(&[member], config, 0).unwrap_or_default()
         };
 
         let mut config = config(1, &[]);

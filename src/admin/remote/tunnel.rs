@@ -64,26 +64,29 @@ impl Tunnel {
         let first = timeout(Duration::from_secs(30), lines.next_line())
             .await
             .map_err(|_| failed("no answer"))?;
-        let Some(address) =
-            first.ok().flatten().and_then(|line| Some(line.split(' ').nth(2)?.to_owned()))
-        else {
-            let said = kubectl.wait_with_output().await.map_or_default(|output| output.stderr);
-            return Err(failed(&String::from_utf8_lossy(&said)));
+        // The line is like `Forwarding from 127.0.0.1:40123 -> 2379`.
+        let address =
+            first.ok().flatten().and_then(|line| Some(line.split(' ').nth(2)?.to_owned()));
+        let Some(address) = address else {
+            let stderr = kubectl.wait_with_output().await.map_or_default(|output| output.stderr);
+            return Err(failed(&String::from_utf8_lossy(&stderr)));
         };
 
-        // kubectl writes a line for each connection, and would exit at a closed pipe.
+        // Keep reading: kubectl writes a line for each connection, and would exit at a closed pipe.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
 
+        // The certificate is checked against the member's name, and not the tunnel's address.
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
-        let found = named.pod(&pod).await.ok().flatten();
-        let files = match client_secrets(etcd, or_empty(found.as_ref().map(PodLike::pod_spec))) {
-            Some([ca, certificate, key]) => Some(Files {
-                ca: named.secret(&ca).await?,
-                certificate: named.secret(&certificate).await?,
-                key: named.secret(&key).await?.into(),
-            }),
-            None => None,
-        };
+        let running_pod = named.pod(&pod).await.ok().flatten();
+        let files =
+            match client_secrets(etcd, or_empty(running_pod.as_ref().map(PodLike::pod_spec))) {
+                Some([ca, certificate, key]) => Some(Files {
+                    ca: named.secret(&ca).await?,
+                    certificate: named.secret(&certificate).await?,
+                    key: named.secret(&key).await?.into(),
+                }),
+                None => None,
+            };
 
         let (scheme, trust) = match &files {
             Some(files) => ("https", ServerTrust::SignedBy(files, Some(&host))),
@@ -99,22 +102,22 @@ impl Tunnel {
     }
 }
 
-/// Returns the factory of clients that are root at an Etcd. With the members' token key, the
-/// clients need no quorum to log in.
+/// Returns a factory of clients that act as etcd's user root. They sign their own tokens with the
+/// members' token key, which needs no quorum, or log in with the password. Either Secret suffices.
 pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<ClientFactory, RemoteError> {
-    let Some(place) = root_password(etcd) else { return Ok(ClientFactory::default()) };
-    let key = named
+    let Some(password_ref) = root_password(etcd) else { return Ok(ClientFactory::default()) };
+    let token_key = named
         .secret(&PasswordRef::new(OwnSecret::TokenKey.name(&etcd.name), TOKEN_KEY))
         .await
         .ok()
         .map(Zeroizing::new);
 
-    let secret = match named.secret(&place).await {
-        Err(error) if key.is_none() => return Err(error),
+    let secret = match named.secret(&password_ref).await {
+        Err(error) if token_key.is_none() => return Err(error),
         secret => secret.ok().map(Zeroizing::new),
     };
     let user = secret.map(|secret| {
         EtcdUser::with_password(ROOT, without_line_end(&String::from_utf8_lossy(&secret)))
     });
-    Ok(ClientFactory::new(None, user).signing_with(key.as_deref().map(Vec::as_slice)))
+    Ok(ClientFactory::new(None, user).signing_with(token_key.as_deref().map(Vec::as_slice)))
 }

@@ -4,19 +4,20 @@ use std::io::{self, BufRead as _, Cursor, Read};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
-/// How long a followed stream waits for its sender in all, before the other logs have their turn.
-const PATIENCE: Duration = Duration::from_millis(100);
+/// The total time that reads of a followed stream may block. Then a read returns `WouldBlock`, so
+/// that the other logs have their turn, and the budget begins again.
+const WAIT_BUDGET: Duration = Duration::from_millis(100);
 /// Number of batches that wait for the reader. Each has at most 16 KiB.
-const WAITING_MAX: usize = 64;
+const QUEUED_MAX: usize = 64;
 
-/// Whether reading goes on while the servers write.
+/// Whether a log is followed: at its end the reader waits for more, as `tail -f` does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Follow {
     No,
     Yes,
 }
 
-/// The bytes of a log, in pieces of any size. The log ends with an error, or with its sender.
+/// The bytes of a log, in pieces of any size. It ends at an error, or when the sender is dropped.
 pub(crate) type BatchReceiver = Receiver<io::Result<Vec<u8>>>;
 
 /// A stream of batches. If it is followed, a pause is the error `WouldBlock`.
@@ -25,13 +26,13 @@ pub(super) struct Batches {
     receiver: BatchReceiver,
     current: Cursor<Vec<u8>>,
     follow: Follow,
-    /// What is left of [`PATIENCE`].
-    patience: Duration,
+    /// What is left of [`WAIT_BUDGET`].
+    wait_left: Duration,
 }
 
 impl Batches {
     pub(super) fn new(receiver: BatchReceiver, follow: Follow) -> Self {
-        Self { receiver, current: Cursor::default(), follow, patience: PATIENCE }
+        Self { receiver, current: Cursor::default(), follow, wait_left: WAIT_BUDGET }
     }
 
     /// Returns the next batch, or `None` at the end.
@@ -41,13 +42,13 @@ impl Batches {
         }
 
         let began = Instant::now();
-        let received = self.receiver.recv_timeout(self.patience);
-        self.patience = self.patience.saturating_sub(began.elapsed());
+        let received = self.receiver.recv_timeout(self.wait_left);
+        self.wait_left = self.wait_left.saturating_sub(began.elapsed());
         match received {
             Ok(batch) => batch.map(Some),
             Err(RecvTimeoutError::Disconnected) => Ok(None),
             Err(RecvTimeoutError::Timeout) => {
-                self.patience = PATIENCE;
+                self.wait_left = WAIT_BUDGET;
                 Err(io::ErrorKind::WouldBlock.into())
             }
         }
@@ -64,9 +65,10 @@ impl Read for Batches {
     }
 }
 
-/// Starts a thread that reads a pipe or a device. It exits with the input or with the receiver.
+/// Starts a thread that reads a pipe or a device. The thread exits at the end of the input, after
+/// an error, or when it finds the receiver dropped.
 pub(super) fn read_in_thread(input: impl Read + Send + 'static) -> io::Result<BatchReceiver> {
-    let (sender, receiver) = sync_channel(WAITING_MAX);
+    let (sender, receiver) = sync_channel(QUEUED_MAX);
     let mut input = io::BufReader::with_capacity(16 * 1024, input);
     std::thread::Builder::new().name("audit-input".to_owned()).spawn(move || {
         loop {

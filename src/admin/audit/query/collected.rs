@@ -1,8 +1,10 @@
 //! Finds records in the lines that log collectors return: inside any layers of JSON and text, and
 //! split into pieces.
 //!
-//! Each search returns whether the input was understood. Input that resembles a record but wasn't
-//! understood is reported.
+//! Each search returns whether its input was *handled*, as `true` or `Ok`. That is so if the input
+//! had a record, a line of the server's own log, or a piece of a split line. It is also so if the
+//! input resembles a record, and was *reported*: queued as a skipped line, and counted as
+//! unreadable. A line that isn't handled is queued as skipped too, but isn't counted.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -14,7 +16,9 @@ use super::entry::Entry;
 use super::item::{LineError, RECORD_PREFIX, Recorded};
 use super::lines::{LINE_MAX, Line};
 use super::parts::{JsonPart, JsonSplitter};
-use super::wrapping::{Stream, Wrapping, decode, has_users_text, key_of_line, resembles_record};
+use super::wrapping::{
+    BASE64_OBJECT, Stream, Wrapping, decode, has_users_text, key_of_line, resembles_record,
+};
 
 /// A line of this length, in bytes, may be the first piece of a longer line. Docker and containerd
 /// split at 16 KiB.
@@ -29,14 +33,14 @@ pub(super) type RecordOrSkip = Result<Recorded, (u64, LineError)>;
 #[derive(Debug, Default)]
 pub(super) struct RecordExtractor {
     /// Number of the present line.
-    number: u64,
-    /// The beginning of a split line and the number of that line, for each stream: the pieces of
-    /// the two streams can alternate.
+    line_number: u64,
+    /// For each stream's split line: the line number of its first piece, and its bytes so far. The
+    /// pieces of the two streams can alternate.
     split_lines: BTreeMap<Stream, (u64, Vec<u8>)>,
     /// The line that is too long for memory.
     long_line: JsonSplitter,
-    /// Whether a part of `long_line` was understood.
-    is_long_line_understood: bool,
+    /// Whether a part of `long_line` was handled.
+    is_long_line_handled: bool,
     found: VecDeque<RecordOrSkip>,
     /// Whether a line was from the server's own log.
     pub(super) has_server_log: bool,
@@ -52,7 +56,7 @@ impl RecordExtractor {
 
     /// Adds the line with a number.
     pub(super) fn add(&mut self, number: u64, line: Line) {
-        self.number = number;
+        self.line_number = number;
         let searched = match line {
             Line::Whole(line) => {
                 self.search_text(&line, Wrapping { is_line: true, ..Wrapping::default() })
@@ -60,7 +64,7 @@ impl RecordExtractor {
             Line::TooLong(bytes) => {
                 let rest = mem::take(&mut self.long_line).end();
                 self.search_part(rest, LineError::Torn);
-                if mem::take(&mut self.is_long_line_understood) {
+                if mem::take(&mut self.is_long_line_handled) {
                     Ok(())
                 } else {
                     Err(LineError::TooLong(bytes))
@@ -75,7 +79,7 @@ impl RecordExtractor {
 
     /// Adds bytes of a line that is too long for memory.
     pub(super) fn add_chunk(&mut self, number: u64, chunk: &[u8]) {
-        self.number = number;
+        self.line_number = number;
         let mut parts = mem::take(&mut self.long_line);
         parts.add(chunk, LINE_MAX, &mut |part| {
             self.search_part(part, LineError::TooLong(LINE_MAX as u64));
@@ -83,28 +87,30 @@ impl RecordExtractor {
         self.long_line = parts;
     }
 
-    /// Ends a file: what is still incomplete is torn.
+    /// Ends a file, and reports each split line that still lacks its last piece.
     pub(super) fn end(&mut self) {
         self.abandon_split_line(Stream::Stdout);
         self.abandon_split_line(Stream::Stderr);
     }
 
+    /// Searches a part of `long_line`. `why_cut` is reported for a record that is cut off.
     fn search_part(&mut self, part: JsonPart, why_cut: LineError) {
         let searched = match part {
             JsonPart::Whole(json) => self.search_text(&json, Wrapping::default()),
             JsonPart::Cut(beginning) => self.report_if_record(&beginning, why_cut),
         };
-        self.is_long_line_understood |= searched.is_ok();
+        self.is_long_line_handled |= searched.is_ok();
     }
 
-    /// Searches a line, or a string in a collector's JSON.
+    /// Searches a line, or a string in a collector's JSON. Tries in turn: a plain record, a
+    /// collector's JSON, a piece of a split line, Base64 or CSV, and JSON between other text.
     fn search_text(&mut self, text: &[u8], wrapping: Wrapping) -> Result<(), LineError> {
         let Err(why) = self.read_record(text) else { return Ok(()) };
         if wrapping.layers >= LAYERS_MAX {
             return self.report_if_record(text, why);
         }
 
-        let inner = wrapping.behind(text);
+        let inner = wrapping.inside_text(text);
         let (text, wrapping) = wrapping.strip_cri(text).unwrap_or((text, wrapping));
         if let Some(json) = parse_rest(text) {
             return if self.search_value(&json, inner) {
@@ -131,37 +137,39 @@ impl RecordExtractor {
 
     /// Searches the JSON between other text.
     fn search_embedded(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
-        let mut is_understood = false;
+        let mut is_handled = false;
         for line in text.split(|byte| *byte == b'\n') {
             let mut rest = line;
             while let Some((value, after)) = next_value(rest) {
-                is_understood |= self.search_value(&value, wrapping);
+                is_handled |= self.search_value(&value, wrapping);
                 rest = after;
             }
 
+            // If `rest` is the whole text, the caller reports it.
             if rest.len() < text.len() {
-                is_understood |= self.report_if_record(rest, LineError::Torn).is_ok();
+                is_handled |= self.report_if_record(rest, LineError::Torn).is_ok();
             }
         }
 
-        is_understood
+        is_handled
     }
 
     fn search_value(&mut self, value: &Value, wrapping: Wrapping) -> bool {
         match value {
             Value::Object(object) => self.search_object(object, wrapping.within(object)),
             Value::Array(items) => {
-                let mut is_understood = false;
+                let mut is_handled = false;
                 for (index, item) in items.iter().enumerate() {
-                    is_understood |= self.search_value(item, wrapping.of_item(items, index))
+                    is_handled |= self.search_value(item, wrapping.of_item(items, index))
                         || self.report_if_reshaped(item);
                 }
-                is_understood || self.report_if_reshaped(value)
+                is_handled || self.report_if_reshaped(value)
             }
-            // An empty string must not make the object around it count as understood.
+            // An empty string must not make the object around it count as handled. It matters only
+            // as the last piece of a split line.
             Value::String(text) if text.is_empty() && self.split_lines.is_empty() => false,
             Value::String(text)
-                if wrapping.is_line || text.contains('{') || text.starts_with("eyJ") =>
+                if wrapping.is_line || text.contains('{') || text.starts_with(BASE64_OBJECT) =>
             {
                 self.search_text(text.trim_end_matches(['\r', '\n']).as_bytes(), wrapping).is_ok()
             }
@@ -170,47 +178,52 @@ impl RecordExtractor {
     }
 
     fn search_object(&mut self, object: &Map<String, Value>, wrapping: Wrapping) -> bool {
-        let mut error = None;
-        if object.contains_key("decision") && object.contains_key("stage") {
+        let mut record_error = None;
+        let has_record_keys = object.contains_key("decision") && object.contains_key("stage");
+        if has_record_keys {
             let Err(why) = self.read_record(wrapping.restore(object).as_bytes()) else {
                 return true;
             };
-            // A collector that extracts some fields may keep the whole line next to those fields.
-            error = Some(why);
+            // Search on: a collector that extracts some fields may keep the whole line next to
+            // those fields.
+            record_error = Some(why);
         }
 
         let target = object.get("target").and_then(Value::as_str).unwrap_or_default();
-        if target.starts_with(env!("CARGO_CRATE_NAME")) && object.contains_key("level") {
+        let is_server_log =
+            target.starts_with(env!("CARGO_CRATE_NAME")) && object.contains_key("level");
+        if is_server_log {
             self.has_server_log = true;
             return true;
         }
 
         let key_of_line = key_of_line(object);
-        let mut is_understood = false;
+        let mut is_handled = false;
         for (key, value) in object.iter().filter(|(key, _)| !has_users_text(key)) {
-            is_understood |= self
+            is_handled |= self
                 .search_value(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
         }
 
-        match error {
-            Some(why) if !is_understood => {
-                self.report(self.number, why);
+        match record_error {
+            Some(why) if !is_handled => {
+                self.report(self.line_number, why);
                 true
             }
-            _ => is_understood,
+            _ => is_handled,
         }
     }
 
     /// Keeps a text that is a piece of a split line, and reads the line after the last piece.
+    /// Returns whether the text is such a piece.
     fn join_piece(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
         let may_continue = wrapping.is_partial || text.len() >= PIECE_MIN;
         if text.starts_with(RECORD_PREFIX) {
             self.abandon_split_line(wrapping.stream);
         }
 
-        let (first, mut whole) = match self.split_lines.remove(&wrapping.stream) {
+        let (first_number, mut whole) = match self.split_lines.remove(&wrapping.stream) {
             Some(begun) => begun,
-            None if may_continue && is_beginning(text) => (self.number, Vec::new()),
+            None if may_continue && is_beginning(text) => (self.line_number, Vec::new()),
             None => return false,
         };
         whole.extend(text);
@@ -218,17 +231,17 @@ impl RecordExtractor {
         match self.read_record(whole.trim_ascii_end()) {
             Ok(()) => {}
             Err(LineError::Torn | LineError::NotJson) if may_continue && whole.len() < LINE_MAX => {
-                self.split_lines.insert(wrapping.stream, (first, whole));
+                self.split_lines.insert(wrapping.stream, (first_number, whole));
             }
-            Err(why) => self.report(first, why),
+            Err(why) => self.report(first_number, why),
         }
         true
     }
 
     /// Reports the split line of a stream as torn, if there is one.
     fn abandon_split_line(&mut self, stream: Stream) {
-        if let Some((first, _)) = self.split_lines.remove(&stream) {
-            self.report(first, LineError::Torn);
+        if let Some((first_number, _)) = self.split_lines.remove(&stream) {
+            self.report(first_number, LineError::Torn);
         }
     }
 
@@ -243,12 +256,17 @@ impl RecordExtractor {
                 self.abandon_split_line(Stream::Stdout);
                 self.found.push_back(Ok(recorded));
             }
-            // A blank line may have a byte order mark.
-            (None, _) => self.has_server_log |= text.trim_ascii().len() >= RECORD_PREFIX.len(),
+            (None, _) => {
+                // The text is blank, or from the server's own log. `is_empty` can't tell which,
+                // since a blank line may have a byte order mark.
+                let is_blank = text.trim_ascii().len() < RECORD_PREFIX.len();
+                self.has_server_log |= !is_blank;
+            }
         }
         Ok(())
     }
 
+    /// Reports a value that has a record's words, but not its structure. Returns whether it did.
     fn report_if_reshaped(&mut self, value: &Value) -> bool {
         let why = LineError::NotRecord(
             "a collector has rearranged its fields: export the original lines".to_owned(),
@@ -256,16 +274,18 @@ impl RecordExtractor {
         self.report_if_record(value.to_string().as_bytes(), why).is_ok()
     }
 
+    /// Reports a text that resembles a record. For any other text, returns `why` to the caller.
     fn report_if_record(&mut self, text: &[u8], why: LineError) -> Result<(), LineError> {
         let is_record =
             resembles_record(text) || (why == LineError::Torn && text.starts_with(RECORD_PREFIX));
         if !is_record {
             return Err(why);
         }
-        self.report(self.number, why);
+        self.report(self.line_number, why);
         Ok(())
     }
 
+    /// Queues a line as skipped, and counts it as an unreadable record.
     fn report(&mut self, number: u64, why: LineError) {
         self.unreadable += 1;
         self.found.push_back(Err((number, why)));

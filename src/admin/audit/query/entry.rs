@@ -52,7 +52,8 @@ pub(crate) struct Entry {
     /// Number of violations that the record omits.
     #[serde(default)]
     pub violations_left_out: usize,
-    /// The safeguards that the request got past or lifted.
+    /// The rules that an annotation or a level let the request pass, and such annotations that the
+    /// request has set.
     #[serde(default)]
     pub overrides: Vec<Override>,
     /// The warnings.
@@ -106,6 +107,7 @@ pub(crate) struct Evidence {
     pub before: Option<Vec<Before>>,
 }
 
+/// Deserializes a manifest. `null` counts as no manifest.
 fn manifest<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
     Ok(crate::base::util::tree::present(deserializer)?.filter(|manifest| !manifest.is_null()))
 }
@@ -143,8 +145,9 @@ impl Entry {
         Ok(entry)
     }
 
-    /// Whether a query has inferred that the CRD rejected the request. A rejection that the server
-    /// has recorded has a code.
+    /// Whether the CRD rejected the request. No server records that: the `Selector` infers it, and
+    /// changes the decision of `/mutate` from `found` to `rejected`. Unlike a recorded rejection,
+    /// such a record has no code.
     pub(crate) fn is_crd_rejection(&self) -> bool {
         self.decision == Decision::Rejected && self.stage == Stage::Mutate && self.code.is_none()
     }
@@ -158,7 +161,7 @@ impl Entry {
         rules
     }
 
-    /// Describes each safeguard that the request got past or lifted.
+    /// Returns a text for each of `overrides`.
     pub(crate) fn describe_overrides(&self) -> Vec<String> {
         self.overrides.iter().map(ToString::to_string).collect()
     }

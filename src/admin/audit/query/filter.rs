@@ -7,6 +7,7 @@ use crate::webhook::audit::Decision;
 use super::entry::Entry;
 
 /// Selects the records that match every field. An empty field matches all records.
+/// `rules` and `warnings` count as one field: a record needs to match only one of the two.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Filter {
     /// Selects records from this time on.
@@ -21,9 +22,9 @@ pub(crate) struct Filter {
     pub names: Vec<Pattern>,
     /// Selects records of requests by one of these users.
     pub users: Vec<Pattern>,
-    /// Selects records that violate or override one of these rules, or with one of `warnings`.
+    /// Selects records that violate or override one of these rules.
     pub rules: Vec<Pattern>,
-    /// Ids of warnings.
+    /// Selects records with a warning of one of these ids.
     pub warnings: Vec<&'static str>,
     /// Selects records whose review uid begins with one of these.
     pub uids: Vec<String>,
@@ -33,7 +34,7 @@ pub(crate) struct Filter {
 
 impl Filter {
     /// Whether the filter selects a record.
-    pub(crate) fn takes(&self, entry: &Entry) -> bool {
+    pub(crate) fn matches(&self, entry: &Entry) -> bool {
         self.since.is_none_or(|since| entry.time.at >= since)
             && self.until.is_none_or(|until| entry.time.at < until)
             && (self.decisions.is_empty() || self.decisions.contains(&entry.decision))
@@ -50,11 +51,11 @@ impl Filter {
             return true;
         }
 
-        let overridden = entry.overrides.iter().filter_map(|lifted| lifted.rule.as_ref());
-        let mut violated_rules =
+        let overridden = entry.overrides.iter().filter_map(|it| it.rule.as_ref());
+        let mut rule_ids =
             entry.violations.iter().map(|violation| &violation.rule).chain(overridden);
         let mut warning_ids = entry.warning_details.iter().map(|details| &*details.rule);
-        violated_rules.any(|rule| self.rules.iter().any(|pattern| pattern.takes(rule)))
+        rule_ids.any(|rule| self.rules.iter().any(|pattern| pattern.takes(rule)))
             || warning_ids.any(|id| self.warnings.contains(&id))
     }
 }
@@ -77,11 +78,14 @@ impl From<&str> for Pattern {
 impl Pattern {
     /// Whether the pattern matches the whole text.
     pub(crate) fn takes(&self, text: &str) -> bool {
+        // Of the pieces between the stars, the first must begin the text, and the last must end it.
+        // The others must follow each other in between.
         let mut pieces = self.0.split('*');
         let Some(mut rest) = pieces.next().and_then(|first| text.strip_prefix(first)) else {
             return false;
         };
         let mut pieces: Vec<&str> = pieces.collect();
+        // A pattern without a star has no further piece, and must equal the text.
         let Some(last) = pieces.pop() else { return rest.is_empty() };
 
         for piece in pieces {
@@ -156,7 +160,7 @@ mod tests {
         for (number, (change, takes)) in cases.into_iter().enumerate() {
             let mut filter = Filter::default();
             change(&mut filter);
-            assert_eq!(filter.takes(&entry), takes, "{number}");
+            assert_eq!(filter.matches(&entry), takes, "{number}");
         }
 
         for (since, until, takes) in [
@@ -166,7 +170,7 @@ mod tests {
             (None, at("2026-11-29T16:00:00Z"), false),
         ] {
             let filter = Filter { since, until, ..Filter::default() };
-            assert_eq!(filter.takes(&entry), takes, "{since:?} {until:?}");
+            assert_eq!(filter.matches(&entry), takes, "{since:?} {until:?}");
         }
     }
 }

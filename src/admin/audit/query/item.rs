@@ -29,9 +29,11 @@ pub(super) const RECORD_PREFIX: &[u8] = br#"{"time":"#;
 pub(crate) struct Recorded {
     /// The parsed record.
     pub entry: Entry,
-    /// Number of earlier calls that a server has recorded in just the same way.
+    /// How many equal records precede this one in a server's file. The number keeps a repeated
+    /// call from being dropped as a copy: see `EqualCalls`.
     pub(super) equal_calls: usize,
     line: Vec<u8>,
+    /// The text that a log collector has put before the record.
     prefix: String,
 }
 
@@ -120,14 +122,18 @@ impl Recorded {
         self.redacted_if(|_, _| true)
     }
 
-    /// Returns the whole record, unless an earlier release has left an evident credential in it.
+    /// Returns the record as it is, or redacted if an earlier release has left an evident
+    /// credential in it.
     pub(crate) fn without_credentials(&self) -> Cow<'_, Self> {
-        if earlier::has_filtered_objects(&self.line) {
+        // A quick check, which spares the full redaction.
+        let is_redacted_already = earlier::has_filtered_objects(&self.line);
+        if is_redacted_already {
             return Cow::Borrowed(self);
         }
         self.redacted_if(evident::has_lost_credential)
     }
 
+    /// Returns the redacted record if `is_needed`, which gets the original and the redacted JSON.
     fn redacted_if(&self, is_needed: fn(&Value, &Value) -> bool) -> Cow<'_, Self> {
         let record = parse_value(&String::from_utf8_lossy(&self.line));
         let redacted = earlier::redact(&record);
@@ -136,9 +142,9 @@ impl Recorded {
         }
 
         let line = redacted.to_string().into_bytes();
-        // The filter only changes strings of the entry.
+        // This doesn't fail: of the fields that `Entry` has, redaction changes only strings.
         let Ok(entry) = Entry::parse(&line) else { return Cow::Borrowed(self) };
-        // The decision may be inferred.
+        // Keep the decision: for a rejection by the CRD, the line still says `found`.
         let entry = Entry { decision: self.entry.decision, ..entry };
         Cow::Owned(Self::new(entry, line, self.prefix.clone()))
     }
@@ -152,7 +158,7 @@ impl Recorded {
         serde_json::from_slice::<WithFlag>(&self.line).is_ok_and(|record| record.provisional)
     }
 
-    /// Returns the levels that the administrator had changed.
+    /// Returns the rules whose level, such as `warn`, the administrator had changed.
     pub(crate) fn levels(&self) -> RecordedLevels {
         #[derive(Deserialize)]
         struct WithLevels {
@@ -199,7 +205,7 @@ fn parse_entry(text: &[u8]) -> Result<Option<Entry>, LineError> {
 /// Splits a line before the server's first object, or else before the first `{`. Returns `None`
 /// unless other text and then white space precede the object.
 fn split_prefix(line: &[u8]) -> Option<(&[u8], &[u8])> {
-    // The lines of the server's own log begin with `timestamp`.
+    // `{"time` begins both a record and a line of the server's own log, `{"timestamp"`.
     let at = memchr::memmem::find(line, br#"{"time"#).or_else(|| memchr::memchr(b'{', line))?;
     let (prefix, rest) = line.split_at_checked(at)?;
     let is_apart = prefix.last().is_some_and(u8::is_ascii_whitespace);

@@ -34,7 +34,8 @@ pub(crate) struct Lines<R> {
     input: R,
     unfinished: Vec<u8>,
     /// Length of the unfinished line, including bytes that aren't kept.
-    length: u64,
+    unfinished_length: u64,
+    /// Number of the line that was read last, from 1.
     number: u64,
     /// Total bytes of all whole lines so far.
     whole_bytes: u64,
@@ -43,7 +44,7 @@ pub(crate) struct Lines<R> {
 impl<R: BufRead> Lines<R> {
     /// Creates a reader for the lines of `input`.
     pub(crate) fn new(input: R) -> Self {
-        Self { input, unfinished: Vec::new(), length: 0, number: 0, whole_bytes: 0 }
+        Self { input, unfinished: Vec::new(), unfinished_length: 0, number: 0, whole_bytes: 0 }
     }
 
     /// Reads the next line that has its newline. Before a line that is too long, returns its bytes
@@ -63,23 +64,25 @@ impl<R: BufRead> Lines<R> {
             let piece = available.get(..newline.unwrap_or(available.len())).unwrap_or_default();
             let used = piece.len();
             self.unfinished.extend_from_slice(piece);
-            self.length += used as u64;
+            self.unfinished_length += used as u64;
 
-            if self.length > LINE_MAX as u64 && used > 0 {
+            // Return the bytes of a long line, but leave its newline in the input. A later call
+            // then finds nothing before the newline, and returns `Line::TooLong` below.
+            if self.unfinished_length > LINE_MAX as u64 && used > 0 {
                 self.input.consume(used);
                 return Ok(ReadStep::Chunk(mem::take(&mut self.unfinished)));
             }
 
             self.input.consume(used + usize::from(newline.is_some()));
             if newline.is_some() {
-                self.whole_bytes += self.length + 1;
-                return Ok(ReadStep::Line(self.take()));
+                self.whole_bytes += self.unfinished_length + 1;
+                return Ok(ReadStep::Line(self.take_line()));
             }
         }
     }
 
     /// Returns the next bytes that are available, and consumes nothing.
-    pub(crate) fn ahead(&mut self) -> io::Result<&[u8]> {
+    pub(crate) fn peek(&mut self) -> io::Result<&[u8]> {
         while let Err(error) = self.input.fill_buf() {
             if error.kind() != io::ErrorKind::Interrupted {
                 return Err(error);
@@ -95,24 +98,25 @@ impl<R: BufRead> Lines<R> {
 
     /// Returns the unfinished last line. Call this when no more input will come.
     pub(crate) fn rest(&mut self) -> Option<Line> {
-        (self.length > 0).then(|| self.take())
+        (self.unfinished_length > 0).then(|| self.take_line())
     }
 
-    /// Returns the last line before its newline has arrived, if `is_complete` accepts it. The
-    /// line's number is one more than [`Lines::number`], and so is that of the rest.
+    /// Returns the last line before its newline has arrived, if `is_complete` accepts it.
+    /// [`Lines::number`] counts the line only when that newline arrives.
     pub(super) fn take_early(&mut self, is_complete: fn(&[u8]) -> bool) -> Option<Line> {
-        if self.unfinished.len() as u64 != self.length || !is_complete(&self.unfinished) {
+        let is_too_long = self.unfinished.len() as u64 != self.unfinished_length;
+        if is_too_long || !is_complete(&self.unfinished) {
             return None;
         }
-        self.whole_bytes += mem::take(&mut self.length);
+        self.whole_bytes += mem::take(&mut self.unfinished_length);
         Some(Line::Whole(mem::take(&mut self.unfinished)))
     }
 
     /// Discards the unfinished line and continues at offset `byte`, which is the end of a whole
     /// line or 0.
-    pub(crate) fn go_on_from(&mut self, byte: u64) {
+    pub(crate) fn restart_at(&mut self, byte: u64) {
         self.unfinished.clear();
-        self.length = 0;
+        self.unfinished_length = 0;
         self.whole_bytes = byte;
         if byte == 0 {
             self.number = 0;
@@ -124,15 +128,20 @@ impl<R: BufRead> Lines<R> {
         self.number
     }
 
-    /// Returns the offsets of the end of the last whole line, and of the end of what was read.
-    pub(crate) fn read(&self) -> (u64, u64) {
-        (self.whole_bytes, self.whole_bytes + self.length)
+    /// Returns the offset at which the last whole line ends.
+    pub(crate) fn whole_bytes(&self) -> u64 {
+        self.whole_bytes
     }
 
-    fn take(&mut self) -> Line {
+    /// Returns the number of bytes that were read, including the unfinished line.
+    pub(crate) fn bytes_read(&self) -> u64 {
+        self.whole_bytes + self.unfinished_length
+    }
+
+    fn take_line(&mut self) -> Line {
         self.number += 1;
         let line = mem::take(&mut self.unfinished);
-        let length = mem::take(&mut self.length);
+        let length = mem::take(&mut self.unfinished_length);
         if line.len() as u64 == length { Line::Whole(line) } else { Line::TooLong(length) }
     }
 }
@@ -184,7 +193,8 @@ mod tests {
         assert_eq!(next_whole(&mut lines), Some(Line::TooLong(length)));
         assert!(lines.unfinished.capacity() <= 2 * LINE_MAX);
         assert_eq!(next_whole(&mut lines), Some(whole("short")));
-        assert_eq!((lines.number(), lines.read()), (2, (length + 7, length + 7)));
+        assert_eq!(lines.number(), 2);
+        assert_eq!((lines.whole_bytes(), lines.bytes_read()), (length + 7, length + 7));
     }
 
     #[test]

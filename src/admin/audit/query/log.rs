@@ -23,7 +23,7 @@ use crate::base::text::counted;
 /// Size of the read buffer: large enough for few system calls, and small enough for many logs.
 const BUFFER_BYTES: usize = 64 * 1024;
 /// Number of bytes by which a line is recognized. A record begins with its time and its uid.
-const MARK_BYTES: usize = 1024;
+const LAST_LINE_BYTES: usize = 1024;
 /// For a shorter time, a log may be missing because it is being rotated.
 const ROTATION_TIME: Duration = Duration::from_secs(1);
 
@@ -71,7 +71,8 @@ pub(crate) struct Log {
     /// The path as it was given, which may be a link to `path`.
     given: PathBuf,
     current: Option<CurrentFile>,
-    waiting: VecDeque<OpenedFile>,
+    /// The files to read after `current`, the oldest first.
+    next_files: VecDeque<OpenedFile>,
     /// Ids of the log's files that were already opened, as far as those files still exist.
     known: Vec<FileId>,
     /// The file behind standard input, if there is one.
@@ -80,15 +81,15 @@ pub(crate) struct Log {
     state: ReadState,
     /// Since when no file has the name of a followed log.
     missing_since: Option<Instant>,
-    /// `None` unless a server has written the log's files.
+    /// Counts repeated calls. `None` for a stream, and for an export, which has no lock file.
     equal_calls: Option<EqualCalls>,
     /// The records in the lines that were read.
     extractor: RecordExtractor,
     /// Name of the file that those lines are from.
-    file: String,
+    file_name: String,
     /// Whether the log is a pipe or a device.
     is_stream: bool,
-    /// What the lines of `file` were.
+    /// What the lines of that file were.
     content: Content,
     /// An earlier file that was [`Content::Binary`].
     binary_file: Option<String>,
@@ -119,10 +120,16 @@ enum Content {
 struct CurrentFile {
     name: String,
     lines: Lines<BufReader<LogInput>>,
-    /// `None` for a stream, which can't be followed.
+    /// The file to check for growth and rotation. `None` for a stream, and for converted input.
     file: Option<(Arc<File>, FileId)>,
-    /// The offset and the beginning of the last line that isn't empty.
-    mark: (u64, Vec<u8>),
+    last_line: LastLine,
+}
+
+/// The last line that was read and isn't blank. It shows whether the file was overwritten since.
+#[derive(Debug, Default)]
+struct LastLine {
+    offset: u64,
+    beginning: Vec<u8>,
 }
 
 #[derive(Debug)]
@@ -147,7 +154,7 @@ impl Read for LogInput {
 impl CurrentFile {
     fn new(name: String, input: LogInput, file: Option<(Arc<File>, FileId)>) -> Self {
         let lines = Lines::new(BufReader::with_capacity(BUFFER_BYTES, input));
-        Self { name, lines, file, mark: (0, Vec::new()) }
+        Self { name, lines, file, last_line: LastLine::default() }
     }
 
     fn from_opened(OpenedFile { path, file, id }: OpenedFile) -> Self {
@@ -155,34 +162,36 @@ impl CurrentFile {
     }
 
     /// Detects the file's format, if no line was read yet. Converts a file that isn't lines of
-    /// UTF-8. An error comes with the file, since a pause is one.
+    /// UTF-8. Returns the file even with an error, since reading goes on after `WouldBlock`.
     fn prepare(mut self) -> (Self, io::Result<()>) {
-        if self.lines.read() != (0, 0) {
+        if self.lines.bytes_read() > 0 {
             return (self, Ok(()));
         }
 
-        let begins = match self.lines.ahead() {
+        let begins = match self.lines.peek() {
             Ok(begins) => begins,
             Err(error) => return (self, Err(error)),
         };
 
-        let input = if matches!(begins, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+        let has_utf16_mark = matches!(begins, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]);
+        let input = if has_utf16_mark {
             LogInput::Utf16(Box::new(DecodeReaderBytes::new(self.lines.into_input())))
         } else if reflow::is_needed(begins) {
             LogInput::Reflowed(Box::new(Reflow::new(self.lines.into_input())))
         } else {
             return (self, Ok(()));
         };
+        // The converted input is checked too: UTF-16 may decode to indented JSON.
         Self::new(self.name, input, None).prepare()
     }
 
     /// Remembers a line that begins at `offset`.
-    fn set_mark(&mut self, offset: u64, line: &Line) {
+    fn remember_line(&mut self, offset: u64, line: &Line) {
         if let Line::Whole(bytes) = line
             && !bytes.trim_ascii().is_empty()
         {
-            self.mark.0 = offset;
-            bytes.get(..MARK_BYTES).unwrap_or(bytes).clone_into(&mut self.mark.1);
+            self.last_line.offset = offset;
+            bytes.get(..LAST_LINE_BYTES).unwrap_or(bytes).clone_into(&mut self.last_line.beginning);
         }
     }
 
@@ -190,7 +199,7 @@ impl CurrentFile {
     /// Returns whether it has.
     fn rewind_if_overwritten(&mut self) -> io::Result<bool> {
         let Some((file, _)) = &self.file else { return Ok(false) };
-        let (offset, expected) = &self.mark;
+        let LastLine { offset, beginning: expected } = &self.last_line;
         let mut found = vec![0; expected.len()];
         match file.read_exact_at(&mut found, *offset) {
             Ok(()) if found == *expected => return Ok(false),
@@ -199,8 +208,8 @@ impl CurrentFile {
         }
 
         (&**file).rewind()?;
-        self.lines.go_on_from(0);
-        self.mark = (0, Vec::new());
+        self.lines.restart_at(0);
+        self.last_line = LastLine::default();
         Ok(true)
     }
 }
@@ -214,18 +223,19 @@ impl LogError {
 impl Log {
     /// Returns files next to the log that look like rotated files but aren't read: the server
     /// doesn't name rotated files like that.
-    pub(super) fn passed_over(&self) -> Vec<PathBuf> {
+    pub(super) fn rotated_by_other_tools(&self) -> Vec<PathBuf> {
         if self.is_stream {
             return Vec::new();
         }
         // The log itself can be read. If the folder can't be listed, nothing is missing that the
         // user asked for.
-        series::passed_over(&self.path).unwrap_or_default()
+        series::rotated_by_other_tools(&self.path).unwrap_or_default()
     }
 
     /// Returns the logs that other servers have written next to this one.
     pub(super) fn of_other_servers(&self) -> Vec<PathBuf> {
-        if self.equal_calls.is_none() {
+        let is_written_by_server = self.equal_calls.is_some();
+        if !is_written_by_server {
             return Vec::new();
         }
         series::of_other_servers(&self.path).unwrap_or_default()
@@ -233,11 +243,11 @@ impl Log {
 
     fn new(given: &Path, path: PathBuf, follow: Follow) -> Self {
         Self {
-            file: path.display().to_string(),
+            file_name: path.display().to_string(),
             path,
             given: given.to_owned(),
             current: None,
-            waiting: VecDeque::new(),
+            next_files: VecDeque::new(),
             known: Vec::new(),
             stdin: None,
             follow,
@@ -261,6 +271,7 @@ impl Log {
     /// Returns the log that the servers keep in the cluster. It is valid even without a record.
     pub(super) fn from_cluster(batches: BatchReceiver, follow: Follow) -> Self {
         let mut log = Self::from_batches("the log in the cluster", batches, follow);
+        // `Reader::check_is_log` accepts a stream without records only with this sign of a server.
         log.extractor.has_server_log = true;
         log
     }
@@ -282,16 +293,16 @@ impl Log {
 
         let target = link_target(path).unwrap_or_else(|| path.to_owned());
         let mut log = Self::new(path, target, follow);
-        log.waiting = match series::open(&log.path) {
+        log.next_files = match series::open(&log.path) {
             // The folder doesn't exist either.
             Err(error) if error.kind() == io::ErrorKind::NotFound => VecDeque::new(),
             found => found.map_err(unreadable)?.into(),
         };
-        if log.waiting.is_empty() {
+        if log.next_files.is_empty() {
             return Err(LogError::Missing(path.to_owned()));
         }
 
-        log.known = log.waiting.iter().map(|opened| opened.id).collect();
+        log.known = log.next_files.iter().map(|opened| opened.id).collect();
         log.equal_calls = series::has_lock(&log.path).then(EqualCalls::default);
         Ok(log)
     }
@@ -329,8 +340,8 @@ impl Log {
 
     /// Leaves out the files that `other` reads. A shell expands `audit.log*` to the rotated
     /// files, which would be read twice.
-    pub(crate) fn leave_to(&mut self, other: &Self) {
-        self.waiting.retain(|opened| !other.known.contains(&opened.id));
+    pub(crate) fn skip_files_of(&mut self, other: &Self) {
+        self.next_files.retain(|opened| !other.known.contains(&opened.id));
     }
 
     /// Returns the next record or skipped line, or `None` at the end. If the log is followed, more
@@ -338,8 +349,8 @@ impl Log {
     pub(super) fn next_item(&mut self) -> Result<Option<Item>, LogError> {
         self.read_item().map_err(|cause| {
             self.current = None;
-            self.waiting.clear();
-            LogError::unreadable(Path::new(&self.file), cause)
+            self.next_files.clear();
+            LogError::unreadable(Path::new(&self.file_name), cause)
         })
     }
 
@@ -358,17 +369,18 @@ impl Log {
                 return Ok(Some(self.make_item(found)));
             }
             let Some(current) = self.current.take() else {
-                let Some(opened) = self.waiting.pop_front() else { return Ok(None) };
+                let Some(opened) = self.next_files.pop_front() else { return Ok(None) };
+                // If the previous file was binary, keep its name before `begin_file` resets that.
                 self.binary_file = self.binary_file().map(str::to_owned);
                 self.begin_file();
-                self.file = opened.path.display().to_string();
+                self.file_name = opened.path.display().to_string();
                 self.current = Some(CurrentFile::from_opened(opened));
                 continue;
             };
 
             let (current, prepared) = current.prepare();
             let current = self.current.insert(current);
-            let (offset, _) = current.lines.read();
+            let offset = current.lines.whole_bytes();
             let number = current.lines.number() + 1;
             let end = match prepared.and_then(|()| current.lines.next_step()) {
                 Ok(ReadStep::Line(line)) => {
@@ -390,6 +402,7 @@ impl Log {
                 EndOfInput::More => {}
                 EndOfInput::OfFile => self.close_current(),
                 EndOfInput::ForNow => {
+                    // Pause, unless the last line lacks only its newline.
                     let lines = self.current.as_mut().map(|current| &mut current.lines);
                     let Some(line) = lines.and_then(|lines| lines.take_early(is_complete)) else {
                         self.state = ReadState::Paused;
@@ -413,8 +426,11 @@ impl Log {
     }
 
     fn make_item(&mut self, found: RecordOrSkip) -> Item {
-        let mut recorded =
-            found.map_err(|(line, why)| SkippedLineError { file: self.file.clone(), line, why })?;
+        let mut recorded = found.map_err(|(line, why)| SkippedLineError {
+            file: self.file_name.clone(),
+            line,
+            why,
+        })?;
         self.content = Content::Records;
         if let Some(calls) = &mut self.equal_calls {
             recorded.equal_calls = calls.add(&recorded.entry);
@@ -430,7 +446,7 @@ impl Log {
     /// Returns the name of a file that isn't text, and has no record.
     pub(crate) fn binary_file(&self) -> Option<&str> {
         let is_binary = self.content == Content::Binary && self.unreadable() == 0;
-        if is_binary { Some(&self.file) } else { self.binary_file.as_deref() }
+        if is_binary { Some(&self.file_name) } else { self.binary_file.as_deref() }
     }
 
     /// Returns the number of skipped texts that seem to be records.
@@ -443,7 +459,8 @@ impl Log {
         self.missing_since.is_some_and(|since| since.elapsed() > ROTATION_TIME)
     }
 
-    /// Whether the log was read to its end. A followed one only is if it is a stream, or converted.
+    /// Whether the log was read to its end. A followed log ends only if it is a stream, or a file
+    /// that `prepare` has converted.
     pub(super) fn has_ended(&self) -> bool {
         self.state == ReadState::Ended
     }
@@ -453,10 +470,9 @@ impl Log {
         self.is_stream
     }
 
-    /// Whether no more lines can come. This is possible for a followed log, too, if the log is a
-    /// stream that has ended.
+    /// Whether no more lines can come. Unlike [`Self::has_ended`], this also holds after an error.
     pub(crate) fn is_over(&self) -> bool {
-        self.current.is_none() && self.waiting.is_empty()
+        self.current.is_none() && self.next_files.is_empty()
     }
 
     /// Closes the current file. The text after the last newline is a line, too.
@@ -464,18 +480,18 @@ impl Log {
         if let Some(CurrentFile { mut lines, .. }) = self.current.take()
             && let Some(line) = lines.rest()
         {
-            self.add_line(lines.number(), lines.read().0, line);
+            self.add_line(lines.number(), lines.whole_bytes(), line);
         }
 
         self.extractor.end();
-        if self.waiting.is_empty() {
+        if self.next_files.is_empty() {
             self.state = ReadState::Ended;
         }
     }
 
     fn add_line(&mut self, number: u64, offset: u64, line: Line) {
         if let Some(current) = &mut self.current {
-            current.set_mark(offset, &line);
+            current.remember_line(offset, &line);
         }
         if self.content == Content::Text
             && matches!(&line, Line::Whole(bytes) if str::from_utf8(bytes).is_err())
@@ -485,10 +501,12 @@ impl Log {
         self.extractor.add(number, line);
     }
 
+    /// Decides what the end of the current input means. Only the newest file of a followed log can
+    /// continue: it may have grown, or been rotated.
     fn handle_end(&mut self) -> io::Result<EndOfInput> {
         match &mut self.current {
             Some(CurrentFile { lines, file: Some((file, id)), .. })
-                if self.follow == Follow::Yes && self.waiting.is_empty() =>
+                if self.follow == Follow::Yes && self.next_files.is_empty() =>
             {
                 if let Some(end) = changed_length(file, lines)? {
                     return Ok(end);
@@ -504,9 +522,9 @@ impl Log {
                     self.missing_since.get_or_insert_with(Instant::now);
                 }
 
-                self.waiting = open_newer_files(&self.path, *id, &mut self.known)?.into();
+                self.next_files = open_newer_files(&self.path, *id, &mut self.known)?.into();
                 // Read the current file again: lines may have been appended before the rotation.
-                Ok(if self.waiting.is_empty() { EndOfInput::ForNow } else { EndOfInput::More })
+                Ok(if self.next_files.is_empty() { EndOfInput::ForNow } else { EndOfInput::More })
             }
             _ => Ok(EndOfInput::OfFile),
         }
@@ -539,15 +557,16 @@ enum EndOfInput {
 /// writer removed half a line, or a person truncated the file: seeks back to the last whole line,
 /// or to the start. Returns `None` if the length is the same.
 fn changed_length(
-    file: &File,
+    mut file: &File,
     lines: &mut Lines<BufReader<LogInput>>,
 ) -> io::Result<Option<EndOfInput>> {
-    let (whole, read) = lines.read();
+    let whole = lines.whole_bytes();
+    let read = lines.bytes_read();
     let length = file.metadata()?.len();
     if length < read {
         let start = if length < whole { 0 } else { whole };
-        { file }.seek(SeekFrom::Start(start))?;
-        lines.go_on_from(start);
+        file.seek(SeekFrom::Start(start))?;
+        lines.restart_at(start);
         return Ok(Some(if length > start { EndOfInput::More } else { EndOfInput::ForNow }));
     }
 
@@ -561,7 +580,8 @@ fn open_newer_files(
     current: FileId,
     known: &mut Vec<FileId>,
 ) -> io::Result<Vec<OpenedFile>> {
-    // Between the two renames of a rotation, no file has this name.
+    // Nothing is newer while the path leads to the current file, or to no file, as between the two
+    // renames of a rotation.
     if FileId::at(path).map_or(true, |now| now == current) {
         return Ok(Vec::new());
     }

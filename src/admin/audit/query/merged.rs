@@ -14,7 +14,8 @@ pub(super) struct Merged {
     logs: BTreeMap<LogNumber, Log>,
     /// The next record of each log that has one, the oldest first.
     ahead: BTreeMap<(Timestamp, LogNumber), Recorded>,
-    /// The logs to read next. A log that has had no record isn't read again until no log has one.
+    /// The logs whose next record must be read into `ahead`. A log that returns none stays out of
+    /// this set until `ahead` is empty.
     to_read: BTreeSet<LogNumber>,
 }
 
@@ -25,7 +26,7 @@ impl Merged {
     /// Adds a log, without the files that an earlier log has.
     pub(super) fn add(&mut self, mut log: Log) {
         for earlier in self.logs() {
-            log.leave_to(earlier);
+            log.skip_files_of(earlier);
         }
 
         let number = self.logs.last_key_value().map_or(0, |(last, _)| last + 1);
@@ -33,7 +34,7 @@ impl Merged {
         self.to_read.insert(number);
     }
 
-    /// Closes the logs that `keep` rejects.
+    /// Closes the logs that `keep` rejects, unless their next record is still in `ahead`.
     pub(super) fn retain(&mut self, keep: impl Fn(&Log) -> bool) {
         let has_record = |number| self.ahead.keys().any(|(_, of_log)| *of_log == number);
         self.logs.retain(|number, log| keep(log) || has_record(*number));
@@ -54,6 +55,7 @@ impl Merged {
         }
 
         let Some(((_, number), oldest)) = self.ahead.pop_first() else {
+            // No log has a record now, so the next call tries all of them again.
             self.to_read.extend(self.logs.keys());
             return Ok(None);
         };

@@ -2,7 +2,10 @@
 //! rejected those requests in between. A provisional record proves no rejection, and is never
 //! reported.
 //!
-//! Up to 0.7.0, each invalid request has such a record. Today only a tolerated Scale or status can.
+//! The two records of one request, from `/mutate` and from `/validate`, are *partners*.
+//!
+//! Up to 0.7.0, each invalid request has a record with `found`. Today only a request for a Scale or
+//! a status can have one, if its mistake is tolerated.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -49,13 +52,16 @@ type IdleTime = Duration;
 /// Records of one stage, of which the oldest make room for new ones.
 #[derive(Debug, Default)]
 struct UnpairedRecords {
+    /// The value is `None` for a record that only serves as a partner, and is never reported.
     records: BTreeMap<PairKey, Option<Box<Recorded>>>,
+    /// The order of arrival. A record that has found its partner stays here until it is dropped.
     order: VecDeque<Arrival>,
     bytes: usize,
 }
 
 impl UnpairedRecords {
     fn add(&mut self, key: PairKey, recorded: Option<Recorded>, at: IdleTime) {
+        // The line counts twice, since the record also holds its parsed fields.
         let bytes =
             RECORD_BYTES + recorded.as_ref().map_or(0, |recorded| 2 * recorded.line().len());
         self.records.insert(key, recorded.map(Box::new));
@@ -110,8 +116,10 @@ pub(crate) enum Unpaired {
 pub(crate) struct Pairs {
     hasher: RandomState,
     added: u64,
+    /// The records of `/mutate` with the decision `found`.
     found: UnpairedRecords,
-    decided: UnpairedRecords,
+    /// The records of `/validate` that have arrived before their partner.
+    validated: UnpairedRecords,
     /// Records from before this time are a backlog. Their partners may be far behind in another
     /// log.
     started: Timestamp,
@@ -126,7 +134,7 @@ impl Pairs {
             hasher: RandomState::new(),
             added: 0,
             found: UnpairedRecords::default(),
-            decided: UnpairedRecords::default(),
+            validated: UnpairedRecords::default(),
             started,
             now: IdleTime::ZERO,
             backlog_read_at: IdleTime::ZERO,
@@ -138,11 +146,11 @@ impl Pairs {
         self.now += time;
     }
 
-    /// The two reviews of one request have different uids, and the API server changes the object in
-    /// between.
+    /// Returns a record's key, whose `request` is equal for partners. It can't use the uid or the
+    /// manifest: each review has its own uid, and the API server changes the object in between.
     fn key(&mut self, recorded: &Recorded) -> PairKey {
         let entry = &recorded.entry;
-        // The API server also turns `generateName` into a name.
+        // Leave out a name that the API server may generate between the two reviews.
         let is_generated = entry.operation == "CREATE"
             && memchr::memmem::find(recorded.line(), br#""generateName""#).is_some();
         let name = (!is_generated).then_some(&entry.object.name);
@@ -166,30 +174,34 @@ impl Pairs {
         }
         let is_decided_by_mutate =
             recorded.entry.stage == Stage::Mutate && recorded.entry.decision != Decision::Found;
-        if recorded.entry.decision == Decision::Allowed || is_decided_by_mutate {
+        let has_no_partner = recorded.entry.decision == Decision::Allowed || is_decided_by_mutate;
+        if has_no_partner {
             return Some(recorded);
         }
 
         let key = self.key(&recorded);
         if recorded.entry.decision == Decision::Found {
-            if !self.decided.remove_partner(key, CLOCK_SKEW_MILLIS, STAGE_GAP_MILLIS) {
+            if !self.validated.remove_partner(key, CLOCK_SKEW_MILLIS, STAGE_GAP_MILLIS) {
                 recorded.shrink();
-                // A provisional record waits too, so that the matching record of `/validate` isn't
-                // paired with a wrong one.
-                self.found.add(key, (!recorded.is_provisional()).then_some(recorded), self.now);
+                // The key of a provisional record is kept too, so that its partner isn't paired
+                // with the record of another request.
+                let to_report = (!recorded.is_provisional()).then_some(recorded);
+                self.found.add(key, to_report, self.now);
             }
             return None;
         }
 
+        // The record is from `/validate`.
         if !self.found.remove_partner(key, STAGE_GAP_MILLIS, CLOCK_SKEW_MILLIS) {
-            self.decided.add(key, None, self.now);
-            self.decided.drop_oldest(|_| false);
+            self.validated.add(key, None, self.now);
+            // These keys are never due: only the memory limit drops them.
+            self.validated.drop_oldest(|_| false);
         }
         Some(recorded)
     }
 
     /// Returns a record of `/mutate` without a partner.
-    pub(crate) fn next_alone(&mut self, which: Unpaired) -> Option<Recorded> {
+    pub(crate) fn next_unpaired(&mut self, which: Unpaired) -> Option<Recorded> {
         let is_overdue = |arrival: &Arrival| {
             // As long as a backlog is being read, the partner may be in it.
             let waiting_since = arrival.at.max(self.backlog_read_at);
@@ -223,7 +235,7 @@ mod tests {
             pairs.add(found(time, number));
             pairs.add_wait(Duration::from_secs(1));
             alone.extend(
-                pairs.next_alone(Unpaired::Overdue).map(|recorded| recorded.entry.object.name),
+                pairs.next_unpaired(Unpaired::Overdue).map(|recorded| recorded.entry.object.name),
             );
         }
         alone
@@ -241,6 +253,6 @@ mod tests {
         assert_eq!(stream(&mut pairs, EARLIER), [""; 0]);
 
         pairs.add_wait(PARTNER_TIMEOUT);
-        assert_eq!(std::iter::from_fn(|| pairs.next_alone(Unpaired::Overdue)).count(), 5);
+        assert_eq!(std::iter::from_fn(|| pairs.next_unpaired(Unpaired::Overdue)).count(), 5);
     }
 }

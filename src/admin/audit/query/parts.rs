@@ -19,26 +19,27 @@ pub(super) struct JsonSplitter {
     current: Vec<u8>,
     /// Number of objects and arrays that are open in the present part.
     depth: usize,
-    is_string: bool,
+    is_in_string: bool,
     is_escaped: bool,
-    /// Whether the present part was already returned as cut.
-    is_dropped: bool,
+    /// Whether the present part was already returned as cut, so its remaining bytes are skipped.
+    is_skipping_rest: bool,
 }
 
 impl JsonSplitter {
     /// Adds bytes, and passes each completed part to `take`. No part is longer than `bytes_max`.
     pub(super) fn add(&mut self, bytes: &[u8], bytes_max: usize, take: &mut impl FnMut(JsonPart)) {
-        // The bytes to read once more, the next one last.
+        // A stack of bytes that are read a second time, before any further input.
         let mut reread = Vec::new();
         let mut bytes = bytes.iter().copied();
         while let Some(byte) = reread.pop().or_else(|| bytes.next()) {
-            if !self.is_open() && !matches!(byte, b'{' | b'[' | b'"') {
+            let is_between_parts = !self.is_open() && !matches!(byte, b'{' | b'[' | b'"');
+            if is_between_parts {
                 continue;
             }
 
             self.track_nesting(byte);
-            if self.is_dropped {
-                self.is_dropped = self.is_open();
+            if self.is_skipping_rest {
+                self.is_skipping_rest = self.is_open();
                 continue;
             }
 
@@ -52,8 +53,9 @@ impl JsonSplitter {
                 reread.extend(too_long.into_iter().skip(1).rev());
                 *self = Self::default();
             } else if self.current.len() >= bytes_max {
+                // A string outside of any brackets, or nesting beyond `DEPTH_MAX`, isn't split.
                 take(JsonPart::Cut(mem::take(&mut self.current)));
-                self.is_dropped = true;
+                self.is_skipping_rest = true;
             }
         }
     }
@@ -63,17 +65,18 @@ impl JsonSplitter {
         JsonPart::Cut(self.current)
     }
 
+    /// Whether a part has begun, and lacks its closing bracket or quotation mark.
     fn is_open(&self) -> bool {
-        self.is_string || self.depth > 0
+        self.is_in_string || self.depth > 0
     }
 
     fn track_nesting(&mut self, byte: u8) {
         match byte {
             _ if self.is_escaped => self.is_escaped = false,
-            b'\\' if self.is_string => self.is_escaped = true,
-            b'"' => self.is_string = !self.is_string,
-            b'{' | b'[' if !self.is_string => self.depth += 1,
-            b'}' | b']' if !self.is_string => self.depth = self.depth.saturating_sub(1),
+            b'\\' if self.is_in_string => self.is_escaped = true,
+            b'"' => self.is_in_string = !self.is_in_string,
+            b'{' | b'[' if !self.is_in_string => self.depth += 1,
+            b'}' | b']' if !self.is_in_string => self.depth = self.depth.saturating_sub(1),
             _ => {}
         }
     }

@@ -18,27 +18,27 @@ pub(super) struct Reflow<R> {
     input: R,
     /// Number of objects that are open.
     depth: usize,
-    is_string: bool,
+    is_in_string: bool,
     is_escaped: bool,
 }
 
 impl<R> Reflow<R> {
     pub(super) fn new(input: R) -> Self {
-        Self { input, depth: 0, is_string: false, is_escaped: false }
+        Self { input, depth: 0, is_in_string: false, is_escaped: false }
     }
 
-    /// Returns what a byte becomes.
+    /// Returns the byte to write in place of `byte`, or `None` to drop it.
     fn convert(&mut self, byte: u8) -> Option<u8> {
-        match (self.is_string, byte) {
-            // No string has a line break, so the text is cut off here.
+        match (self.is_in_string, byte) {
+            // A JSON string can't contain a line break, so this value was cut off. Start afresh.
             (true, b'\n') => {
                 self.depth = 0;
-                self.is_string = false;
+                self.is_in_string = false;
                 self.is_escaped = false;
             }
             (true, _) if self.is_escaped => self.is_escaped = false,
             (true, b'\\') => self.is_escaped = true,
-            (_, b'"') => self.is_string = !self.is_string,
+            (_, b'"') => self.is_in_string = !self.is_in_string,
             (false, b'{') => self.depth += 1,
             (false, b'}') => self.depth = self.depth.saturating_sub(1),
             (false, b'[' | b']' | b',') if self.depth == 0 => return Some(b'\n'),
@@ -55,6 +55,7 @@ impl<R: Read> Read for Reflow<R> {
             let read = self.input.read(buffer)?;
             let kept: Vec<u8> =
                 buffer.iter().take(read).filter_map(|byte| self.convert(*byte)).collect();
+            // If all bytes were dropped, read on: returning 0 would mean the end of the input.
             if read == 0 || !kept.is_empty() {
                 return kept.as_slice().read(buffer);
             }

@@ -8,19 +8,21 @@ use super::item::Recorded;
 
 /// Number of records that are remembered, in about 4 MiB.
 pub(super) const REMEMBERED_MAX: usize = 100_000;
-/// Number of lines within which a server writes the records of one millisecond.
+/// How many earlier records [`EqualCalls`] compares. Equal records have the same millisecond, so a
+/// server writes them at most this many lines apart.
 const NEIGHBOURS_MAX: usize = 256;
 
 /// Remembers the newest records. Merged logs bring the copies of a record one after the other, so
 /// the limit only matters for exports that follow each other in one log.
 #[derive(Debug)]
 pub(super) struct Seen {
-    most: usize,
+    records_max: usize,
     hasher: RandomState,
     /// The time of each record in milliseconds, and its hash.
     records: BTreeSet<(i64, u64)>,
     /// The time of the newest record that was forgotten.
     forgotten: Option<i64>,
+    /// Number of records that were older than `forgotten`, and so may be undetected copies.
     uncertain: u64,
 }
 
@@ -31,9 +33,9 @@ impl Default for Seen {
 }
 
 impl Seen {
-    fn new(most: usize) -> Self {
+    fn new(records_max: usize) -> Self {
         Self {
-            most,
+            records_max,
             hasher: RandomState::new(),
             records: BTreeSet::new(),
             forgotten: None,
@@ -50,7 +52,7 @@ impl Seen {
         }
 
         self.uncertain += u64::from(self.forgotten.is_some_and(|forgotten| millis < forgotten));
-        if self.records.len() > self.most {
+        if self.records.len() > self.records_max {
             let oldest = self.records.pop_first().map(|(millis, _)| millis);
             self.forgotten = self.forgotten.max(oldest);
         }
@@ -65,6 +67,7 @@ impl Seen {
 
 /// Counts equal records in a file that a server has written, where each line is a call of its own.
 /// The API server gives each call another uid, but a load test sends one review again and again.
+/// [`Seen`] hashes the count with the record, so that it doesn't drop such calls as copies.
 #[derive(Debug, Default)]
 pub(super) struct EqualCalls(VecDeque<u64>);
 

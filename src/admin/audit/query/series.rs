@@ -66,22 +66,24 @@ pub(super) fn open(path: &Path) -> io::Result<Vec<OpenedFile>> {
     loop {
         let files = open_once(path)?;
         // If the log was rotated in the meantime, files could be missing or in the wrong order.
-        if files
+        let is_newest_in_place = files
             .last()
-            .is_none_or(|newest| FileId::at(&newest.path).is_ok_and(|now| now == newest.id))
-        {
+            .is_none_or(|newest| FileId::at(&newest.path).is_ok_and(|now| now == newest.id));
+        if is_newest_in_place {
             return Ok(files);
         }
     }
 }
 
-/// Opens the files while the server may be rotating the log. The server renames the oldest file
-/// first, each to the next number. Opening the newest first may find a renamed file twice, while
-/// the other order would miss the file. The folder's list may lack a number that is free only for a
-/// moment, so the numbers next to the listed ones are tried, too.
+/// Opens the files while the server may be rotating the log. Returns the oldest first.
+///
+/// A rotation renames `LOG.2` to `LOG.3`, then `LOG.1` to `LOG.2`, and so on. So the files are
+/// opened from the newest to the oldest: a file that is renamed meanwhile may then be found twice,
+/// which its id shows, while the other order could miss it.
 fn open_once(path: &Path) -> io::Result<Vec<OpenedFile>> {
     let mut files: Vec<OpenedFile> = Vec::new();
     files.extend(open_if_exists(path.to_owned())?);
+    // The listing may lack a number that is free between two renames, so try its neighbours too.
     let listed = list_rotation_numbers(path)?;
     let numbers: BTreeSet<u64> =
         listed.into_iter().flat_map(|number| number - 1..=number + 1).collect();
@@ -126,7 +128,7 @@ fn list_rotation_numbers(path: &Path) -> io::Result<Vec<u64>> {
 
 /// Returns files next to the log that another rotation tool has named, such as `audit.log.2.gz` or
 /// `audit.log-20261129`, sorted by name.
-pub(super) fn passed_over(path: &Path) -> io::Result<Vec<PathBuf>> {
+pub(super) fn rotated_by_other_tools(path: &Path) -> io::Result<Vec<PathBuf>> {
     let Some(log) = path.file_name() else { return Ok(Vec::new()) };
     let Some(folder) = folder(path) else { return Ok(Vec::new()) };
     let log = log.to_string_lossy();
@@ -149,14 +151,16 @@ fn is_rotated_by_other_tool(log: &str, name: &str) -> bool {
         && !belongs_to_log(log, name)
 }
 
-/// Whether the server that writes the log uses `name`: for the log, for a rotated file, or for the
+/// Whether the server that writes the log uses `path`: for the log, for a rotated file, or for the
 /// lock. A file written there would be read as a part of the log, or be lost in the next rotation.
-pub(super) fn claims(log: &Path, name: &Path) -> bool {
-    let wanted = resolve_names(name);
-    for (log_folder, log) in resolve_names(log) {
-        for (folder, name) in &wanted {
+pub(super) fn claims(log: &Path, path: &Path) -> bool {
+    let candidates = resolve_names(path);
+    for (log_folder, log_name) in resolve_names(log) {
+        // `log` may itself be a rotated file, such as `audit.log.1`.
+        let live_name = live_log_name(&log_name);
+        for (folder, name) in &candidates {
             if *folder == log_folder
-                && (belongs_to_log(&log, name) || belongs_to_log(live_log_name(&log), name))
+                && (belongs_to_log(&log_name, name) || belongs_to_log(live_name, name))
             {
                 return true;
             }
@@ -184,7 +188,7 @@ pub(super) fn live_log_name(name: &str) -> &str {
         .map_or(name, |(live, _)| live)
 }
 
-/// Whether a server has written to this path: its lock file stays.
+/// Whether a server has written the log. Its lock file shows that, even after the server exits.
 pub(super) fn has_lock(log: &Path) -> bool {
     lock_path(log).exists()
 }
@@ -202,6 +206,7 @@ pub(super) fn of_other_servers(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(logs)
 }
 
+/// Whether `name` is the log's own name, that of its lock file, or that of a rotated file.
 fn belongs_to_log(log: &str, name: &str) -> bool {
     let end = name.strip_prefix(log);
     end.is_some_and(|end| {
@@ -259,7 +264,7 @@ mod tests {
         fs::write(path("a.log-20261129"), "").unwrap();
         fs::write(path("a.log.html"), "").unwrap();
         let others = ["a.log-20261129", "a.log.01", "a.log.2.gz"].map(path);
-        assert_eq!(passed_over(&path("a.log")).unwrap(), others);
+        assert_eq!(rotated_by_other_tools(&path("a.log")).unwrap(), others);
     }
 
     #[test]

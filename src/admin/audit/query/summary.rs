@@ -29,7 +29,7 @@ pub(crate) struct Summary {
     pub last: Option<Time>,
     /// Records by violated rule. A record can violate several.
     pub rules: Tally,
-    /// Records by violated rule whose level was changed, as `ID=LEVEL`.
+    /// Records by `ID=LEVEL`, for each violated rule that didn't have its default level.
     pub(crate) levels: Tally,
     /// Records by namespace.
     pub namespaces: Tally,
@@ -57,7 +57,8 @@ impl Summary {
         true
     }
 
-    /// Counts a record that was added, whatever the decision.
+    /// Counts a record as selected, whatever its decision. Unlike [`Self::add`], leaves `decisions`
+    /// as it is, so it suits a record that was added before with another decision.
     pub(crate) fn count(&mut self, entry: &Entry) {
         self.records += 1;
         self.dry_runs += u64::from(entry.dry_run);
@@ -78,7 +79,7 @@ impl Summary {
         self.times.add(entry.time.at);
     }
 
-    /// Counts the changed levels of the rules that a counted record violates.
+    /// Adds a selected record to `levels`, which [`Self::add`] and [`Self::count`] don't fill.
     pub(crate) fn count_levels(&mut self, recorded: &Recorded) {
         for (rule, level) in recorded.levels() {
             if recorded.entry.violations.iter().any(|violation| violation.rule == rule) {

@@ -12,7 +12,8 @@ pub(crate) const UNITS: [i64; 10] =
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 
-/// The longest span. One such span covers all times before 1970, and another all later times.
+/// The longest span: the last of [`UNITS`], doubled 11 times. Spans are aligned to 1970, so one
+/// such span covers all earlier timestamps, and another all later ones.
 const LONGEST_SPAN_SECONDS: i64 = 2048 * 3360 * DAY;
 
 /// Maximum number of spans: enough for the hours of more than a year.
@@ -24,7 +25,7 @@ pub(crate) struct Timeline {
     /// Counts by the start of their span, in seconds.
     spans: BTreeMap<i64, u64>,
     /// Index of the spans' length in [`UNITS`].
-    unit: usize,
+    unit_index: usize,
 }
 
 /// A span of time, with the number of events.
@@ -41,15 +42,15 @@ impl Timeline {
     /// Counts an event.
     pub(crate) fn add(&mut self, at: Timestamp) {
         *self.spans.entry(span_start(at.as_second(), self.seconds())).or_default() += 1;
-        while self.spans.len() > SPANS_MAX && self.unit + 1 < UNITS.len() {
-            self.unit += 1;
+        while self.spans.len() > SPANS_MAX && self.unit_index + 1 < UNITS.len() {
+            self.unit_index += 1;
             self.spans = merge_spans(&self.spans, self.seconds());
         }
     }
 
     /// Returns the length of a span.
     pub(crate) fn seconds(&self) -> i64 {
-        UNITS.get(self.unit).copied().unwrap_or(i64::MAX)
+        UNITS.get(self.unit_index).copied().unwrap_or(i64::MAX)
     }
 
     /// Returns the spans that contain events.

@@ -14,8 +14,8 @@ const DEFAULT_BYTES: usize = 32 * 1024 * 1024;
 const RECORD_BYTES: usize = 1024;
 
 /// Keeps records until they exceed the window's size, and then returns the oldest first. A late
-/// record is sorted in if the window still reaches back far enough; otherwise the record is only
-/// counted as late.
+/// record is sorted in if the window still reaches back far enough; otherwise it is returned out of
+/// order, and counted as late.
 #[derive(Debug)]
 pub(crate) struct Window {
     bytes_max: usize,
@@ -56,12 +56,12 @@ impl Window {
     }
 
     /// Removes and returns the oldest record if the records exceed the window's size.
-    pub(crate) fn overflow(&mut self) -> Option<Recorded> {
-        if self.bytes > self.bytes_max { self.oldest() } else { None }
+    pub(crate) fn pop_if_full(&mut self) -> Option<Recorded> {
+        if self.bytes > self.bytes_max { self.pop_oldest() } else { None }
     }
 
     /// Removes and returns the oldest record.
-    pub(crate) fn oldest(&mut self) -> Option<Recorded> {
+    pub(crate) fn pop_oldest(&mut self) -> Option<Recorded> {
         let ((at, _), recorded) = self.held.pop_first()?;
         self.bytes -= size(&recorded);
         if self.newest_returned.is_some_and(|newest_returned| at < newest_returned) {
@@ -105,11 +105,11 @@ mod tests {
 
         for (uid, minute) in minutes.iter().enumerate() {
             window.add(record_at(*minute, uid));
-            added.extend(std::iter::from_fn(|| window.overflow()).map(label));
+            added.extend(std::iter::from_fn(|| window.pop_if_full()).map(label));
         }
 
         assert!(window.held.len() <= room);
-        added.extend(std::iter::from_fn(|| window.oldest()).map(label));
+        added.extend(std::iter::from_fn(|| window.pop_oldest()).map(label));
         (added, window.late())
     }
 

@@ -13,6 +13,9 @@ const TEXT_KEYS: [&str; 6] = ["log", "line", "message", "@message", "textPayload
 const TIME_KEYS: [&str; 8] =
     ["time", "timestamp", "@timestamp", "date", "ts", "_time", "timeUnixNano", "TimeGenerated"];
 
+/// How a JSON object begins in Base64: `{"` and a letter.
+pub(super) const BASE64_OBJECT: &str = "eyJ";
+
 /// An output stream of a container.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stream {
@@ -36,7 +39,7 @@ pub(super) struct Wrapping {
     pub(super) stream: Stream,
     /// Whether the collector says that more follows.
     pub(super) is_partial: bool,
-    /// Number of texts around the value.
+    /// How deeply the value is nested in texts: JSON in a string of other JSON is one layer deeper.
     pub(super) layers: usize,
 }
 
@@ -48,13 +51,13 @@ impl Wrapping {
             time: TIME_KEYS.iter().find_map(|key| parse_time(object.get(*key)?)).or(self.time),
             is_line: false,
             stream: Stream::from_name(text("stream").unwrap_or_default().as_bytes()),
+            // Collectors keep the CRI's tag under either key. `P` means partial, `F` full.
             is_partial: text("logtag") == Some("P") || text("_p") == Some("P"),
             layers: self.layers,
         }
     }
 
-    /// Returns the wrapping of an array's item. Loki exports a line as an array that begins with
-    /// the time.
+    /// Returns the wrapping of an array's item. Loki exports a line as `[TIME, LINE]`.
     pub(super) fn of_item(self, items: &[Value], index: usize) -> Self {
         match items.first().and_then(parse_time) {
             Some(time) => Self { time: Some(time), is_line: index == 1, ..self },
@@ -66,6 +69,7 @@ impl Wrapping {
     /// the text.
     pub(super) fn strip_cri(self, line: &[u8]) -> Option<(&[u8], Self)> {
         let mut fields = line.splitn(4, |byte| *byte == b' ');
+        // A first word with a quotation mark is the beginning of JSON, and no time.
         fields.next().filter(|time| !time.contains(&b'"'))?;
         let stream = fields.next().filter(|stream| matches!(*stream, b"stdout" | b"stderr"))?;
         let tag = fields.next().filter(|tag| matches!(*tag, b"P" | b"F"))?;
@@ -75,14 +79,15 @@ impl Wrapping {
     }
 
     /// Returns the wrapping of the JSON in a text, which may begin with a time.
-    pub(super) fn behind(self, text: &[u8]) -> Self {
+    pub(super) fn inside_text(self, text: &[u8]) -> Self {
         let word =
             text.split(u8::is_ascii_whitespace).next().and_then(|word| str::from_utf8(word).ok());
         let time = word.and_then(|word| word.parse().ok()).or(self.time);
         Self { time, is_line: false, layers: self.layers + 1, ..self }
     }
 
-    /// Returns the line of a record that a collector has parsed.
+    /// Turns a record that a collector has parsed back into a line. A record without a valid time
+    /// gets the collector's.
     pub(super) fn restore(self, record: &Map<String, Value>) -> String {
         let mut record = record.clone();
         let has_time = record
@@ -129,13 +134,14 @@ pub(super) fn has_users_text(key: &str) -> bool {
 
 /// Decodes a JSON object that is in Base64, or in a field of CSV.
 pub(super) fn decode(text: &[u8]) -> Option<Vec<u8>> {
-    if text.starts_with(b"eyJ") {
+    if text.starts_with(BASE64_OBJECT.as_bytes()) {
         return BASE64_STANDARD.decode(text.trim_ascii_end()).ok();
     }
 
+    // CSV doubles each quotation mark, so an object begins with `{""`.
     let field = text.get(memmem::find(text, br#"{"""#)?..)?;
-    // In JSON, this is an empty key.
-    if field.get(3) == Some(&b':') {
+    let is_json_with_empty_key = field.starts_with(br#"{"":"#);
+    if is_json_with_empty_key {
         return None;
     }
     Some(String::from_utf8_lossy(field).replace("\"\"", "\"").into_bytes())
@@ -149,13 +155,15 @@ fn parse_time(value: &Value) -> Option<Timestamp> {
         _ => return None,
     };
 
-    // From 2001 to 2286, the seconds have ten digits.
+    // From 2001 to 2286, the seconds have ten digits, and each finer unit has three more.
     let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
-    if !matches!(whole.len(), 10 | 13 | 16 | 19) || !whole.bytes().all(|byte| byte.is_ascii_digit())
-    {
+    let is_unix_time =
+        matches!(whole.len(), 10 | 13 | 16 | 19) && whole.bytes().all(|byte| byte.is_ascii_digit());
+    if !is_unix_time {
         return text.parse().ok();
     }
 
+    // Whatever the unit, the digits are nanoseconds once they are padded with zeros or cut to 19.
     let nanoseconds = format!("{:0<19.19}", [whole, fraction].concat());
     Timestamp::from_nanosecond(nanoseconds.parse().ok()?).ok()
 }

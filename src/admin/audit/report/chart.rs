@@ -25,32 +25,33 @@ const COLUMN_WIDTH_MAX: f64 = 9.0;
 
 /// Writes the chart, or nothing if there are no two columns to compare.
 pub(super) fn write_chart(html: &mut Html, times: &Timeline) {
-    let (seconds, spans) = times.at_most(COLUMNS_MAX);
+    let (span_seconds, spans) = times.at_most(COLUMNS_MAX);
     if spans.len() < 2 {
         return;
     }
 
-    let top = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
+    let scale_max = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
     html.markup("<figure><svg height=\"").number(TOP_MARGIN + PLOT_HEIGHT + BOTTOM_MARGIN);
     html.markup(
         "\" role=\"img\" aria-labelledby=\"chart-title\"><title id=\"chart-title\">Records in each ",
     );
-    html.text(&span_name(seconds)).markup("</title>");
-    write_scale(html, top);
+    html.text(&span_name(span_seconds)).markup("</title>");
+    write_scale(html, scale_max);
 
     for (index, span) in spans.iter().enumerate() {
-        write_column(html, &spans, index, *span, top);
+        write_column(html, &spans, index, *span, scale_max);
     }
 
-    write_time_axis(html, &spans, seconds);
+    write_time_axis(html, &spans, span_seconds);
     html.markup("</svg><figcaption>Records in each ")
-        .text(&span_name(seconds))
+        .text(&span_name(span_seconds))
         .markup(", times in UTC</figcaption></figure>\n");
 }
 
-/// Draws lines at zero, at half of the highest number, and at the highest number.
-fn write_scale(html: &mut Html, top: u64) {
-    let halves: &[u64] = if top == 1 { &[0, 2] } else { &[0, 1, 2] };
+/// Draws lines at zero, at half of `scale_max`, and at `scale_max`.
+fn write_scale(html: &mut Html, scale_max: u64) {
+    // Each line's height, in halves of the scale. Half of 1 is no count, so it gets no line.
+    let halves: &[u64] = if scale_max == 1 { &[0, 2] } else { &[0, 1, 2] };
     for half in halves {
         let y = TOP_MARGIN + PLOT_HEIGHT - PLOT_HEIGHT * as_float(*half) / 2.0;
         html.markup("<line class=\"line\" x2=\"100%\" y1=\"")
@@ -58,13 +59,14 @@ fn write_scale(html: &mut Html, top: u64) {
             .markup("\" y2=\"")
             .number(y);
         html.markup("\"/><text class=\"amount\" x=\"-8\" y=\"").number(y + 4.0);
-        html.markup("\">").count(top * half / 2).markup("</text>");
+        html.markup("\">").count(scale_max * half / 2).markup("</text>");
     }
 }
 
-fn write_column(html: &mut Html, spans: &[Span], index: usize, span: Span, top: u64) {
+fn write_column(html: &mut Html, spans: &[Span], index: usize, span: Span, scale_max: u64) {
+    // The columns fill at most 80 percent of the width, and the rest is gaps.
     let width = (80.0 / as_float(spans.len() as u64)).min(COLUMN_WIDTH_MAX);
-    let height = PLOT_HEIGHT * as_float(span.count) / as_float(top);
+    let height = PLOT_HEIGHT * as_float(span.count) / as_float(scale_max);
 
     // Keep a single record among thousands visible.
     let height = if span.count > 0 { height.max(1.5) } else { 0.0 };
@@ -79,13 +81,14 @@ fn write_column(html: &mut Html, spans: &[Span], index: usize, span: Span, top: 
     html.markup(": ").count(span.count).markup("</title></rect>");
 }
 
-fn write_time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
+fn write_time_axis(html: &mut Html, spans: &[Span], span_seconds: i64) {
     let mut labels: Vec<(usize, String)> =
         spans.iter().enumerate().map(|(index, span)| (index, span.start.to_string())).collect();
     let is_midnight = |(_, time): &(usize, String)| time.ends_with("T00:00:00Z");
-    let are_days =
-        seconds >= DAY_SECONDS || labels.iter().filter(|label| is_midnight(label)).count() > 1;
-    if are_days && seconds < DAY_SECONDS {
+    // If the chart has several days, the labels name days, and stand only at midnight.
+    let are_labels_days =
+        span_seconds >= DAY_SECONDS || labels.iter().filter(|label| is_midnight(label)).count() > 1;
+    if are_labels_days && span_seconds < DAY_SECONDS {
         labels.retain(is_midnight);
     }
 
@@ -95,6 +98,7 @@ fn write_time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
     {
         let x = hundredths(column_middle(spans, *index));
         let (day, time) = text.split_once('T').unwrap_or((text, ""));
+        // A phone hides the labels of the class `minor`.
         html.markup(if number % 2 == 0 {
             "<g class=\"time\">"
         } else {
@@ -104,8 +108,9 @@ fn write_time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
         html.markup("%\" y=\"").number(TOP_MARGIN + PLOT_HEIGHT).markup("\"/>");
         write_label(html, x, TOP_MARGIN + PLOT_HEIGHT + 20.0, day);
 
-        if !are_days {
-            write_label(html, x, TOP_MARGIN + PLOT_HEIGHT + 36.0, time.get(..5).unwrap_or(time));
+        if !are_labels_days {
+            let hour_and_minute = time.get(..5).unwrap_or(time);
+            write_label(html, x, TOP_MARGIN + PLOT_HEIGHT + 36.0, hour_and_minute);
         }
         html.markup("</g>");
     }
@@ -138,6 +143,7 @@ fn round_up(number: u64) -> u64 {
     }
 }
 
+/// Rounds to two decimal places.
 fn hundredths(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
 }
@@ -192,10 +198,10 @@ mod tests {
 
     #[test]
     fn round_up_returns_a_round_number() {
-        for (most, top) in
+        for (most, scale_max) in
             [(1, 1), (2, 2), (3, 4), (7, 8), (9, 10), (11, 20), (4100, 6000), (u64::MAX, u64::MAX)]
         {
-            assert_eq!(round_up(most), top, "{most}");
+            assert_eq!(round_up(most), scale_max, "{most}");
         }
     }
 

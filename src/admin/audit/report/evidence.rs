@@ -48,16 +48,18 @@ pub(super) fn write_before(html: &mut Html, before: &[Before]) {
 
 /// Writes the manifest as YAML, and marks the lines of the violations.
 pub(super) fn write_manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
-    let Yaml { text, bytes } = Yaml::from_manifest(manifest);
-    let shown = beginning(&text, MANIFEST_MAX);
-    let wrong =
-        if text.len() == bytes { wrong_lines(&text, shown, entry) } else { BTreeSet::new() };
+    let Yaml { text: yaml, total_bytes } = Yaml::from_manifest(manifest);
+    let shown = beginning(&yaml, MANIFEST_MAX);
+    // Finding a field's line needs the whole YAML.
+    let is_whole = yaml.len() == total_bytes;
+    let wrong = if is_whole { wrong_lines(&yaml, shown, entry) } else { BTreeSet::new() };
     html.markup("<h3>Manifest</h3><pre>");
 
     for (number, line) in shown.lines().enumerate() {
         if wrong.contains(&number) {
             let text = line.trim_start();
-            html.text(line.get(..line.len() - text.len()).unwrap_or_default());
+            let indentation = line.get(..line.len() - text.len()).unwrap_or_default();
+            html.text(indentation);
             html.markup("<mark>").text(text).markup("</mark>\n");
         } else {
             html.text(line).markup("\n");
@@ -65,7 +67,7 @@ pub(super) fn write_manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
     }
 
     html.markup("</pre>");
-    let more = bytes - shown.len();
+    let more = total_bytes - shown.len();
     if more > 0 {
         html.markup("<p class=\"note\">").counted(more as u64, " byte", " bytes");
         html.markup(" more: <code>etcd-warden audit show ")
@@ -89,13 +91,14 @@ fn wrong_lines(yaml: &str, shown: &str, entry: &Entry) -> BTreeSet<usize> {
 #[derive(Default)]
 struct Yaml {
     text: String,
-    bytes: usize,
+    total_bytes: usize,
 }
 
 impl Yaml {
     fn from_manifest(manifest: &Value) -> Self {
         let mut yaml = Self::default();
         if serde_saphyr::to_fmt_writer(&mut yaml, manifest).is_err() {
+            // Discard the partial output, and use JSON, which is YAML too.
             yaml = Self::default();
             yaml.push(&manifest.to_string());
         }
@@ -103,9 +106,9 @@ impl Yaml {
     }
 
     fn push(&mut self, piece: &str) {
-        let room = YAML_MAX.saturating_sub(self.bytes);
+        let room = YAML_MAX.saturating_sub(self.total_bytes);
         self.text.push_str(piece.get(..piece.floor_char_boundary(room)).unwrap_or_default());
-        self.bytes += piece.len();
+        self.total_bytes += piece.len();
     }
 }
 

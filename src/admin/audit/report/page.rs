@@ -27,7 +27,7 @@ pub(crate) struct Report<'r> {
     pub selection: &'r str,
     /// Statistics about the records.
     pub summary: &'r Summary,
-    /// The requests with the newest records.
+    /// The newest records, in one group for each request that may have been sent repeatedly.
     pub newest: &'r Groups<Recorded>,
     /// Number of lines that weren't records.
     pub skipped: u64,
@@ -44,7 +44,7 @@ pub(crate) fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
     let mut html = Html::default();
     write_head(&mut html);
     write_header(&mut html, report);
-    write_insight(&mut html, report);
+    write_most_broken_rule(&mut html, report);
 
     if report.summary.records > 0 {
         let groups = report.newest;
@@ -92,7 +92,7 @@ fn format_day(time: &Time) -> String {
 
 /// Writes which rule was broken most, and what the rule requires, if several requests broke the
 /// rule.
-fn write_insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
+fn write_most_broken_rule(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     let rows = summary.rules.rows();
     let Some(row) = rows.first() else { return };
     let Some(about) = about_rule(&row.name) else { return };
@@ -158,33 +158,33 @@ fn write_header(
 fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     html.markup("<h2 id=\"statistics\">Statistics</h2>\n");
     write_chart(html, &summary.times);
-    let nothing = |_: &str| None;
+    let no_explanation = |_: &str| None;
     html.markup("<div class=\"tables\">\n");
 
     for table in [
         HtmlTable {
             title: "By rule",
             tally: &summary.rules,
-            filters: Some("rule"),
+            filter: Some("rule"),
             about: about_rule,
         },
         HtmlTable {
             title: "By namespace",
             tally: &summary.namespaces,
-            filters: Some("namespace"),
-            about: &nothing,
+            filter: Some("namespace"),
+            about: &no_explanation,
         },
         HtmlTable {
             title: "By user",
             tally: &summary.users,
-            filters: Some("user"),
-            about: &nothing,
+            filter: Some("user"),
+            about: &no_explanation,
         },
         HtmlTable {
             title: "By object",
             tally: &summary.objects,
-            filters: Some("object"),
-            about: &nothing,
+            filter: Some("object"),
+            about: &no_explanation,
         },
     ] {
         write_table(html, &table);
@@ -196,7 +196,7 @@ fn write_statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report
 fn write_list_heading(
     html: &mut Html,
     Report { newest, summary, .. }: &Report<'_>,
-    entries: usize,
+    group_count: usize,
 ) {
     html.markup("<h2 id=\"records\" tabindex=\"-1\">Records, newest first</h2>\n");
     let shown = summary.records - newest.left_out();
@@ -209,7 +209,7 @@ fn write_list_heading(
         html.markup(" on this page; the rest is counted in the statistics.</p>\n");
     }
 
-    if (entries as u64) < shown {
+    if (group_count as u64) < shown {
         html.markup(
             "<p class=\"note\">Requests with the same recorded manifest share one entry.</p>\n",
         );

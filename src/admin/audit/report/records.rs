@@ -10,20 +10,22 @@ use super::evidence::{write_before, write_manifest};
 use super::html::Html;
 use super::violations::{rule_ids, write_brief, write_violations, write_warnings};
 
-/// What a page knows about the records.
+/// What a page needs to render records.
 pub(crate) struct PageOptions<'o> {
     /// Returns what a rule requires, if the rule is known.
     pub(crate) about_rule: &'o dyn Fn(&str) -> Option<&'static str>,
 }
 
-/// A record as HTML, before and after the place for the number of repeats. The length is bounded,
-/// whatever the record contains.
+/// A record as HTML. The length is bounded, whatever the record contains.
+///
+/// The HTML is kept in two parts, since the number of repeats between them can still grow.
 #[derive(Debug)]
 pub(crate) struct RecordHtml {
-    head: String,
-    rest: String,
-    /// Whether a violation is about a value that the server has removed.
-    lacks_wrong_value: bool,
+    before_repeats: String,
+    after_repeats: String,
+    /// Whether a violation is about a value that the server has redacted. Requests that differ only
+    /// in that value then look like repeats.
+    has_redacted_value: bool,
 }
 
 impl RecordHtml {
@@ -46,7 +48,7 @@ impl RecordHtml {
         html.markup("<span class=\"request\">");
         write_request(&mut html, entry);
 
-        let head = html.take();
+        let before_repeats = html.take();
         html.markup("</span></summary>");
         write_violations(&mut html, entry, explained, options.about_rule);
         write_warnings(&mut html, entry);
@@ -60,9 +62,9 @@ impl RecordHtml {
         html.markup("<div>");
         write_before(&mut html, evidence.before.as_deref().unwrap_or_default());
         write_facts(&mut html, entry, &recorded.describe_levels());
-        let rest = html.markup("</div></div></details>\n").take();
-        let lacks_wrong_value = entry.violations.iter().any(|it| it.message.contains(REMOVED));
-        Self { head, rest, lacks_wrong_value }
+        let after_repeats = html.markup("</div></div></details>\n").take();
+        let has_redacted_value = entry.violations.iter().any(|it| it.message.contains(REMOVED));
+        Self { before_repeats, after_repeats, has_redacted_value }
     }
 
     /// Returns the entry of a request that was sent `times` times.
@@ -70,12 +72,12 @@ impl RecordHtml {
         let mut repeats = Html::default();
         if times > 1 {
             repeats.markup("<span class=\"times\">").count(times).markup(" times");
-            if self.lacks_wrong_value {
+            if self.has_redacted_value {
                 repeats.markup(", values may differ");
             }
             repeats.markup("</span> ");
         }
-        format!("{}{}{}", self.head, repeats.take(), self.rest)
+        format!("{}{}{}", self.before_repeats, repeats.take(), self.after_repeats)
     }
 }
 
@@ -99,7 +101,7 @@ fn write_request(html: &mut Html, entry: &Entry) {
     }
 
     html.markup(" ").short_text(&entry.operation()).markup("</span> ");
-    // The open entry has the whole name.
+    // Shorten the name here. The expanded entry shows it in full.
     let user = entry.user.name.strip_prefix("system:serviceaccount:").unwrap_or(&entry.user.name);
     html.markup("<span>by ").short_text(if user.is_empty() { UNKNOWN_USER } else { user });
 

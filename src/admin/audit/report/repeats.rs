@@ -26,6 +26,7 @@ pub(crate) struct RequestRecords<T> {
     pub(crate) times: u64,
     /// What is kept of the newest record.
     pub(crate) newest: T,
+    /// The hash that all records of the group share.
     request: u64,
     /// The length of the newest record.
     bytes: usize,
@@ -34,20 +35,22 @@ pub(crate) struct RequestRecords<T> {
 /// Keeps the groups with the newest records, in whatever order the records arrive.
 #[derive(Debug)]
 pub(crate) struct Groups<T> {
-    most: usize,
+    count_max: usize,
     bytes_max: usize,
     bytes: usize,
     hasher: RandomState,
+    /// The groups, by the rank of their newest record.
     by_rank: BTreeMap<Rank, RequestRecords<T>>,
+    /// For each request's hash, the key of its group in `by_rank`.
     ranks: HashMap<u64, Rank>,
     added: u64,
 }
 
 impl<T> Groups<T> {
-    /// Creates a collection of at most `most` groups, with `bytes_max` for their newest records.
-    pub(crate) fn new(most: usize, bytes_max: usize) -> Self {
+    /// Keeps at most `count_max` groups, with `bytes_max` for their newest records.
+    pub(crate) fn new(count_max: usize, bytes_max: usize) -> Self {
         Self {
-            most,
+            count_max,
             bytes_max,
             bytes: 0,
             hasher: RandomState::new(),
@@ -64,12 +67,16 @@ impl<T> Groups<T> {
         let request = self.hash_request(&recorded);
         let rank = (recorded.entry.time.at, number);
 
+        // Take the request's group out, if there is one, and insert it again under its new rank.
         let known = self.ranks.get(&request).and_then(|rank| self.by_rank.remove_entry(rank));
         self.bytes -= known.as_ref().map_or(0, |(_, known)| known.bytes);
         let first = known.as_ref().map_or(number, |(_, known)| known.first);
         let times = known.as_ref().map_or(1, |(_, known)| known.times + 1);
         let (rank, bytes, newest) = match known {
-            Some((newer, known)) if newer > rank => (newer, known.bytes, known.newest),
+            // The group has a newer record than this one already.
+            Some((known_rank, known)) if known_rank > rank => {
+                (known_rank, known.bytes, known.newest)
+            }
             _ => (rank, recorded.line().len(), keep(recorded)),
         };
 
@@ -77,7 +84,7 @@ impl<T> Groups<T> {
         self.ranks.insert(request, rank);
         self.by_rank
             .insert(rank, RequestRecords { first, last: number, times, newest, request, bytes });
-        while (self.by_rank.len() > self.most || self.bytes > self.bytes_max)
+        while (self.by_rank.len() > self.count_max || self.bytes > self.bytes_max)
             && let Some((_, oldest)) = self.by_rank.pop_first()
         {
             self.bytes -= oldest.bytes;
@@ -107,11 +114,9 @@ impl<T> Groups<T> {
     fn hash_request(&self, recorded: &Recorded) -> u64 {
         let entry = &recorded.entry;
         let manifest = manifest_as_sent(recorded);
-        let what = (
-            &entry.object.namespace,
-            &entry.object.name,
-            manifest.as_ref().ok_or(&entry.object.hash),
-        );
+        // A record may lack its manifest. The object's hash then stands in for it.
+        let manifest_or_hash = manifest.as_ref().ok_or(&entry.object.hash);
+        let what = (&entry.object.namespace, &entry.object.name, manifest_or_hash);
         let how = (&entry.operation, &entry.subresource, entry.dry_run, &entry.user.name);
         let violations: Vec<_> = entry
             .violations
@@ -129,6 +134,7 @@ fn manifest_as_sent(recorded: &Recorded) -> Option<Value> {
         metadata.retain(|name, _| !SERVER_SET_FIELDS.contains(&name.as_str()));
     }
 
+    // Only a request for the subresource sets the status. The API server ignores it in any other.
     if recorded.entry.subresource.as_deref() != Some("status")
         && let Some(fields) = manifest.as_object_mut()
     {
@@ -146,8 +152,8 @@ mod tests {
 
     /// Adds records, given by their minute and replicas. Returns the newest minute and the size of
     /// each group.
-    fn groups_of(most: usize, records: &[(u8, u8)]) -> Vec<(u8, u64)> {
-        let mut groups = Groups::new(most, usize::MAX);
+    fn groups_of(count_max: usize, records: &[(u8, u8)]) -> Vec<(u8, u64)> {
+        let mut groups = Groups::new(count_max, usize::MAX);
         for (minute, replicas) in records {
             let recorded = recorded(|record| {
                 record.time = format!("2026-11-29T16:{minute:02}:00.000Z");

@@ -14,7 +14,7 @@ pub(super) struct HtmlTable<'t> {
     /// What the table counts.
     pub(super) tally: &'t Tally,
     /// The filter that a click on a row sets, if any.
-    pub(super) filters: Option<&'static str>,
+    pub(super) filter: Option<&'static str>,
     /// Returns an explanation of a name, if there is one.
     pub(super) about: &'t dyn Fn(&str) -> Option<&'static str>,
 }
@@ -22,18 +22,20 @@ pub(super) struct HtmlTable<'t> {
 /// Writes a table, or nothing if there are no rows.
 pub(super) fn write_table(
     html: &mut Html,
-    HtmlTable { title, tally, filters, about }: &HtmlTable<'_>,
+    HtmlTable { title, tally, filter, about }: &HtmlTable<'_>,
 ) {
     let rows = tally.rows();
-    let Some(most) = rows.first().map(|row| row.count) else { return };
+    let Some(full_bar) = rows.first().map(|row| row.count) else { return };
     html.markup("<section class=\"table\"><h3>").markup(title).markup("</h3><table><tbody>\n");
 
+    // `folded` counts the records whose names were too rare for the tally to keep.
+    let has_folded_names = tally.folded() > 0;
     // A single further name takes no more space than the row for the others.
     let shown =
-        if tally.folded() == 0 && rows.len() == ROWS_MAX + 1 { ROWS_MAX + 1 } else { ROWS_MAX };
+        if !has_folded_names && rows.len() == ROWS_MAX + 1 { ROWS_MAX + 1 } else { ROWS_MAX };
     for row in rows.iter().take(shown) {
         html.markup("<tr><th scope=\"row\">");
-        write_name(html, row, *filters);
+        write_name(html, row, *filter);
         if let Some(about) = about(&row.name) {
             html.markup("<small>");
             write_sentence(html, about);
@@ -41,16 +43,16 @@ pub(super) fn write_table(
         }
 
         html.markup("</th>");
-        write_amount(html, row.count, most);
+        write_amount(html, row.count, full_bar);
     }
 
     let more = rows.get(shown..).unwrap_or_default();
     let others = more.iter().map(|row| row.count).sum::<u64>() + tally.folded();
     if others > 0 {
         html.markup("<tr class=\"others\"><th scope=\"row\">");
-        let at_least = if tally.folded() > 0 { "more than " } else { "" };
+        let at_least = if has_folded_names { "more than " } else { "" };
         html.markup(at_least).counted(more.len() as u64, " other", " others").markup("</th>");
-        write_amount(html, others, most.max(others));
+        write_amount(html, others, full_bar.max(others));
     }
 
     html.markup("</tbody></table></section>\n");
@@ -67,11 +69,11 @@ pub(super) fn write_sentence(html: &mut Html, text: &str) {
     }
 }
 
-/// Writes a name. The script turns the name into a button if `filters` is set.
-fn write_name(html: &mut Html, row: &Row, filters: Option<&'static str>) {
+/// Writes a name. The script turns the name into a button if `filter` is set.
+fn write_name(html: &mut Html, row: &Row, filter: Option<&'static str>) {
     let shown = if row.name.is_empty() { "(none)" } else { &row.name };
     html.markup("<span");
-    if let Some(filter) = filters {
+    if let Some(filter) = filter {
         html.markup(" data-filter=\"")
             .markup(filter)
             .markup("\" data-value=\"")
@@ -81,14 +83,15 @@ fn write_name(html: &mut Html, row: &Row, filters: Option<&'static str>) {
     html.markup(">").text(shown).markup("</span>");
 }
 
-fn write_amount(html: &mut Html, count: u64, most: u64) {
+/// Writes a count and its bar. A count of `full_bar` fills the whole width.
+fn write_amount(html: &mut Html, count: u64, full_bar: u64) {
     #[allow(clippy::cast_precision_loss, reason = "for pixels")]
-    let width = (count as f64 * 1000.0 / most.max(1) as f64).round() / 10.0;
+    let percent = (count as f64 * 1000.0 / full_bar.max(1) as f64).round() / 10.0;
     html.markup("<td class=\"count\">")
         .count(count)
         .markup("</td><td class=\"bar\"><svg viewBox=\"0 0 100 10\" ");
     html.markup("preserveAspectRatio=\"none\" aria-hidden=\"true\"><rect width=\"")
-        .number(width.max(0.5));
+        .number(percent.max(0.5));
     html.markup("\" height=\"10\"/></svg></td></tr>\n");
 }
 
@@ -101,7 +104,7 @@ mod tests {
         let mut html = Html::default();
         write_table(
             &mut html,
-            &HtmlTable { title: "By rule", tally, filters: Some("rule"), about: &about },
+            &HtmlTable { title: "By rule", tally, filter: Some("rule"), about: &about },
         );
         html.take()
     }

@@ -1,5 +1,5 @@
 //! Writes a record's violations and warnings. Each rule is named once, and each fix has its own
-//! line.
+//! line. A page shows a record *collapsed* to a summary, until the reader expands it.
 
 use std::borrow::Cow;
 
@@ -16,7 +16,7 @@ const RULES_MAX: usize = 128;
 /// Maximum length of a rule's id, in characters.
 const ID_MAX: usize = 64;
 
-/// Maximum length of what is wrong in a closed record, in characters.
+/// Maximum length of a violation's problem in a collapsed record, in characters.
 const PROBLEM_MAX: usize = 400;
 
 /// Maximum length of the value in that text, in characters, with its quotation marks.
@@ -27,12 +27,12 @@ pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
     entry.rules().into_iter().take(RULES_MAX).map(|id| shortened(id, ID_MAX)).collect()
 }
 
-/// Writes the two columns that only a closed record shows: the rules, and the first violation.
+/// Writes the two columns that only a collapsed record shows: the rules, and the first violation.
 pub(super) fn write_brief(html: &mut Html, entry: &Entry, explained: &[ExplainedViolation<'_>]) {
     html.markup("<span class=\"rules\">");
     let mut ids = rule_ids(entry);
 
-    // The rule of the shown violation comes first.
+    // The rule of the shown violation comes first, since `false` sorts before `true`.
     ids.sort_by_key(|id| explained.first().is_none_or(|first| first.found.rule != *id));
     for id in ids {
         html.markup("<code class=\"rule\">").text(&id).markup("</code> ");
@@ -73,12 +73,14 @@ pub(super) fn write_violations(
     about_rule: &dyn Fn(&str) -> Option<&'static str>,
 ) {
     explained.sort_by_key(|violation| violation.found.rule.as_str());
-    let mut rule = None;
+    let mut previous_rule = None;
     html.list(
         "violations",
         &explained,
         |html, ExplainedViolation { found, sentence: parts, .. }| {
-            if rule.replace(found.rule.as_str()) != Some(found.rule.as_str()) {
+            let rule = found.rule.as_str();
+            let is_first_of_rule = previous_rule.replace(rule) != Some(rule);
+            if is_first_of_rule {
                 html.markup("<p class=\"about\"><code class=\"rule\">")
                     .text(&shortened(&found.rule, ID_MAX));
                 html.markup("</code> <span>");
@@ -117,13 +119,15 @@ fn write_violation(html: &mut Html, field: &str, Sentence { what, help }: &Sente
     html.markup("<span class=\"problem\">").short_text(what).markup("</span> ");
     if let Some(help) = help {
         html.markup("<span class=\"fix\"><b>Fix:</b> ")
-            .short_text(&without_mark(help))
+            .short_text(&without_redacted_value(help))
             .markup("</span> ");
     }
 }
 
-/// Returns a fix without an example that the server has removed.
-fn without_mark(fix: &str) -> Cow<'_, str> {
+/// Returns a fix that doesn't quote a value which the server has redacted, as `(removed)` or
+/// `(removed-old)`. If that value is only an example, the fix is cut before it. Otherwise a note
+/// replaces the fix.
+fn without_redacted_value(fix: &str) -> Cow<'_, str> {
     let Some((before, _)) = fix.split_once("(removed") else { return fix.into() };
     match before.rsplit_once(", such as ") {
         Some((instruction, _)) => instruction.into(),

@@ -34,16 +34,19 @@ pub(crate) struct Reader {
     follow: Follow,
     merged: Merged,
     folders: BTreeMap<PathBuf, Folder>,
+    /// Recognizes the copies of a record in overlapping exports.
     seen: Seen,
+    /// Sorts records for [`Reader::next_by_time`].
     window: Window,
     counts: ReadCounts,
+    /// Says which period the log in the cluster covers. `None` if that log isn't read.
     coverage: Option<watch::Receiver<String>>,
 }
 
-/// A folder that was named.
+/// A folder that the user has given.
 #[derive(Debug, Default)]
 struct Folder {
-    /// The logs in it that were opened, or have failed to.
+    /// Its files. `logs` has those that were opened, or that failed to open and aren't tried again.
     listing: Listing,
     /// Whether the last attempt to list it has failed.
     is_missing: bool,
@@ -70,8 +73,8 @@ impl Reader {
         selector: Selector,
         follow: Follow,
     ) -> Result<Self, LogError> {
-        // All files are open at once, and a volume keeps those of every former pod. If the limit
-        // stays, the error comes with the file that is too many.
+        // Raise the limit of open files: all files are open at once, and a volume keeps those of
+        // every former pod. A failure can be ignored, since opening one file too many reports it.
         let maximum = getrlimit(Resource::Nofile).maximum;
         let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
 
@@ -124,7 +127,8 @@ impl Reader {
     fn update_folder(&mut self, path: &Path, listing: Listing) -> Result<(), LogError> {
         let folder = self.folders.entry(path.to_owned()).or_default();
         let known = &mut folder.listing.logs;
-        // A listing can lack a file that is being rotated.
+        // A listing can lack a file that is being rotated, so a log counts as deleted only if it is
+        // also missing for longer than a rotation takes.
         let gone: BTreeSet<PathBuf> = self
             .merged
             .logs()
@@ -177,8 +181,9 @@ impl Reader {
         }
     }
 
-    /// Passes all selected records that the logs have now to `take`, without waiting for the second
-    /// record of a request. A stream has to begin first.
+    /// Passes all selected records that the logs have now to `take`. A request whose record of
+    /// `/validate` is missing by then counts as rejected by the CRD. While no record was read,
+    /// waits for each stream to send a line of a server, or to end.
     pub(crate) fn read_present(&mut self, mut take: impl FnMut(Recorded)) -> Result<(), LogError> {
         loop {
             while let Some(recorded) = self.next_record()? {
@@ -202,12 +207,12 @@ impl Reader {
     /// the end is reached.
     pub(crate) fn next_by_time(&mut self) -> Result<Option<Recorded>, LogError> {
         loop {
-            if let Some(oldest) = self.window.overflow() {
+            if let Some(oldest) = self.window.pop_if_full() {
                 return Ok(Some(oldest));
             }
             match self.next_record()? {
                 Some(recorded) => self.window.add(recorded),
-                None => return Ok(self.window.oldest()),
+                None => return Ok(self.window.pop_oldest()),
             }
         }
     }
@@ -250,7 +255,7 @@ impl Reader {
         self.counts.skipped
     }
 
-    /// Returns the logs that were named by themselves.
+    /// Returns the logs that the user has given directly, and not through a folder.
     fn named_logs(&self) -> impl Iterator<Item = &Log> {
         self.merged.logs().filter(|log| {
             !self.folders.values().any(|folder| folder.listing.logs.contains(log.given()))
@@ -270,8 +275,9 @@ impl Reader {
             paths.into_iter().filter(|path| !self.reads(path)).collect()
         };
         let in_folders = self.folders.values().flat_map(|folder| folder.listing.others.clone());
-        let others =
-            unread(self.named_logs().flat_map(Log::passed_over).chain(in_folders).collect());
+        let others = unread(
+            self.named_logs().flat_map(Log::rotated_by_other_tools).chain(in_folders).collect(),
+        );
         let of_servers = unread(self.named_logs().flat_map(Log::of_other_servers).collect());
 
         let mut notes = Vec::new();
@@ -301,6 +307,7 @@ impl Reader {
         notes
     }
 
+    /// Says how many records came too late to be checked for being copies.
     fn describe_uncertain(&self) -> Option<String> {
         let count = self.seen.uncertain();
         (count > 0).then(|| notes::describe_uncertain(count))
@@ -328,8 +335,9 @@ impl Reader {
     /// Fails if the input has no line from a server. A server that has rejected nothing leaves an
     /// empty file, or only its container log.
     pub(crate) fn check_is_log(&self) -> Result<(), LogError> {
-        let is_empty_file = self.counts.skipped == 0 && !self.merged.logs().any(Log::is_stream);
-        if is_empty_file || self.merged.logs().any(Log::has_server_log) {
+        let are_files_without_skips =
+            self.counts.skipped == 0 && !self.merged.logs().any(Log::is_stream);
+        if are_files_without_skips || self.merged.logs().any(Log::has_server_log) {
             self.check_result(self.counts.selected)
         } else {
             self.check_has_records()
@@ -337,7 +345,7 @@ impl Reader {
     }
 
     /// Fails if one of the files isn't text, or if a result is empty although unreadable
-    /// records might belong to it.
+    /// records might belong to it. `records` is the number of records in the result.
     pub(crate) fn check_result(&self, records: u64) -> Result<(), LogError> {
         if let Some(file) = self.merged.logs().find_map(Log::binary_file) {
             return Err(LogError::Binary(escaped(file)));
