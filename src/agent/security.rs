@@ -23,13 +23,13 @@ pub(super) enum CertificateNeed {
     Nothing,
     /// A restart when the cluster can spare the member, to read other CAs.
     Rollout,
-    /// A restart at once: the former certificates didn't work any more.
+    /// A restart at once: the CAs have changed, and the former certificates no longer work.
     Restart,
 }
 
 impl Agent {
-    /// Hands the mounted certificates to etcd, if the certificates work. `running` has the CAs that
-    /// etcd has read.
+    /// Copies the mounted certificates to where etcd reads them, if the certificates work.
+    /// `running` has the CAs that etcd has read at its start, and is `None` while etcd is stopped.
     pub(super) fn check_certificates(
         &mut self,
         config: &Config,
@@ -65,6 +65,8 @@ impl Agent {
 
         let have_cas_changed = running.is_some_and(Authorities::have_changed);
         let is_repaired = peer == Some(Adoption::Repaired) || client == Some(Adoption::Repaired);
+        // etcd reloads certificates by itself, but reads CAs only at its start. A peer certificate
+        // of an unknown CA is rejected above, while such a client certificate gets a rollout.
         if have_cas_changed && is_repaired {
             CertificateNeed::Restart
         } else if have_cas_changed || client == Some(Adoption::OfAnotherCa) {
@@ -81,8 +83,11 @@ impl Agent {
         endpoint: &Endpoint,
         logins: &mut LoginCheck,
     ) {
-        // Each `AuthStatus` request is an entry in the WAL, and a read is not.
-        let found = if self.context.mounted.token_key().is_some() {
+        // Only an agent with the key that signs tokens manages authentication, and asks for
+        // `AuthStatus`, which adds an entry to the WAL. Any other agent tries a read: if that
+        // succeeds, the state of authentication stays unknown, which is `None`.
+        let can_sign_tokens = self.context.mounted.token_key().is_some();
+        let found = if can_sign_tokens {
             let revision = endpoint.auth_revision().await;
             if let Ok(revision) = &revision
                 && let Some(reporter) = &mut self.reporter
@@ -91,6 +96,7 @@ impl Agent {
                     Some(logins.run(&self.context.api, endpoint, *revision).await);
             }
 
+            // etcd has an auth revision to report only while authentication is enabled.
             match revision {
                 Ok(Some(_)) => Ok(Some(Authentication::Enabled)),
                 Ok(None) => Ok(Some(Authentication::Disabled)),
@@ -125,7 +131,8 @@ impl Agent {
 
         let is_user = match found {
             Ok(is_enabled) => is_enabled,
-            // Only root may ask.
+            // With authentication, only root may ask for its status. So it is enabled, and the
+            // read has succeeded as another user.
             Err(error) if error.is(Kind::Authentication) => true,
             Err(_) => return,
         };
@@ -134,7 +141,8 @@ impl Agent {
         }
     }
 
-    /// Whether the agent has the key for tokens, and the cluster demands no user yet.
+    /// Whether authentication is yet to be enabled. Only an agent with the key for tokens ever
+    /// reports `Disabled`.
     pub(super) fn awaits_authentication(&mut self) -> bool {
         self.reporter.as_mut().is_some_and(|reporter| {
             reporter.security().authentication == Some(Authentication::Disabled)

@@ -31,7 +31,7 @@ use crate::etcd::settings::Settings;
 /// Shortest time between two observations.
 pub(super) const SHORTEST_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Longest time between two checks of an etcd that is not a settled voter.
+/// Longest time between two checks of an etcd that starts, joins, is unhealthy or has a task.
 pub(super) const BUSY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What an agent works with.
@@ -63,14 +63,18 @@ pub(crate) struct Context {
 pub(crate) struct Agent {
     pub(super) context: Context,
     pub(super) observer: Observer,
-    /// The member that etcd was last started as, once its ids are known.
+    /// The member id and cluster id that etcd was last started with, once they are known. A member
+    /// list counts only if it has this member.
     pub(super) started_as: Option<OwnCluster<'static>>,
+    /// Writes the member's report to the pod. `None` until a configuration was read.
     pub(super) reporter: Option<Reporter>,
+    /// The delay before etcd starts again after an exit or a failed join.
     pub(super) backoff: Backoff,
     pub(super) first_start: Option<FirstStart>,
     /// How many times in a row etcd has exited soon after a start.
     pub(super) early_exits: u32,
     pub(super) last_decision: Option<Decision>,
+    /// What the agent last waited for, and when that `WaitReason` first applied.
     pub(super) waiting: Option<(Blocker, Instant)>,
     /// When the API server stopped answering.
     pub(super) unanswered_since: Option<Instant>,
@@ -85,12 +89,15 @@ pub(crate) struct Agent {
     pub(super) claim: OnceLock<Option<String>>,
     pub(super) volume_task: VolumeTask,
     pub(super) prober: Prober,
-    /// The scheme that the member is to be registered with.
+    /// The scheme that the member's peer URLs are to have in the member list.
     pub(super) wanted_peer_scheme: Scheme,
-    /// The further settings of etcd. The settings come with the pod, so that a wrong setting
-    /// reaches one member only.
+    /// The flags for etcd from `spec.etcd.settings`. They come with the pod's template, so that
+    /// a rollout stops at the first member that a wrong flag breaks.
     pub(super) settings: Settings,
+    /// How far the member has stopped serving clients, as it does before a removal. `None` while it
+    /// serves them.
     pub(super) withdrawal: Option<Withdrawal>,
+    /// Which voters have other keys than the majority, as found after the alarm `CORRUPT`.
     pub(super) vote: Vote,
     /// Whether etcd was started without the corruption check only because the cluster was shared.
     pub(super) has_skipped_hash_check: bool,
@@ -220,8 +227,7 @@ impl Agent {
         Ok(reporter.write().await?)
     }
 
-    /// Returns the reporter, which must have confirmed something before etcd starts for the first
-    /// time.
+    /// Returns the reporter, or a reason to wait if no observation has created it yet.
     pub(super) fn reporter(&mut self) -> Result<&mut Reporter, Blocker> {
         let missing = || Blocker::new(WaitReason::ApiServer, "nothing was reported yet");
         self.reporter.as_mut().ok_or_else(missing)
@@ -237,16 +243,19 @@ impl Agent {
         }
     }
 
+    /// Returns the step's result for a missing etcd binary: wait, and report why it is missing.
     pub(super) fn no_binary(&self) -> AfterStep {
         let error = self.context.binary.as_ref().err().cloned().unwrap_or_default();
         Blocker::new(WaitReason::Configuration, error).into()
     }
 
+    /// Sets the stage of the withdrawal from clients. The readiness probe fails in every stage.
     pub(super) fn set_withdrawal(&mut self, withdrawal: Option<Withdrawal>) {
         self.withdrawal = withdrawal;
         self.context.local.set_withdrawn(withdrawal.is_some());
     }
 
+    /// Whether etcd runs, or is about to restart, with its client port on loopback only.
     pub(super) fn is_closed(&self) -> bool {
         self.withdrawal == Some(Withdrawal::Closed)
     }

@@ -29,9 +29,9 @@ use crate::base::member::{Identity, WaitReason};
 /// Longest time between two observations while a member waits. Each observation sends requests to
 /// the API server and the cluster.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// Replaces `POLL_INTERVAL` while a member waits for its bootstrap permit. The pods that have seen
-/// their permit elect a leader in little more than this time. If the cluster is recorded before a
-/// pod sees its permit, a new member replaces that pod's member.
+/// Replaces `POLL_INTERVAL` while a member waits for the controller's permit to bootstrap a
+/// cluster. The other pods need little more than this time to form that cluster. A pod that sees
+/// its permit only after the controller has recorded the cluster must join as a new member instead.
 const PERMIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The permit normally comes within this time. Until then, a member polls at the shortest interval.
 const PERMIT_EXPECTED_WITHIN: Duration = Duration::from_secs(15);
@@ -46,6 +46,8 @@ impl Agent {
                 .await
                 .unwrap_or_else(|error| self.note_volume_error(&error));
 
+            // A member that was withdrawn from its clients stays so only if etcd restarts at once.
+            // Every wait ends the withdrawal.
             let wait = match next {
                 AfterStep::Now => Duration::ZERO,
                 AfterStep::End => break,
@@ -94,7 +96,7 @@ impl Agent {
     }
 
     /// Logs what the agent waits for, if that has changed. Returns how long the agent has waited
-    /// for a reason of this kind.
+    /// with this `WaitReason`, whatever the message.
     fn log_wait(&mut self, blocker: &Blocker) -> Duration {
         let before = self.waiting.take();
         if before.as_ref().is_none_or(|(before, _)| before != blocker) {
@@ -117,10 +119,14 @@ impl Agent {
             Err(blocker) => return Ok(blocker.into()),
         };
         let facts = &observation.facts;
-        let recorded = facts.controller_view().and_then(|view| view.formed);
-        let pod = if recorded.is_some() { self.context.api.own_pod().await.ok() } else { None };
+        // The controller's requests are on the pod, and concern only a cluster that it has
+        // recorded.
+        let has_cluster = facts.controller_view().is_some_and(|view| view.formed.is_some());
+        let pod = if has_cluster { self.context.api.own_pod().await.ok() } else { None };
 
-        // A member that was asked to remove itself does so even if etcd has failed since.
+        // An eviction request asks this agent to remove a member from the cluster. If it names the
+        // agent's own member, the agent obeys even if etcd has failed since. The exception is an
+        // etcd that was only stopped to close its client port: it is started again first.
         let request = pod.as_ref().and_then(OwnPod::eviction_request);
         if let Some(request) = request.filter(|request| request.name == facts.name())
             && !self.is_closed()
@@ -146,9 +152,10 @@ impl Agent {
         }
 
         let (row, step) = decide(&observation.facts);
+        // On a volume that was restored from a snapshot, another step may replace a start of etcd.
         let decided = match self.check_restored(facts, &step).await {
             Ok(None) => Decision { row, step },
-            Ok(Some(step)) => Decision { row: "restored", step },
+            Ok(Some(replacement)) => Decision { row: "restored", step: replacement },
             Err(blocker) => return Ok(blocker.into()),
         };
 
@@ -161,8 +168,9 @@ impl Agent {
         self.act(decided.step, observation, shutdown).await
     }
 
-    /// Moves data if a new cluster has succeeded the member's, or helps to prepare a new cluster.
-    /// Returns `None` if nothing is in the way of the member's own next step.
+    /// Takes this member's part in a succession: sets the former cluster's data aside, adopts the
+    /// data of the new cluster, or prepares that data. Returns `None` if the decision table is to
+    /// choose the next step as usual.
     async fn follow_succession(
         &mut self,
         facts: &Facts,
@@ -170,8 +178,9 @@ impl Agent {
     ) -> io::Result<Option<AfterStep>> {
         let recorded = facts.controller_view().and_then(|view| view.formed);
         if let Some(recorded) = recorded {
-            let holds_another = facts.cluster_in_volume().is_some_and(|held| held != recorded);
-            let former = if holds_another {
+            let holds_other_cluster =
+                facts.cluster_in_volume().is_some_and(|held| held != recorded);
+            let former = if holds_other_cluster {
                 self.context.api.former_clusters().await
             } else {
                 Ok(Vec::new())
@@ -214,7 +223,8 @@ impl Agent {
         let is_listed = |own| facts.live().is_some_and(|live| !live.has_removed(own));
 
         match step {
-            // The member votes until the removal is done, since the cluster may reject the removal.
+            // etcd was only stopped to close its client port before the member leaves. Start it
+            // again: the cluster may reject the removal, and needs this voter until then.
             Step::Leave(own)
                 if self.is_closed() && is_listed(own) && facts.identity() == Some(own) =>
             {
@@ -228,8 +238,8 @@ impl Agent {
             Step::StartExisting(id) => {
                 self.start_learner(&facts, FirstStart { id, tries: 0 }, shutdown).await
             }
-            // These steps are decided only if there is a member list. `Leave` is the exception, and
-            // checks for the list itself.
+            // `seen` has the member list. The table chooses the following steps only if there is
+            // such a list, except for `Leave`.
             Step::RemoveOwn(id) => self.remove_own(&facts, seen, id).await,
             Step::RemoveStray(id) => Ok(join::remove(seen, id).await),
             Step::Leave(own) => self.leave_while_stopped(&facts, seen, own).await,
@@ -237,6 +247,7 @@ impl Agent {
         }
     }
 
+    /// Makes the volume look new: sets any data aside, and deletes the record.
     fn forget(&self, facts: &Facts) -> io::Result<AfterStep> {
         if facts.data != Data::None {
             self.context.volume.set_aside()?;
@@ -252,6 +263,7 @@ impl Agent {
         shutdown: &CancellationToken,
     ) -> io::Result<AfterStep> {
         let Some(identity) = facts.identity() else { return Ok(AfterStep::Now) };
+        // A learner whose etcd keeps exiting removes itself, to join again with a fresh copy.
         if let Some(member) = facts.id_in_log()
             && self.is_useless_copy(facts, member)
         {

@@ -20,19 +20,24 @@ use crate::backup::origin::Origin;
 use crate::base::member::{Config, Scheme, Starts, WaitReason};
 
 impl Agent {
-    /// Reads the volume, the API server and the cluster. Fails if no decision may be based on the
-    /// result.
+    /// Reads the volume, the API server and the cluster. Fails if there is no configuration for
+    /// this pod, or if the volume is inaccessible or locked. An error about the volume is returned
+    /// last, so that the report is prepared in that case too.
     pub(super) async fn observe(&mut self) -> Result<Observation, Blocker> {
         let blocked_by_lock = self.lock_volume();
         let stored = self.context.volume.record().read();
-        self.observer.has_past(stored != RecordState::None);
+        let was_member_before = stored != RecordState::None;
+        self.observer.has_past(was_member_before);
 
-        let origin = stored.copied_from(self.context.api.namespace());
-        let is_copy = origin.is_some();
-        self.observer.set_copied_from(origin);
+        // A volume that was copied from another namespace must not contact the original cluster.
+        let original_namespace = stored.copied_from(self.context.api.namespace());
+        let is_copy = original_namespace.is_some();
+        self.observer.set_copied_from(original_namespace);
 
         let ((config, config_time), replies) = self.read_config_and_lists().await;
         let last_config = stored.readable().and_then(|record| record.config.clone());
+        // Without the API server, use the configuration that the volume's record has kept. `starts`
+        // is how often the controller has seen each pod's etcd start.
         let (config, starts) = match (config, last_config) {
             (Ok(Configuration { config, starts, .. }), _) => (config, Ok(starts)),
             (Err(error), Some(config)) => (config, Err(error.to_string())),
@@ -58,18 +63,18 @@ impl Agent {
 
         let denied = self.context.volume.denied();
         let disk_fails = denied.as_ref().is_some_and(Denied::is_disk_error);
-        let denied = match denied {
+        let volume_error = match denied {
             Some(denied) => Some(denied.to_string()),
             None => self.context.volume.record().check_format().err().map(|why| why.to_string()),
         };
 
-        let data = match &denied {
+        let data = match &volume_error {
             Some(why) => Data::Unreadable(why.clone()),
             None => self.context.volume.observe(),
         };
 
         let has_log = matches!(data, Data::Log(_));
-        self.read_data_once(&data);
+        self.cache_log_end_and_origin(&data);
 
         let mut facts = Facts {
             config,
@@ -77,6 +82,7 @@ impl Agent {
             record: stored.without_false_departure(data.identity()),
             data,
             last_entry: self.log_end.map(|end| end.last),
+            // A placeholder: the other facts decide below which member list counts.
             cluster: Err(MemberListError { why: WaitReason::Unreachable, message: String::new() }),
             peers: Vec::new(),
             controller_view,
@@ -97,10 +103,14 @@ impl Agent {
         };
 
         self.choose_peer_scheme(&mut facts);
-        if self.context.mounted.modes.clients.is_plain {
+        // A client port that has certificates and still accepts plain HTTP serves both schemes.
+        let serves_both_schemes = self.context.mounted.modes.clients.is_plain;
+        if serves_both_schemes {
             facts.config.endpoints.client_scheme = Scheme::Https;
         }
 
+        // A member list needs a quorum, and the peer URLs answer without one. Ask there if the
+        // cluster may have members that no agent reports: those of a source, or of etcd-druid.
         if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() && !is_copy {
             let urls = reach::configured(&facts.config, ordinal);
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
@@ -112,8 +122,8 @@ impl Agent {
         self.report_volume_health(disk_fails, seen.as_ref().ok());
         self.check_certificates(&facts.config, ordinal, None);
 
-        if let Some(denied) = denied {
-            return Err(Blocker::new(WaitReason::Configuration, denied));
+        if let Some(volume_error) = volume_error {
+            return Err(Blocker::new(WaitReason::Configuration, volume_error));
         }
         if let Some(blocked_by_lock) = blocked_by_lock {
             return Err(blocked_by_lock);
@@ -123,7 +133,7 @@ impl Agent {
 
     /// Reads the end of the WAL and the origin of the data, unless they are known. Both change only
     /// when etcd runs or the data is replaced, which resets `log_end`.
-    fn read_data_once(&mut self, data: &Data) {
+    fn cache_log_end_and_origin(&mut self, data: &Data) {
         let Some(identity) = data.identity() else {
             self.log_end = None;
             self.data_origin = None;
@@ -138,8 +148,9 @@ impl Agent {
         }
     }
 
-    /// Reads the configuration, and asks the endpoints. The source is asked only once a
-    /// configuration has shown that it hasn't left.
+    /// Reads the configuration, with the time that this took, and asks the client endpoints for
+    /// their member lists. If the Etcd has a source, the configuration is read first: it says
+    /// whether the source has left, and another cluster may have the source's address then.
     async fn read_config_and_lists(
         &mut self,
     ) -> ((Result<Configuration, ApiError>, Duration), Replies) {
@@ -195,6 +206,7 @@ impl Agent {
         Ok(ordinal)
     }
 
+    /// Reads the controller's requests and the other pods' reports, and once also the PVC's UID.
     async fn read_controller_view(
         &mut self,
         config: &Config,

@@ -38,18 +38,20 @@ impl Agent {
         if must_stop {
             return Ok(CheckOutcome::Stop);
         }
-        if pod.is_some() && self.is_succeeded(run).await {
+        if pod.is_some() && self.was_cluster_replaced(run).await {
             return Ok(CheckOutcome::Stop);
         }
 
         // This must follow the status request: an etcd that answers has written its WAL.
         self.record_ids(&mut run.record)?;
-        if self.report_certificates(facts, &run.authorities) {
+        let must_restart = self.report_certificates(facts, &run.authorities);
+        if must_restart {
             return Ok(CheckOutcome::Stop);
         }
 
         let has_leader = match &status {
             Some(Ok(status)) => status.leader != 0,
+            // etcd denies the status to the agent, but a linearizable read proves a leader too.
             Some(Err(error)) if error.is(Kind::Authentication) => {
                 self.context.local.serves().await.is_ok()
             }
@@ -59,9 +61,10 @@ impl Agent {
         if has_leader {
             run.is_without_quorum = false;
             if let Some(reporter) = &mut self.reporter {
+                // The hint which replica count the stored member list needs is obsolete now.
                 reporter.stamp().volume.stored_replicas = None;
             }
-        } else if let Some(outcome) = self.check_own_list(facts, run).await? {
+        } else if let Some(outcome) = self.diagnose_missing_leader(facts, run).await? {
             return Ok(outcome);
         }
 
@@ -70,8 +73,8 @@ impl Agent {
             Some(Err(error)) if error.is(Kind::Authentication) => {
                 return Ok(self.supervise_without_user(facts).await);
             }
-            // The member keeps its role, so that the controller doesn't take the request for the
-            // comparison back.
+            // etcd answers nothing while it hashes its keys for a comparison. `supervise_starting`
+            // would clear the role in the report, and the controller would cancel the comparison.
             Some(Err(_)) if run.comparer.is_at_work() => {
                 let message = "etcd doesn't answer while the members' keys are compared";
                 self.report_wait(Some(&Blocker::new(WaitReason::Unhealthy, message))).await;
@@ -94,9 +97,10 @@ impl Agent {
         self.decide_and_act(facts, run, &status, pod.as_ref()).await
     }
 
-    /// Compares the member list of an etcd that has no leader with etcd's listener, and with the
-    /// spec.
-    async fn check_own_list(
+    /// Looks for two reasons why etcd has no leader. If the member list has another scheme for this
+    /// member's peer URL than etcd listens with, restarts etcd. If the spec lacks replicas or TLS
+    /// settings for the listed voters, reports that. Returns `None` if it finds neither.
+    async fn diagnose_missing_leader(
         &mut self,
         facts: &Facts,
         run: &mut EtcdRun,
@@ -111,15 +115,16 @@ impl Agent {
                 .map(Some);
         }
 
-        // Otherwise the list has fitted when etcd started, and a question would only delay the
-        // requests that recover the cluster.
-        let is_unproved = facts.live().is_none()
+        // If the cluster answered when etcd started, the spec fitted its member list then. Asking
+        // etcd for the list would only delay the requests that recover the cluster.
+        let may_contradict_spec = facts.live().is_none()
             && !run.has_fitting_list
             && run.started.elapsed() > REACHED_WITHIN;
-        if !is_switching && !is_unproved {
+        if !is_switching && !may_contradict_spec {
             return Ok(None);
         }
 
+        // At its peer URL, this member's etcd returns its member list even without a quorum.
         let url = facts.config.peer_urls(facts.ordinal).swap_remove(0);
         let Ok(own) = peer::ask(&self.context.mounted, &url).await else { return Ok(None) };
         if let Some(scheme) = self.missed_scheme(facts, &own.members) {
@@ -141,9 +146,10 @@ impl Agent {
         Ok(Some(CheckOutcome::Again(BUSY_INTERVAL)))
     }
 
-    /// Whether etcd was started without the API server, as a member of a cluster that a new cluster
-    /// has succeeded.
-    async fn is_succeeded(&mut self, run: &mut EtcdRun) -> bool {
+    /// Catches up on what an etcd has missed that was started while the API server didn't answer.
+    /// Applies the present configuration, and returns whether a succession has replaced the
+    /// member's cluster.
+    async fn was_cluster_replaced(&mut self, run: &mut EtcdRun) -> bool {
         if !run.is_unconfirmed {
             return false;
         }
@@ -171,7 +177,7 @@ impl Agent {
             self.context.volume.record().write(record)?;
         }
 
-        // Once there was a WAL, a missing WAL means lost data.
+        // The first start ends with the first WAL. From now on, a missing WAL means lost data.
         if matches!(data, Data::Log(_)) {
             self.first_start = None;
         }
@@ -183,8 +189,8 @@ impl Agent {
         Ok(())
     }
 
-    /// Records the scheme that the member is registered with now, for a start without a member
-    /// list.
+    /// Requests a restart of etcd with this scheme for its peer URLs. The scheme is written to the
+    /// volume's record, since no member list may be available at the next start.
     pub(super) fn restart_with_peer_scheme(
         &self,
         record: &mut Record,

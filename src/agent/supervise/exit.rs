@@ -29,6 +29,7 @@ impl Agent {
             self.early_exits = 0;
         }
 
+        // The exit counts in any case. After a stable run, it is the first of a new series.
         let wait = self.backoff.failed();
         self.early_exits += 1;
 
@@ -50,13 +51,13 @@ impl Agent {
 
         tracing::info!(member = %facts.name(), "stops etcd");
         run.child.stop(SHUTDOWN_GRACE).await?;
-        self.report_end().await;
+        self.report_wal_end().await;
         Ok(())
     }
 
     /// Reports where the WAL ends before the pod is gone. A volume that holds less at the next
     /// start was rolled back.
-    async fn report_end(&mut self) {
+    async fn report_wal_end(&mut self) {
         let Some(end) = self.context.volume.log_end() else { return };
         let Some(reporter) = &mut self.reporter else { return };
         reporter.report().committed = Some(end.committed);

@@ -1,4 +1,7 @@
 //! Finds out how far a learner's join is, and promotes or removes the learner.
+//!
+//! A learner first receives the leader's snapshot, which is called the *copy* here, and then
+//! catches up with the WAL. A learner that stops making progress is removed, and joins again.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -35,7 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Agent {
-    /// Finds out how far a learner that answers is.
+    /// Reports the progress of a learner whose etcd answers. Returns what blocks its promotion, and
+    /// whether its join has stalled.
     pub(super) async fn check_join(
         &mut self,
         facts: &Facts,
@@ -54,10 +58,9 @@ impl Agent {
             Err(error) => Some(Blocker::new(error.why, error.message.clone())),
         };
 
-        let stage = if observed.is_err()
-            || run.comparer.is_running()
-            || (run.promotion.is_met() && run.promoted.is_none())
-        {
+        // `Excused` resets the deadline for progress: these waits aren't the learner's fault.
+        let is_ready_for_promotion = run.promotion.is_met() && run.promoted.is_none();
+        let stage = if observed.is_err() || run.comparer.is_running() || is_ready_for_promotion {
             Stage::Excused
         } else {
             join_stage(blocker.as_ref(), self.context.volume.received(), status.raft_applied_index)
@@ -75,7 +78,7 @@ impl Agent {
         seen: &CheckedLists<Seen>,
     ) -> Option<Blocker> {
         let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
-        let leader = read_reference(seen).await;
+        let leader = read_leader_status(seen).await;
         let learner =
             self.await_index(leader.as_ref().map_or(0, |leader| leader.raft_applied_index)).await;
         let view = View {
@@ -88,7 +91,8 @@ impl Agent {
         };
 
         let mut blocker = run.promotion.blocker(&view, Instant::now());
-        // After the join, a learner is a repair or a further member, and waits for no comparison.
+        // Only a learner that joins a source must have its keys compared. A later learner replaces
+        // a lost member or scales the cluster out.
         if facts.config.source.is_some() {
             let comparison = self.compare_with_source(facts, run, own, seen).await;
             blocker =
@@ -127,7 +131,8 @@ impl Agent {
         CheckOutcome::Again(pace(run.started.elapsed(), BUSY_INTERVAL))
     }
 
-    /// Removes a learner whose join has failed. Without an answer, the removal may have succeeded.
+    /// Removes a learner whose join has failed. If the cluster rejects the removal, the learner
+    /// keeps running. A removal without an answer may have succeeded, and counts as done.
     pub(super) async fn give_up_join(
         &mut self,
         run: &mut EtcdRun,
@@ -181,8 +186,8 @@ impl Agent {
         }
     }
 
-    /// Aborts a copy that would fill the leader's quota. Stopping etcd needs no answer over a link
-    /// that the snapshot fills. The next decision removes the learner.
+    /// Aborts a copy that would fill the leader's quota, by stopping etcd. A request to remove the
+    /// learner could hang on the link that the snapshot fills, so the next decision sends that.
     pub(super) async fn withdraw_learner(&mut self, mut run: EtcdRun) -> io::Result<AfterStep> {
         let quota_blocker = run.copy().and_then(CopyWatch::quota_blocker).unwrap_or_default();
         run.child.stop(Duration::ZERO).await?;
@@ -201,12 +206,21 @@ impl Agent {
         Ok(blocker.into())
     }
 
-    /// Returns the members that an earlier learner has found equal. That learner comes first.
-    async fn find_proved(&self, facts: &Facts, seen: &CheckedLists<Seen>) -> Option<Vec<MemberId>> {
+    /// Returns the largest group of members that another pod of this Etcd has found to have the
+    /// same keys as its own member. That member comes first, since a comparison reads only the
+    /// first.
+    async fn find_members_known_equal(
+        &self,
+        facts: &Facts,
+        seen: &CheckedLists<Seen>,
+    ) -> Option<Vec<MemberId>> {
         let siblings = self.context.api.siblings(&facts.config, facts.ordinal).await.ok()?;
         let proofs = siblings.into_iter().filter_map(|(sibling, stamp)| {
             let Some(Volume::Data { member, .. }) = sibling.volume else { return None };
-            seen.statuses.get(&member)?;
+            // Keys can be read only from a member that answers at a client URL.
+            if !seen.statuses.contains_key(&member) {
+                return None;
+            }
             let comparison = stamp
                 .keys
                 .comparison
@@ -231,7 +245,7 @@ impl Agent {
         if run.promotion.is_met() && run.comparer.is_due() {
             let healthy = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
             let members = healthy.map(|voter| voter.id).chain([own]).collect();
-            let proved = self.find_proved(facts, seen).await.unwrap_or_default();
+            let proved = self.find_members_known_equal(facts, seen).await.unwrap_or_default();
             run.comparer
                 .begin(ComparedMembers { proved, ..self.members_to_compare(seen, members) });
         }
@@ -262,7 +276,8 @@ impl Agent {
             blocker = Blocker::new(WaitReason::CatchingUp, message);
         }
 
-        // After a long copy, etcd answers only after applying all writes since the snapshot.
+        // After a long copy, etcd answers only after applying all writes since the snapshot. So
+        // read the progress from its files.
         let applied =
             position(&self.context.volume.database()).map_or(0, |position| position.index);
         let received = self.context.volume.received();
@@ -273,7 +288,8 @@ impl Agent {
             reporter.role(None);
         }
 
-        // A learner that copies for ever must still be able to leave.
+        // A learner that never answers must still be able to give up or leave. Ask the decision
+        // table with the few facts that need no status, and follow only those two steps.
         let removal = pod.and_then(OwnPod::removal_request).map(|request| request.member);
         if let Some(own) = run.join.as_ref().map(|join| join.id)
             && (join.is_stalled || removal == Some(own))
@@ -309,8 +325,9 @@ impl Agent {
     }
 }
 
-/// Returns how far the cluster is now. The observation may be several timeouts old.
-async fn read_reference(seen: &CheckedLists<Seen>) -> Option<StatusResponse> {
+/// Returns the leader's status, or else that of the most advanced voter. The applied index is read
+/// again, since `seen` may be several timeouts old.
+async fn read_leader_status(seen: &CheckedLists<Seen>) -> Option<StatusResponse> {
     let mut reference = seen.reference()?.clone();
     let fresh = seen.endpoints.first()?.status().await.ok()?;
     reference.raft_applied_index = reference.raft_applied_index.max(fresh.raft_applied_index);
@@ -332,9 +349,9 @@ fn explain_no_answer(facts: &Facts, run: &EtcdRun, error: &str) -> Blocker {
         return Blocker::new(WaitReason::Unreachable, message);
     }
 
-    let late = run.join.is_some() && run.started.elapsed() > REACHED_WITHIN;
+    let expects_connections = run.join.is_some() && run.started.elapsed() > REACHED_WITHIN;
     let voters = facts.live().into_iter().flat_map(Live::voters);
-    let unreached = if late { run.child.unreached(voters) } else { Vec::new() };
+    let unreached = if expects_connections { run.child.unreached(voters) } else { Vec::new() };
     let message = format!("etcd has been started, and does not answer yet: {error}");
 
     match not_reached(&unreached, run.child.rejected().as_deref()) {

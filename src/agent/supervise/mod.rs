@@ -35,10 +35,11 @@ use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
 use crate::base::member::MemberId;
 
-/// Time between two checks of a settled voter.
+/// Time between two checks of a settled voter: one that is healthy and has nothing in progress.
 const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a voter keeps checking often after a comparison or a member's removal. The next
-/// request of a migration follows once every other voter has reported.
+/// How long a voter stays at `BUSY_INTERVAL` after a comparison or a member's removal, to notice a
+/// migration's next request soon. The controller sends that once all voters have reported, which
+/// takes up to `SETTLED_INTERVAL`.
 const ALERT_TIME: Duration = SETTLED_INTERVAL.saturating_mul(2);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the
 /// drain time.
@@ -54,10 +55,12 @@ const NO_QUORUM: &str = "there is no quorum";
 pub(super) struct EtcdRun {
     pub(super) child: Child,
     pub(super) promotion: PromotionCheck,
+    /// Compares the members' keys before a promotion, or on the controller's request.
     pub(super) comparer: Comparer,
     /// Compares the voters after the alarm `CORRUPT`, next to any requested comparison.
     pub(super) vote_comparer: Comparer,
     pub(super) record: Record,
+    /// The CAs that etcd has read at its start.
     pub(super) authorities: Authorities,
     pub(super) started: Instant,
     /// `None` if the member has joined already.
@@ -71,9 +74,11 @@ pub(super) struct EtcdRun {
     pub(super) meter: Meter,
     /// The task that runs in the background.
     pub(super) task: Option<RunningTask>,
-    /// Whether the API server has yet to confirm that the member's cluster is the present cluster.
+    /// Whether etcd was started while the API server didn't answer, and the agent has yet to check
+    /// that no succession has replaced the member's cluster.
     pub(super) is_unconfirmed: bool,
-    /// Whether the member list of this etcd is known to fit the spec.
+    /// Whether the spec is known to have the replicas and TLS settings that etcd's member list
+    /// needs.
     pub(super) has_fitting_list: bool,
     /// Whether the member still has no leader after the time that an election takes.
     pub(super) is_without_quorum: bool,
@@ -87,7 +92,8 @@ pub(super) struct EtcdRun {
 pub(super) struct PendingJoin {
     pub(super) id: MemberId,
     pub(super) deadline: ProgressDeadline,
-    /// `None` once the member may vote.
+    /// Watches the transfer of the leader's snapshot. `None` once the promotion was requested, or
+    /// the member is a voter.
     pub(super) copy: Option<CopyWatch>,
     /// When the copy's progress was last reported.
     pub(super) reported_at: Option<Instant>,
@@ -106,6 +112,7 @@ impl EtcdRun {
 }
 
 impl Agent {
+    /// Checks etcd again and again, until it exits or must be stopped.
     pub(super) async fn supervise(
         &mut self,
         facts: &Facts,
@@ -115,6 +122,8 @@ impl Agent {
         let mut wait = Duration::ZERO;
         loop {
             let mut finished = None;
+            // Is cancelled if a learner's snapshot would fill the leader's quota. Without a
+            // snapshot transfer, the default token never is.
             let quota_alarm = run.copy().map_or_default(|copy| copy.alarm.clone());
             tokio::select! {
                 ended = run.child.ended() => return Ok(self.handle_exit(&run, ended)),
@@ -126,9 +135,10 @@ impl Agent {
                 () = self.wait_for_next_check(wait) => {}
             }
 
-            let closed = run.child.output_closed();
+            // The check borrows `run`, so etcd's exit shows here only by its closed output.
+            let output_closed = run.child.output_closed();
             let exit = async {
-                closed.await;
+                output_closed.await;
                 sleep(BUSY_INTERVAL).await;
             };
             let check = async {
@@ -139,6 +149,7 @@ impl Agent {
             };
 
             // A check that waits for an answer must delay neither the shutdown nor the next start.
+            // `continue` abandons the check, and the first `select!` then handles the event.
             let outcome = tokio::select! {
                 outcome = check => outcome,
                 () = stop.cancelled() => continue,
@@ -146,7 +157,7 @@ impl Agent {
                 () = quota_alarm.cancelled() => continue,
             };
 
-            // If only the record can't be written, etcd keeps running.
+            // A check fails only if the volume's record can't be written. etcd keeps running then.
             let outcome = outcome.unwrap_or_else(|error| {
                 tracing::warn!(%error, "the volume's record can't be written");
                 CheckOutcome::Again(BUSY_INTERVAL)
@@ -174,7 +185,8 @@ impl Agent {
     async fn wait_for_next_check(&self, wait: Duration) {
         const SERVING_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-        if wait < SETTLED_INTERVAL {
+        let is_settled = wait >= SETTLED_INTERVAL;
+        if !is_settled {
             return sleep(wait).await;
         }
 

@@ -1,4 +1,7 @@
 //! Carries out the controller's requests to remove a member, and to compare the voters.
+//!
+//! An *eviction* is such a removal of a member from the etcd cluster. It has nothing to do with the
+//! eviction of a pod.
 
 use crate::agent::decide::origin::CheckedLists;
 use crate::agent::decide::running::removal::EvictionStep;
@@ -27,6 +30,7 @@ impl Agent {
                 let Some(seen) = seen else { return };
                 self.move_leader_from(request.member, &name, config, seen).await;
                 let answer = leave::remove(seen, request.member).await;
+                // Even an acknowledged removal is pending until a member list shows it.
                 let blocker = answer.err().unwrap_or_else(leave::awaits_list);
                 Some(format!("{name} {}", blocker.message))
             }
@@ -73,6 +77,7 @@ impl Agent {
         else {
             comparer.reset();
             reporter.stamp().keys.comparing = None;
+            // Keep a result without a request id: it is from this member's own join.
             reporter.stamp().keys.comparison.take_if(|reported| reported.request_id.is_some());
             return;
         };
@@ -92,6 +97,8 @@ impl Agent {
         }
     }
 
+    /// Describes a comparison of these members that reads all of them. It doesn't allow etcd's hash
+    /// of a large database, which would pause each member.
     pub(crate) fn members_to_compare(
         &self,
         seen: &CheckedLists<Seen>,

@@ -39,10 +39,14 @@ impl Agent {
             Some(pod) => Some(self.read_requests(pod, own, status).await),
             None => None,
         };
+        // These two facts cost requests. So they are collected only when the table asks for them,
+        // with `ListMembers` or `CheckJoin`, and the loop then asks the table again.
         let mut observed = None;
         let mut join = None;
 
-        let waits_for = loop {
+        // `return` ends the check. `break` goes on to the ordinary check of a voter, with the
+        // reason why its requested departure has to wait, if there is one.
+        let departure_blocker = loop {
             let step = decide_running(&RunningFacts {
                 config,
                 own,
@@ -62,6 +66,8 @@ impl Agent {
                 (RunningStep::CheckJoin, _) if let Some(observed) = &observed => {
                     join = Some(self.check_join(facts, run, own, status, observed).await);
                 }
+                // The next four steps concern the withdrawal from clients: the member fails its
+                // readiness probe, drains, and restarts with its client port on loopback only.
                 (RunningStep::KeepClients, _) => self.set_withdrawal(None),
                 (RunningStep::Withdraw(stage), _) => {
                     self.set_withdrawal(Some(stage));
@@ -117,7 +123,7 @@ impl Agent {
         };
 
         run.end_copy();
-        self.supervise_voter(facts, run, status, pod, waits_for.as_ref()).await
+        self.supervise_voter(facts, run, status, pod, departure_blocker.as_ref()).await
     }
 
     async fn read_requests(

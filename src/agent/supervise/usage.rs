@@ -16,11 +16,14 @@ const SYNCED_WITHIN: Duration = Duration::from_secs(10);
 /// on this member's disk, so only an index that was observed some time ago counts.
 #[derive(Debug, Default)]
 pub(crate) struct AppliedIndex {
+    /// An index that was applied at least `SYNCED_WITHIN` ago.
     written: Option<u64>,
+    /// The index that becomes `written` next, and when it was observed.
     seen: Option<(u64, Instant)>,
 }
 
 impl AppliedIndex {
+    /// Notes etcd's applied index. Returns an earlier index that is surely on the disk, if any.
     pub(super) fn note(&mut self, index: u64, now: Instant) -> Option<u64> {
         if let Some((before, since)) = self.seen
             && now.duration_since(since) >= SYNCED_WITHIN
@@ -35,8 +38,8 @@ impl AppliedIndex {
 }
 
 impl Agent {
-    /// Reports whether the WAL holds requests of the v2 API. Only for voters, since a voter has
-    /// received the whole WAL.
+    /// Reports whether the WAL holds requests of the v2 API, at which etcd 3.7 would exit. Call it
+    /// only for a voter: a learner may not have received the whole WAL yet.
     pub(super) async fn report_v2(&mut self, watched: &mut Watched) {
         let Ok(binary) = &self.context.binary else { return };
         watched.observe(binary.release, &self.context.volume).await;
@@ -62,7 +65,7 @@ impl Agent {
 }
 
 /// Returns the percentage of the quota that a database uses, in coarse steps, so that the report
-/// rarely changes.
+/// rarely changes. Returns `None` below 80%.
 pub(super) fn quota_used(database: u64, quota: u64) -> Option<u8> {
     const PERCENT_MIN: u64 = 80;
     const PERCENT_STEP: u64 = 5;

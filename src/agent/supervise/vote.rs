@@ -1,5 +1,8 @@
 //! Compares the voters after the alarm `CORRUPT`, and fails the readiness probe of an outvoted
 //! member. Each agent compares for itself, so this needs neither the controller nor the API server.
+//!
+//! The *vote* here is no Raft election: it is the result of that comparison. A member is *outvoted*
+//! if a majority of the voters agree on other keys than it has.
 
 use std::sync::Arc;
 
@@ -13,7 +16,8 @@ use crate::base::member::{Alarm, MemberId};
 use crate::etcd_client::List;
 
 impl Agent {
-    /// Counts the last comparison, and begins the next one when it is due.
+    /// Derives the outvoted members from the last comparison, and begins the next comparison when
+    /// it is due.
     pub(super) async fn hold_vote(
         &mut self,
         comparer: &mut Comparer,
@@ -41,12 +45,13 @@ impl Agent {
         if comparer.is_due()
             && let Ok(seen) = self.observe_cluster().await
         {
-            let voters = self.members_to_compare(&seen, voters);
-            comparer.spawn(|_| compare_for_vote(voters, own));
+            let members = self.members_to_compare(&seen, voters);
+            comparer.spawn(|_| compare_for_vote(members, own));
         }
     }
 
-    /// Lets an outvoted member's etcd start without clients.
+    /// Finds out before etcd starts whether its member was outvoted, even in an earlier pod. If so,
+    /// etcd starts with its client port on loopback only.
     pub(crate) fn recall_vote(&mut self, record: &Record) {
         self.vote.recall(record.membership.identity(), self.context.volume.outvoted_member());
         self.store_vote();
@@ -56,13 +61,15 @@ impl Agent {
         }
     }
 
-    /// A damaged disk may reject the note, and the member must still leave the Service.
+    /// Writes to the volume whether this member is outvoted. An error is only logged: a member with
+    /// a damaged disk must still leave the Service.
     fn store_vote(&self) {
         if let Err(error) = self.context.volume.note_outvoted(self.vote.loser()) {
             tracing::warn!(%error, "can't note on the volume whether the member is outvoted");
         }
     }
 
+    /// Passes the result on to the readiness probe and to the report.
     fn publish_vote(&mut self) {
         self.context.local.set_outvoted(self.vote.is_lost());
         if let Some(reporter) = &mut self.reporter {
@@ -71,8 +78,10 @@ impl Agent {
     }
 }
 
-/// Compares the voters. Their revisions alone show that a member has lost writes, and no keys are
-/// read then. The own member is the one that differs if all others are equal.
+/// Compares the voters, and sorts them into groups with equal keys.
+///
+/// If the revisions already show that a member has lost writes, the comparison reads no keys, and
+/// returns no groups. The other voters are then compared alone: if they are equal, `own` differs.
 async fn compare_for_vote(voters: ComparedMembers, own: MemberId) -> Comparison {
     let mut others = voters.clone();
     others.members.retain(|id| *id != own);

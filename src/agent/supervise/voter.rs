@@ -19,21 +19,21 @@ use crate::etcd_client::{EtcdError, Kind, List};
 const ENABLED_WITHIN: Duration = Duration::from_secs(15);
 
 impl Agent {
-    /// Carries out a voter's tasks and comparisons, and checks the voter. `departure` is why a
-    /// voter that is to leave can't yet.
+    /// Carries out a voter's tasks and comparisons, and checks the voter. If the voter was asked to
+    /// leave the cluster and can't yet, `departure_blocker` says why.
     pub(super) async fn supervise_voter(
         &mut self,
         facts: &Facts,
         run: &mut EtcdRun,
         status: &StatusResponse,
         pod: Option<&OwnPod>,
-        departure: Option<&Blocker>,
+        departure_blocker: Option<&Blocker>,
     ) -> io::Result<CheckOutcome> {
         self.report_v2(&mut run.v2).await;
         self.report_usage(&mut run.meter, status).await;
-        let mut evicts = false;
+        let mut has_pending_removal = false;
         if let Some(pod) = pod {
-            evicts = self.update_eviction_report(pod);
+            has_pending_removal = self.update_eviction_report(pod);
             self.compare_on_request(&mut run.comparer, pod).await;
         }
 
@@ -47,13 +47,14 @@ impl Agent {
         }
 
         let listed_before = self.count_listed();
-        let outcome = self.check_voter(facts, run, status, departure).await?;
-        if run.comparer.is_running() || self.count_listed() < listed_before {
+        let outcome = self.check_voter(facts, run, status, departure_blocker).await?;
+        let has_member_left = self.count_listed() < listed_before;
+        if run.comparer.is_running() || has_member_left {
             run.alerted_at = Some(Instant::now());
         }
 
-        let is_busy = evicts
-            || departure.is_some()
+        let is_busy = has_pending_removal
+            || departure_blocker.is_some()
             || run.alerted_at.is_some_and(|at| at.elapsed() < ALERT_TIME)
             || self.withdrawal.is_some()
             || self.vote.is_lost()
@@ -61,10 +62,12 @@ impl Agent {
             || run.task.is_some()
             || self.volume_task.is_running();
 
-        let is_still_open = self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN;
-        if is_still_open && matches!(outcome, CheckOutcome::Again(_)) {
+        // Check very often, to pick up the controller's request to enable authentication at once.
+        let is_open_to_all = self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN;
+        if is_open_to_all && matches!(outcome, CheckOutcome::Again(_)) {
             return Ok(CheckOutcome::Again(BUSY_INTERVAL / 4));
         }
+        // This also postpones a restart that `outcome` asks for.
         if is_busy {
             return Ok(CheckOutcome::Again(BUSY_INTERVAL));
         }
@@ -81,7 +84,7 @@ impl Agent {
         facts: &Facts,
         run: &mut EtcdRun,
         status: &StatusResponse,
-        departure: Option<&Blocker>,
+        departure_blocker: Option<&Blocker>,
     ) -> io::Result<CheckOutcome> {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
@@ -89,8 +92,8 @@ impl Agent {
             reporter.stamp().cluster.term = (role == Role::Leader).then_some(status.raft_term);
         }
 
-        // The first check waits for an election. Later checks would only delay the requests that
-        // recover the cluster.
+        // Without a leader, the member list below blocks until an election or a timeout. Once it
+        // has failed, skip it: the wait would delay the requests that recover the cluster.
         if status.leader == 0 && run.is_without_quorum {
             let blocker = Blocker::new(
                 WaitReason::Unhealthy,
@@ -147,6 +150,8 @@ impl Agent {
             self.report_alarms(&facts.config, &list, alarms).await;
         }
 
+        // With TLS for peers, report a voter with which a handshake hasn't yet worked in both
+        // directions. Soon after the start, the cause may be a DNS cache, so check again soon.
         let mut awaits_handshake = false;
         if self.wanted_peer_scheme == Scheme::Https
             && let Some(reporter) = &mut self.reporter
@@ -157,16 +162,18 @@ impl Agent {
                 reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
         }
 
-        let outcome = self.report_voter(&facts.config, role, Ok(list), departure).await;
+        let outcome = self.report_voter(&facts.config, role, Ok(list), departure_blocker).await;
         Ok(if awaits_handshake { CheckOutcome::Again(BUSY_INTERVAL) } else { outcome })
     }
 
-    /// Reports the alarms, and the quotas of the members of others that have raised them.
+    /// Reports the alarms. For an alarm of a member outside this Etcd, also reports that member's
+    /// quota, which the spec doesn't show.
     async fn report_alarms(&mut self, config: &Config, list: &List, alarms: Vec<Alarm>) {
         let mut quotas = BTreeMap::new();
         for member in &list.members {
             let id = MemberId(member.id);
-            if config.ordinal_of(&member.name).is_none()
+            let is_outside_etcd = config.ordinal_of(&member.name).is_none();
+            if is_outside_etcd
                 && alarms.iter().any(|alarm| alarm.member == id)
                 && let Some(quota) = self.observer.quota_of(list.cluster, member).await
             {
@@ -185,7 +192,7 @@ impl Agent {
         config: &Config,
         role: Role,
         list: Result<List, EtcdError>,
-        departure: Option<&Blocker>,
+        departure_blocker: Option<&Blocker>,
     ) -> CheckOutcome {
         let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };
         reporter.role(Some(role));
@@ -196,6 +203,8 @@ impl Agent {
         let blocker = match list {
             Ok(list) => {
                 let is_shared = self.observer.note_own_list(config, &list);
+                // etcd has started without its corruption check because the cluster was shared.
+                // Report when that reason is gone.
                 reporter.stamp().keys.lacks_hash_check = self.has_skipped_hash_check && !is_shared;
                 let (members, unreached) = tokio::join!(
                     self.observer.check_members(config, &self.context.local, &list),
@@ -205,7 +214,7 @@ impl Agent {
                 reporter.listed(&list.members, &unhealthy);
                 reporter.stamp().cluster.others = members.others;
                 reporter.set_unreached(unreached.difference(&unhealthy).copied());
-                departure.cloned()
+                departure_blocker.cloned()
             }
             Err(error) => {
                 Some(Blocker::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {error}")))

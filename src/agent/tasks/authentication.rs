@@ -12,8 +12,8 @@ use crate::etcd_client::{Endpoint, PutUserOutcome};
 const ROOT_STAYS: &str =
     "root stays without a password, and the other users have the passwords in their Secrets";
 
-/// Carries out the request of a controller that knows no declared users. Existing declared users
-/// stay unchanged.
+/// Enables authentication with only root and the user for applications. The controller requests
+/// this instead of `sync` if the spec declares no users. Other users in the cluster stay unchanged.
 pub(super) async fn enable(
     own: Endpoint,
     api: ApiServer,
@@ -24,6 +24,8 @@ pub(super) async fn enable(
     apply(&own, &api, &wanted, Unwanted::Keep).await
 }
 
+/// Gives the cluster exactly the wanted users, and enables authentication. `revision` is no
+/// revision of etcd: it identifies the list of users that the controller has meant.
 pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> TaskOutcome {
     let wanted = api.users().await?;
     let wanted = wanted
@@ -39,22 +41,21 @@ enum Unwanted {
     Remove,
 }
 
-async fn apply(
-    own: &Endpoint,
-    api: &ApiServer,
-    wanted: &Users,
-    leftovers: Unwanted,
-) -> TaskOutcome {
+/// Creates and updates the wanted users and their roles, and then enables authentication. A user
+/// that can't be managed fails the task only at the end, after all other users are done.
+async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, unwanted: Unwanted) -> TaskOutcome {
     own.wait_until_passwords_can_be_set().await?;
     let present = ExistingNames { users: own.list_users().await?, roles: own.list_roles().await? };
-    let mut steps = if leftovers == Unwanted::Remove {
+    let mut steps = if unwanted == Unwanted::Remove {
         present.removals(api.etcd(), wanted)
     } else {
         Vec::new()
     };
     steps.extend(present.additions(api.etcd(), wanted));
 
+    // The task reports one message, so a more important event overwrites this one.
     let mut result = "the users have the passwords in their Secrets";
+    // A user that was created with `--no-password`, which etcd can't undo.
     let mut passwordless = None;
     for step in steps {
         match step {

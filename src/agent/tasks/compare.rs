@@ -14,12 +14,14 @@ use crate::base::member::comparison::{Comparison, Verdict};
 use crate::base::pb::etcdserverpb::AlarmType;
 
 impl Agent {
+    /// Checks that all voters except `without` have the same keys.
     pub(super) async fn compare(&mut self, without: MemberId) -> Result<DetachedWork, TaskError> {
         let voters = self.voters_to_compare(Some(without)).await?;
         let advice = "nothing was changed. Replace the member whose hash differs from most others";
         Ok(async move { require_agreement(voters, advice).await }.boxed())
     }
 
+    /// Clears the alarm `CORRUPT`, if all voters have the same keys.
     pub(super) async fn clear_corruption(&mut self) -> Result<DetachedWork, TaskError> {
         let voters = self.voters_to_compare(None).await?;
         let own = self.own_etcd()?;
@@ -42,8 +44,8 @@ impl Agent {
     ) -> Result<ComparedMembers, MemberListError> {
         let seen = self.observe_cluster().await?;
         let voters = seen.live.voters().map(|voter| voter.id).filter(|id| Some(*id) != without);
-        // The alarm has stopped all writes already, and etcd would raise the alarm again if the
-        // hashes differ.
+        // Allow etcd's own hash, although it pauses each member. The alarm has stopped all writes
+        // anyway, and etcd would raise the alarm again if the hashes differ.
         Ok(ComparedMembers {
             allows_pause: true,
             ..self.members_to_compare(&seen, voters.collect())
@@ -53,8 +55,10 @@ impl Agent {
 
 async fn require_agreement(voters: ComparedMembers, advice: &str) -> TaskOutcome {
     let Comparison { verdict, message, scope, .. } = voters.compare(Arc::default()).await;
+    // An equal result has a scope if only the present keys were compared, and not their history.
+    let is_partial = scope.is_some();
     match verdict {
-        Verdict::Equal if scope.is_some() => {
+        Verdict::Equal if is_partial => {
             Err("can't compare the voters: one of them offers no hash".to_owned().into())
         }
         Verdict::Equal => Ok(message),

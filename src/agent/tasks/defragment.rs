@@ -15,8 +15,8 @@ use crate::base::text::size;
 
 /// A gain of this many bytes is always worth a defragmentation.
 const WORTHWHILE_BYTES: i64 = 100 << 20;
-/// A smaller gain is never worth a defragmentation. Between the two limits, a fifth of the database
-/// is.
+/// A gain below this is never worth a defragmentation. A gain between this and `WORTHWHILE_BYTES`
+/// must be at least a fifth of the database.
 const NEGLIGIBLE_BYTES: i64 = 1 << 20;
 /// The alarm `NOSPACE` is cleared when all databases are below this percentage of the quota.
 const ROOMY_PERCENT: u64 = 90;
@@ -32,14 +32,17 @@ impl Agent {
             && self.context.volume.free().is_ok_and(|free| free >= used.unsigned_abs())
     }
 
+    /// Checks whether a defragmentation is useful and safe, and returns the work. `timeout_seconds`
+    /// limits etcd's request.
     pub(super) async fn defragment(
         &mut self,
         facts: &Facts,
         own: MemberId,
         status: &StatusResponse,
-        seconds: u64,
+        timeout_seconds: u64,
     ) -> Result<DetachedWork, TaskError> {
         let is_full = shows_no_space(status);
+        // `after_defragmentation` clears such alarms, and runs even if nothing was defragmented.
         if is_full && self.has_only_orphaned_alarms(facts).await {
             return Ok(finished_work("the member whose database was full has left".to_owned()));
         }
@@ -61,7 +64,8 @@ impl Agent {
             return Err(why.into());
         }
 
-        // The request may be old, and evictions don't wait for ever.
+        // Check the quorum again: another voter may have gone down since the controller's request.
+        // A full cluster accepts no writes anyway, so it is defragmented in any case.
         if !is_full && !can_pause(&self.observe_cluster().await?.live, own) {
             return Err("wasn't defragmented: the cluster has no quorum without it now".into());
         }
@@ -73,7 +77,7 @@ impl Agent {
 
         let endpoint = self.own_etcd()?;
         let work = async move {
-            endpoint.defragment(Duration::from_secs(seconds)).await?;
+            endpoint.defragment(Duration::from_secs(timeout_seconds)).await?;
             let after = endpoint.status().await?.db_size;
             Ok(format!("its database had {total}, and has {} now", size(after.unsigned_abs())))
         };
@@ -99,15 +103,15 @@ impl Agent {
     ) -> TaskOutcome {
         let quota = facts.config.etcd.quota_bytes;
         let endpoint = self.own_etcd()?;
-        // Unlike the status, the list of alarms needs a leader.
+        // Ask for the alarms only if the status shows one: that request needs a leader.
         let is_full = shows_no_space(&endpoint.status().await?);
-        let mut full = if is_full { endpoint.alarms().await? } else { Vec::new() };
-        full.retain(|alarm| alarm.kind == "NOSPACE");
-        if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
+        let mut alarms = if is_full { endpoint.alarms().await? } else { Vec::new() };
+        alarms.retain(|alarm| alarm.kind == "NOSPACE");
+        if alarms.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
             return Ok(done);
         }
 
-        for alarm in full {
+        for alarm in alarms {
             endpoint.disarm_no_space(alarm.member).await?;
         }
         Ok(format!("{done}; the cluster accepts writes again"))
@@ -118,7 +122,8 @@ fn shows_no_space(status: &StatusResponse) -> bool {
     status.errors.iter().any(|error| error.contains("NOSPACE"))
 }
 
-/// Whether the other voters are a quorum. A cluster of one or two can never spare a member.
+/// Whether this member may stop answering for a while: the other healthy voters are a quorum. A
+/// cluster of one or two never has such a quorum, so there the pause is accepted.
 fn can_pause(live: &Live, own: MemberId) -> bool {
     let voters = live.voters().count();
     let others = live.voters().filter(|voter| voter.id != own && voter.healthy_for.is_some());
@@ -138,9 +143,10 @@ const fn gains_enough(size: i64, used: i64) -> bool {
     gain >= WORTHWHILE_BYTES || gains_a_fifth
 }
 
-/// Whether every running voter has a database well below the quota. A voter whose size is unknown
-/// may be full. A voter that is down may wait for this very alarm to clear, and raises the alarm
-/// again on returning with a full database.
+/// Whether every healthy voter has a database well below the quota. An unknown size counts as full.
+///
+/// A voter that is down is ignored, since it may wait for this very alarm to clear. If it returns
+/// with a full database, it raises the alarm again.
 fn have_room(seen: &CheckedLists<Seen>, quota: u64) -> bool {
     let mut voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
     voters.all(|voter| {

@@ -15,8 +15,8 @@ use crate::etcd_client::{Endpoint, Kind};
 
 /// How long the members may take to convert their data.
 const CONVERSION_TIMEOUT: Duration = Duration::from_mins(3);
-/// How long all members must have the earlier version. A cluster whose last member has just got the
-/// later version is about to raise the cluster version.
+/// How long all members must show the earlier storage version before the task succeeds. Right after
+/// an upgrade they show it too, but only because etcd hasn't raised the cluster version yet.
 const STABLE_TIME: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -45,6 +45,7 @@ impl Agent {
     }
 }
 
+/// Requests the downgrade until the data of all members has been converted for `STABLE_TIME`.
 async fn enable(
     own: Endpoint,
     mounted: Mounted,
@@ -52,12 +53,13 @@ async fn enable(
     minor: Minor,
 ) -> TaskOutcome {
     let began = Instant::now();
-    let mut since = Instant::now();
+    let mut converted_since = Instant::now();
     loop {
-        // etcd rejects a second request. What counts is what the members have.
+        // etcd rejects the request if the downgrade is enabled already. So only the members'
+        // storage versions decide, and the answer just explains a timeout.
         let answer = own.downgrade(DowngradeAction::Enable, &minor.to_string()).await;
         match find_unconverted(&mounted, &peers, minor).await {
-            None if since.elapsed() >= STABLE_TIME => {
+            None if converted_since.elapsed() >= STABLE_TIME => {
                 return Ok(format!("the data of all members is ready for etcd {minor}"));
             }
             None => {}
@@ -65,14 +67,14 @@ async fn enable(
                 let error = answer.err().map_or_default(|error| format!("; {error}"));
                 return Err(format!("{why}{error}").into());
             }
-            Some(_) => since = Instant::now(),
+            Some(_) => converted_since = Instant::now(),
         }
 
         sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Names a member whose data isn't known to be of this minor.
+/// Returns a message about the first member whose storage version is unknown or isn't `minor`.
 async fn find_unconverted(
     mounted: &Mounted,
     peers: &[MemberAddress],

@@ -25,8 +25,8 @@ use crate::etcd_client::Endpoint;
 const RESULT_CHARS_MAX: usize = 300;
 
 impl Agent {
-    /// Begins a task. Returns `None` if the task was done for this request already, or runs apart
-    /// from the other tasks.
+    /// Begins a task. Returns `None` if the report has this request's result already, or if the
+    /// task is of a kind that isn't run here.
     pub(super) async fn begin_task(
         &mut self,
         facts: &Facts,
@@ -61,6 +61,7 @@ impl Agent {
             }
             Task::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
             Task::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),
+            // `compare_on_request` runs the first two, and `work_on_volume` the others.
             Task::CompareMembers
             | Task::HashMembers
             | Task::Inspect { .. }
@@ -70,6 +71,7 @@ impl Agent {
             }
         };
 
+        // A task that can't begin reports its error like a task that fails later.
         let work = work.unwrap_or_else(|error| ready(Err(error)).boxed());
         Some(RunningTask::begin(request.clone(), work))
     }
@@ -94,7 +96,9 @@ impl Agent {
         tracing::info!(occasion = request.request_id, failed, "{message}");
 
         if let Some(reporter) = &mut self.reporter {
-            // The members stop after a preparation, and only a later probe may allow that.
+            // Once the new cluster's data is prepared, a recovery stops the members, provided that
+            // a probe finds the voters outside this Etcd silent. Discard the earlier probes, which
+            // are too old to prove that.
             if matches!(request.task, Task::Prepare(_)) {
                 self.prober.reset(reporter.report());
             }
@@ -107,7 +111,7 @@ impl Agent {
         }
     }
 
-    /// Keeps the report about the voters of other owners up to date.
+    /// Probes the voters outside this Etcd while this member doesn't serve, and reports the result.
     pub(super) fn probe_other_voters(&mut self, facts: &Facts) {
         let Some(reporter) = &mut self.reporter else { return };
         let context = &self.context;
@@ -118,6 +122,7 @@ impl Agent {
         self.context.local.endpoint().ok_or("etcd has ended")?.map_err(Into::into)
     }
 
+    /// Moves the leadership to this member.
     async fn lead(&mut self, own: MemberId) -> TaskOutcome {
         let seen = self.observe_cluster().await?;
         let leader = seen.leader().ok_or("no member leads the cluster now")?;

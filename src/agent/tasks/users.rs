@@ -1,10 +1,13 @@
 //! Plans the requests that give a cluster the wanted users.
 //!
-//! A role is filled only once, at creation, so a permission that a person revokes stays revoked.
-//! The role of a declared user is `etcd-warden:USER:ETCD:HASH`, and other prefixes give another
-//! role. That name also shows who has declared the user, even in a restored cluster. etcd has no
-//! transactions for users: an empty role that ends with `filling` or `granting` marks unfinished
-//! work.
+//! The wanted users are root, one user for applications, and those that the spec *declares*. A
+//! declared user has the role `etcd-warden:USER:ETCD:HASH`. `ETCD` shows which Etcd has declared
+//! the user, even in a restored cluster. `HASH` covers the permitted key prefixes, so a change of
+//! them creates a new role.
+//!
+//! A role gets its permissions only once, at creation, so a permission that a person revokes stays
+//! revoked. etcd has no transactions for users. So while a role is set up, an empty *marker* role
+//! exists whose name ends with `:filling` or `:granting`, and the next run resumes from there.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +24,8 @@ const ROLE_PREFIX: &str = "etcd-warden:";
 /// The names of the users and roles that a cluster has.
 pub(crate) struct ExistingNames {
     pub(crate) users: Vec<String>,
-    /// etcd lists roles in order, so a half-filled role is deleted before its marker.
+    /// Sorted by name, as etcd lists them. A role thus precedes its marker, and `removals` never
+    /// leaves a half-filled role without the marker.
     pub(crate) roles: Vec<String>,
 }
 
@@ -165,9 +169,10 @@ impl ExistingNames {
             return Some(RoleStage::Filling);
         }
         if !self.roles.contains(&account.role) {
-            // A person may have given the user another role, and deleted this role.
-            let is_withdrawn = account.name == APPLICATION && self.has_user(account.name);
-            return if is_withdrawn { None } else { Some(RoleStage::Filling) };
+            // If the user for applications exists without its role, a person has deleted the role,
+            // perhaps for a narrower one. Don't grant access to all keys again.
+            let was_role_deleted = account.name == APPLICATION && self.has_user(account.name);
+            return if was_role_deleted { None } else { Some(RoleStage::Filling) };
         }
         if was_interrupted(RoleStage::Granting) || !self.has_user(account.name) {
             return Some(RoleStage::Granting);
@@ -198,6 +203,7 @@ impl ExistingNames {
             steps.push(UserChange::Grant { user: account.name, role: role.clone() });
         }
 
+        // Delete the user's roles for earlier prefixes, and outdated markers.
         for other in self.roles_for(account.name) {
             if other != role && Some(other) != marker.as_ref() {
                 steps.push(UserChange::DeleteRole(other.clone()));
@@ -211,16 +217,18 @@ impl ExistingNames {
     }
 }
 
-/// The roles of declared users that one etcd process has known, each with its declaration if that
-/// is known.
+/// Detects that a declared user has lost read access while one etcd process runs. etcd checks
+/// permissions only when a watch is created, so such a user's open watches still get the keys.
 #[derive(Debug, Default)]
 pub(crate) struct KnownRoles {
+    /// The roles that were seen, each with the declaration that it was created for, if known.
     roles: BTreeMap<String, Option<DeclaredUser>>,
-    /// Whether one of them is gone, and its user may no longer read all that it allowed.
+    /// Whether a role was deleted, and its user may no longer read all that the role allowed.
     pub(crate) is_access_lost: bool,
 }
 
 impl KnownRoles {
+    /// Remembers the present roles, and checks each role that has disappeared since the last call.
     pub(crate) fn update(&mut self, present: &ExistingNames, wanted: &Users) {
         let find = |name: &str| wanted.declared.iter().find(|user| user.name == name);
         for role in &present.roles {
@@ -242,6 +250,7 @@ impl KnownRoles {
     }
 }
 
+/// Whether `user` may read every key that `other` may read.
 fn reads_all_of(user: &DeclaredUser, other: &DeclaredUser) -> bool {
     let mut needed = other.read.iter().chain(&other.read_write);
     needed.all(|prefix| user.read.iter().chain(&user.read_write).any(|own| prefix.starts_with(own)))

@@ -44,10 +44,11 @@ impl Agent {
 
         let Some(request) = self.volume_task.request.clone() else { return false };
 
-        // The facts are from before etcd started, when the volume may have had no data.
-        let is_own = |from| has_wal_of(&self.context.volume, from);
+        // etcd must stop if the new cluster is prepared from the data that etcd runs on. Read the
+        // volume for that: `facts` are from before etcd started, when there may have been no data.
+        let is_present_data = |cluster| has_wal_of(&self.context.volume, cluster);
         let stops_etcd =
-            matches!(&request.task, Task::Prepare(new) if new.from.is_some_and(is_own));
+            matches!(&request.task, Task::Prepare(new) if new.from.is_some_and(is_present_data));
         let is_done = self
             .reporter
             .as_mut()
@@ -78,8 +79,8 @@ impl Agent {
         }
     }
 
-    /// Aborts the task, and deletes prepared data. A request stays on the pod for as long as the
-    /// operation may use the prepared data.
+    /// Aborts the task whose request has left the pod, and deletes the data that it has prepared.
+    /// That is safe: the controller keeps the request for as long as it may use the data.
     async fn abandon_volume_task(&mut self) {
         if let Some(running) = self.volume_task.running.take() {
             running.abort().await;
@@ -154,6 +155,7 @@ fn inspect(volume: &Volume, cluster: ClusterId) -> TaskOutcome<TaskSuccess> {
 fn discard(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
     let deleted =
         volume.discardable(cluster).and_then(|all| all.iter().try_for_each(fs::remove_dir_all));
+    // The controller sends the id 0 if there is no former cluster to name.
     let data = if cluster == ClusterId(0) {
         "of a replaced member".to_owned()
     } else {
@@ -163,6 +165,8 @@ fn discard(volume: &Volume, cluster: ClusterId) -> TaskOutcome {
     Ok(format!("has no data {data} any more"))
 }
 
+/// Creates this member's data directory for a new cluster, from a backup or from the volume's data
+/// of another cluster. The result waits in `Volume::prepared` until the member adopts it.
 async fn prepare(
     volume: &Volume,
     facts: &Facts,
@@ -175,7 +179,7 @@ async fn prepare(
     let cluster = permit.cluster().ok_or(misdirected)?;
 
     let prepared = volume.prepared(cluster);
-    // The controller may count on the prepared data already.
+    // Never prepare twice: the controller may have acted on the first result already.
     if prepared.data().exists() {
         return Ok(format!("has prepared cluster {cluster}"));
     }

@@ -17,6 +17,8 @@ pub(crate) struct Denied {
 }
 
 impl Denied {
+    /// Whether the storage has failed, as with an I/O error or a read-only mount. Wrong permissions
+    /// and a file in place of a directory don't count.
     pub(crate) fn is_disk_error(&self) -> bool {
         ![io::ErrorKind::PermissionDenied, io::ErrorKind::NotADirectory].contains(&self.cause)
     }
@@ -67,7 +69,8 @@ fn check_directory(directory: &Path, root: &Path) -> Option<Denied> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
 
-    // Next to etcd's data there are foreign files, for example the file system's own.
+    // The volume's root may have files of others, such as the file system's own. The names of the
+    // agent's files there begin with `etcd`.
     let mut ours = files.filter(|entry| directory != root || is_ours(&entry.file_name()));
     ours.find_map(|entry| check_path(&entry.path(), wanted))
 }

@@ -64,6 +64,7 @@ impl Volume {
     /// Returns the version that the cluster had agreed on when the database was last written.
     pub(crate) fn cluster_version(&self) -> Option<Release> {
         let version: Release = database::cluster_version(&self.database()).ok()??.parse().ok()?;
+        // etcd stores a placeholder version until the members have agreed on one.
         (version > Release::UNDECIDED).then_some(version)
     }
 
@@ -105,6 +106,7 @@ impl Volume {
     fn without_log(&self) -> Data {
         let path = self.data();
         match fs::read_dir(&path).and_then(|mut entries| entries.next().transpose()) {
+            // Files without a WAL: etcd has exited in the middle of its first start.
             Ok(Some(_)) => Data::Half,
             Ok(None) => Data::None,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Data::None,
@@ -141,7 +143,7 @@ impl Volume {
         fs::read_dir(self.data().join("member/snap")).into_iter().flatten().flatten()
     }
 
-    /// Returns where the data is that a member has given up to join again.
+    /// Returns the directory to which a member moves its data before it joins again.
     fn aside(&self) -> PathBuf {
         self.root.join(format!("{DATA_DIRECTORY}.aside"))
     }
@@ -151,7 +153,7 @@ impl Volume {
         let folders =
             ["member/snap", "member/wal"].map(|folder| fs::read_dir(self.aside().join(folder)));
         let files = folders.into_iter().flatten().flatten().flatten();
-        // A WAL file may be sparse.
+        // Count the allocated blocks of 512 bytes, and not the length: a WAL file may be sparse.
         files
             .filter_map(|file| file.metadata().ok())
             .map(|file| file.blocks().saturating_mul(512))
@@ -179,8 +181,8 @@ impl Volume {
         Ok(path)
     }
 
-    /// Returns where a recovered data directory waits until this bootstrap permit is used. A
-    /// changed permit has another directory.
+    /// Returns the directory for the backup that a bootstrap permit tells the member to restore.
+    /// The name has the permit's hash, so that data for another permit is never used.
     pub(crate) fn recovered(&self, permit: &BootstrapPermit) -> PathBuf {
         self.root.join(format!("{RECOVERY_PREFIX}-{}", sha256(format::encode(permit).as_bytes())))
     }

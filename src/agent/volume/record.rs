@@ -1,9 +1,10 @@
-//! The agent's record next to etcd's data. The record has the history of the volume, so that an
-//! empty data directory is never mistaken for a new one.
+//! Reads and writes the *record*, the agent's JSON file next to etcd's data directory. It says
+//! which member has run on the volume, so that a volume that has lost its data isn't taken for a
+//! new one.
 //!
-//! The record is never the reason to move data: etcd's own WAL shows which member the data belongs
-//! to. If the record is missing or truncated, only the history that no other file has is lost. A
-//! record of a later format is never changed.
+//! If there is a WAL, the WAL says which member the data belongs to, so a missing or truncated
+//! record loses no data. A record that a later release has written in a newer format is never
+//! overwritten or deleted.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -56,12 +57,12 @@ impl RecordFile {
     /// complete.
     pub(crate) fn write(&self, record: &Record) -> io::Result<()> {
         self.check_format()?;
-        self.clear_directory()?;
+        self.move_directory_away()?;
         replace_file(&self.path, &encode(record))
     }
 
     /// Renames a directory that has the record's name, since a file can't replace a directory.
-    fn clear_directory(&self) -> io::Result<()> {
+    fn move_directory_away(&self) -> io::Result<()> {
         if !self.path.is_dir() {
             return Ok(());
         }

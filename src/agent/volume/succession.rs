@@ -1,8 +1,9 @@
-//! The data of other clusters than the present cluster. Each cluster has a directory in the volume,
-//! which is laid out like the volume.
+//! Swaps a volume's data in a succession. The data of a future or a former cluster is in a
+//! directory of its own, which is laid out like the volume.
 //!
-//! Before the decision table, an agent sets aside the data of every cluster that the record calls
-//! former, and adopts prepared data of the recorded cluster. An ordinary start or join follows.
+//! The *recorded* cluster is the one that the controller has stored as the Etcd's present cluster.
+//! Before it asks the decision table, an agent moves the data of a former cluster away, and adopts
+//! prepared data of the recorded cluster. An ordinary start or join follows.
 //!
 //! | directory | content |
 //! |---|---|
@@ -39,12 +40,14 @@ pub(crate) fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) 
     let recorded = facts.controller_view()?.formed?;
     let has_no_data = facts.data == Data::None;
     match facts.cluster_in_volume() {
-        // The record is moved before the data.
+        // An adoption moves the volume's record before the data. If only the record is there, the
+        // adoption was interrupted.
         Some(held) if held == recorded => {
             (is_prepared && has_no_data).then_some(Move::Adopt(recorded))
         }
         Some(held) if former.contains(&held) => Some(Move::Retire(held)),
         _ if !is_prepared => None,
+        // From here on, prepared data waits. Adopt it into an empty volume, or else make room.
         None if has_no_data && facts.record == RecordState::None => Some(Move::Adopt(recorded)),
         held => Some(Move::Retire(held.unwrap_or(UNKNOWN_CLUSTER))),
     }
@@ -64,7 +67,8 @@ impl Volume {
         match next {
             Move::Retire(cluster) => {
                 let former = self.former(cluster);
-                // A person has put a copy of the former data back.
+                // This cluster's data exists twice if a person has copied it back. Keep both: the
+                // earlier directory gets the time as its extension.
                 if former.data().exists() && self.observe() != Data::None {
                     fs::rename(
                         &former.root,
@@ -79,6 +83,8 @@ impl Volume {
                 rename_durably(self.record().path(), former.record().path())
             }
             Move::Adopt(cluster) => {
+                // etcd has never run on the new data, so forget on which PVC it last ran. Otherwise
+                // the volume could look like one that was restored from a snapshot.
                 self.note_claim(None)?;
                 let prepared = self.prepared(cluster);
                 rename_durably(prepared.record().path(), self.record().path())?;
@@ -94,6 +100,7 @@ impl Volume {
         let mut discardable = Vec::new();
         for entry in fs::read_dir(&self.root)? {
             let path = entry?.path();
+            // `carry_out` may have added a time as the extension.
             let is_former = former.contains(&path.with_extension(""));
             let is_of_recovery = path
                 .file_name()
@@ -107,7 +114,8 @@ impl Volume {
     }
 }
 
-/// Renames a path that exists, so that a power failure can't undo the rename.
+/// Renames a path so that a power failure can't undo the rename. Does nothing if the path is
+/// missing.
 fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
     match fs::rename(from, to) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

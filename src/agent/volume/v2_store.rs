@@ -15,8 +15,8 @@ use crate::backup::data_dir::wal::{ENTRY, ENTRY_MAX, SNAPSHOT, WalError};
 use crate::base::pb::walpb::{Entry, Snapshot, V2Request};
 use crate::etcd::{Minor, Release};
 
-/// Time after which a WAL with v2 requests is read again. Each snapshot also causes a read, but
-/// that isn't enough: the snapshot's file exists a moment before the WAL refers to the snapshot.
+/// Time after which a WAL with v2 requests is read again. A new snapshot file also causes a read,
+/// but that read may come too early: etcd notes the snapshot in the WAL only a moment later.
 const INTERVAL_WITH_V2: Duration = Duration::from_mins(5);
 /// Time after which a WAL without v2 requests is read again, since another member may still run
 /// 3.5.
@@ -78,8 +78,8 @@ impl Watched {
         self.last.as_ref().map(|seen| seen.holds)
     }
 
-    /// Reads the WAL if the answer may have changed. The answer only matters for 3.6: 3.7 can't
-    /// follow an earlier minor, and later minors don't run on such a WAL.
+    /// Reads the WAL if the answer may have changed. Does so only while etcd 3.6 runs, the one
+    /// minor from which an upgrade leads to 3.7.
     pub(crate) async fn observe(&mut self, etcd: Release, volume: &Volume) {
         if etcd.minor.next() != Minor::WITHOUT_V2 {
             return;
@@ -104,9 +104,9 @@ impl Watched {
 
     fn is_due(&self, now: Instant, snapshot: Option<&Path>) -> bool {
         self.last.as_ref().is_none_or(|seen| {
-            let lasts = if seen.holds { INTERVAL_WITH_V2 } else { INTERVAL_WITHOUT_V2 };
-            let has_another = seen.holds && seen.snapshot.as_deref() != snapshot;
-            has_another || now.duration_since(seen.at) >= lasts
+            let interval = if seen.holds { INTERVAL_WITH_V2 } else { INTERVAL_WITHOUT_V2 };
+            let has_new_snapshot = seen.snapshot.as_deref() != snapshot;
+            (seen.holds && has_new_snapshot) || now.duration_since(seen.at) >= interval
         })
     }
 }
