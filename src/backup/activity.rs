@@ -1,5 +1,8 @@
 //! Counts the writes and the deletions in the WAL over time, so that a mistake stands out. The WAL
 //! has requests, not results, so a request that etcd denied counts too.
+//!
+//! A backup stores the WAL in *parts*, one object each. WAL entries have no time, so a part also
+//! has *marks*, each of which says up to which entry the member had applied the WAL at some time.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +24,7 @@ use crate::base::pb::walpb::{Entry, Request};
 use crate::base::util::moment::TimelineId;
 
 /// How much of the WAL one call reads, in stored bytes.
+/// Each part counts as at least a 500th of it, which also limits the number of downloads.
 const READ_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Number of counts that are remembered. A busy cluster has one count for each second.
 const KEPT_COUNTS_MAX: usize = 1_000_000;
@@ -36,6 +40,7 @@ pub(crate) struct Count {
     pub(crate) deletions: u64,
     /// Deletions of a range, with any number of keys.
     pub(crate) ranges: u64,
+    /// Index of the first counted request. `None` if nothing was counted.
     pub(crate) first: Option<RaftIndex>,
 }
 
@@ -49,7 +54,9 @@ impl Count {
 
     fn add_entry(&mut self, entry: &Entry) {
         let Ok(request) = Request::decode(entry.data.as_slice()) else { return };
-        if entry.r#type != 0 || request.header.is_none() {
+        // Type 0 is raft's `EntryNormal`. Only requests of the v3 API have a header.
+        let is_v3_request = entry.r#type == 0 && request.header.is_some();
+        if !is_v3_request {
             return;
         }
 
@@ -71,6 +78,7 @@ impl Count {
             Operation::DeleteRange(range) if range.range_end.is_empty() => self.deletions += 1,
             Operation::DeleteRange(_) => self.ranges += 1,
             Operation::Txn(txn) => {
+                // The WAL doesn't show which branch has run, so both count.
                 let branches = txn.success.iter().chain(&txn.failure);
                 let all = branches.filter_map(|operation| operation.request.as_ref());
                 return all.for_each(|operation| self.add_operation(operation, index));
@@ -83,24 +91,28 @@ impl Count {
 /// Counts, each with the time of the mark that follows the requests, in milliseconds.
 type Counts = Vec<(i64, Count)>;
 
-/// Counts the entries after `skipped`.
+/// Counts the requests between each two marks of a part. Ignores the entries up to the index
+/// `skipped`, and leaves out the periods without a request.
 fn count(part: &Part, content: &PartContent, skipped: RaftIndex) -> Counts {
     let mut counts = Vec::new();
-    let mut open = Count::default();
+    let mut since_mark = Count::default();
     for record in &content.records {
         match &record.content {
-            Some(Content::Entry(entry)) if entry.raft_index() > skipped => open.add_entry(entry),
-            Some(Content::Mark(mark)) => counts.push((mark.time, std::mem::take(&mut open))),
+            Some(Content::Entry(entry)) if entry.raft_index() > skipped => {
+                since_mark.add_entry(entry);
+            }
+            Some(Content::Mark(mark)) => counts.push((mark.time, std::mem::take(&mut since_mark))),
             _ => {}
         }
     }
 
-    counts.push((part.until.as_millisecond(), open));
+    counts.push((part.until.as_millisecond(), since_mark));
     counts.retain(|(_, count)| count.first.is_some());
     counts
 }
 
-/// Equal steps of time, in milliseconds.
+/// The time axis of a histogram: `count` steps of `length` milliseconds each, which begin at the
+/// Unix time `from`, also in milliseconds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Steps {
     pub(crate) from: i64,
@@ -111,8 +123,8 @@ pub(crate) struct Steps {
 /// The requests in each step.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
-    /// The counts by the number of the step. If two timelines share a step, the first request is of
-    /// the earlier timeline.
+    /// The counts by the number of the step, each with the timeline that `Count::first` is an index
+    /// of. If two timelines share a step, that is the one that was counted first.
     pub(crate) steps: BTreeMap<i64, (Count, TimelineId)>,
     /// Number of parts that a later call will count.
     pub(crate) uncounted: usize,
@@ -122,7 +134,10 @@ pub(crate) struct Activity {
 /// Remembers the counts of parts, which never change.
 #[derive(Debug, Default)]
 pub(crate) struct Counter {
+    /// The counts of each part, or why it is damaged. The key is the part's location, and the index
+    /// up to which its entries were skipped.
     parts: BTreeMap<(String, RaftIndex), Result<Counts, String>>,
+    /// The size of `parts`: one for each part, and one for each count.
     kept: usize,
 }
 
@@ -138,44 +153,45 @@ impl Counter {
         let mut budget = READ_BYTES_MAX;
         let until = steps.from + steps.length * steps.count;
         for timeline in timelines {
-            // Two members may have uploaded the same entries.
+            // Two members may have uploaded the same entries, so each part skips the entries up to
+            // the last one of the earlier parts.
             let mut last = RaftIndex::default();
-            let mut began = i64::MIN;
+            let mut previous_end = i64::MIN;
             let mut parts = Vec::new();
             for part in &timeline.parts {
-                if part.last > last
-                    && part.has_entries()
-                    && part.until.as_millisecond() >= steps.from
-                    && began < until
-                {
+                let has_new_entries = part.last > last && part.has_entries();
+                let overlaps_steps =
+                    part.until.as_millisecond() >= steps.from && previous_end < until;
+                if has_new_entries && overlaps_steps {
                     let name = format!("{}/{}", store.location(), part.name(timeline.directory()));
                     parts.push((part, (name, last)));
                 }
                 last = last.max(part.last);
-                began = began.max(part.until.as_millisecond());
+                previous_end = previous_end.max(part.until.as_millisecond());
             }
 
             let mut missing: Vec<_> =
-                parts.iter().rev().filter(|(_, name)| !self.parts.contains_key(name)).collect();
+                parts.iter().rev().filter(|(_, key)| !self.parts.contains_key(key)).collect();
             missing.retain(|(part, _)| {
-                let is_read = budget > 0;
+                let is_within_budget = budget > 0;
                 let size = timeline.sizes.get(part).copied().unwrap_or(READ_BYTES_MAX);
                 budget = budget.saturating_sub(size.max(READ_BYTES_MAX / 500));
-                is_read
+                is_within_budget
             });
 
             let mut fetched = prefetch(store, timeline, missing.iter().map(|(part, _)| *part));
-            for (part, name) in missing {
+            for (part, key) in missing {
+                let skipped = key.1;
                 let content = parse_part(timeline.directory(), part, &fetched.next().await?);
                 let counts = content
-                    .map(|content| count(part, &content, name.1))
+                    .map(|content| count(part, &content, skipped))
                     .map_err(|error| error.to_string());
                 self.kept += 1 + counts.as_ref().map_or(0, Vec::len);
-                self.parts.insert(name.clone(), counts);
+                self.parts.insert(key.clone(), counts);
             }
 
-            for (_, name) in &parts {
-                match self.parts.get(name) {
+            for (_, key) in &parts {
+                match self.parts.get(key) {
                     None => activity.uncounted += 1,
                     Some(Err(damage)) => activity.damaged.push(damage.clone()),
                     Some(Ok(counts)) => activity.add(timeline.id, counts, steps),
@@ -183,6 +199,7 @@ impl Counter {
             }
         }
 
+        // Drop the cache only after a complete answer, or a large request would never complete.
         if self.kept > KEPT_COUNTS_MAX && activity.uncounted == 0 {
             *self = Self::default();
         }

@@ -19,12 +19,14 @@ use super::store::{Store, StoreError};
 use crate::backup::data_dir::database::{self, Position};
 use crate::base::member::ClusterId;
 
-/// How much is decompressed at once, in bytes. Free pages of a database grow a thousandfold.
+/// How many compressed bytes are decompressed at once. The number is small, since a database's free
+/// pages take a thousand times the memory once they are decompressed.
 const PIECE_BYTES: usize = 16 * 1024;
 /// Number of pieces that wait between two threads.
 const QUEUE_LENGTH: usize = 2;
 
-/// Reads the description of a snapshot of the timeline in a directory.
+/// Reads the JSON object that describes a full snapshot, with its size and checksum. `directory` is
+/// the id under which the store has the snapshot's timeline.
 pub(super) async fn read_description(
     store: &Store,
     directory: ClusterId,
@@ -51,11 +53,13 @@ impl Recovery<'_> {
 
         let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
         // Members that take a snapshot of one revision in the same second use the same object name,
-        // for different bytes.
-        let last = full.at_most + 1;
-        let is_of_peer = (full.at_least..=last).contains(&base.index)
-            && base.revision.abs_diff(full.revision) <= last.entries_since(full.at_least);
-        if sha256 != description.sha256 && !is_of_peer {
+        // for different bytes. So accept another checksum than the described one if the database
+        // has about the described index and revision. `save` has shown that the file is intact.
+        let highest_index = full.at_most + 1;
+        let revisions_apart_max = highest_index.entries_since(full.at_least);
+        let has_described_position = (full.at_least..=highest_index).contains(&base.index)
+            && base.revision.abs_diff(full.revision) <= revisions_apart_max;
+        if sha256 != description.sha256 && !has_described_position {
             return Err(RecoveryError::Snapshot(name));
         }
 
@@ -66,26 +70,30 @@ impl Recovery<'_> {
 
     /// Downloads a snapshot that has no description.
     pub(super) async fn download(&self, name: &str) -> Result<Recovered, RecoveryError> {
-        Ok(self.save(name, self.store.stream(name).await?, 0).await?.0)
+        // The database's size is unknown, so the check for free space is skipped.
+        let database_bytes = 0;
+        let (base, _) = self.save(name, self.store.stream(name).await?, database_bytes).await?;
+        Ok(base)
     }
 
-    /// Saves the database of a snapshot, which needs `space` bytes. Also returns the database's
-    /// checksum.
+    /// Decompresses a download of `size` bytes into the scratch directory, and verifies the SHA-256
+    /// at the snapshot's end. Returns the database and that checksum.
     async fn save(
         &self,
         name: &str,
         (size, mut pieces): (u64, BoxStream<'static, Result<Bytes, StoreError>>),
-        space: u64,
+        database_bytes: u64,
     ) -> Result<(Recovered, String), RecoveryError> {
         let path = self.scratch.join("base.db");
         let write = |cause| RecoveryError::Write { path: path.clone(), cause };
 
         // An earlier attempt with another snapshot may have left the file.
         let _ = fs::remove_file(&path);
-        check_space(self.scratch, space)?;
+        check_space(self.scratch, database_bytes)?;
 
         let decoder = Decoder::of(name);
         let file = create_private(&path).map_err(write)?;
+        // Three stages run at once: this task downloads, one thread decompresses, and one writes.
         let (to_decode, compressed) = channel(QUEUE_LENGTH);
         let (to_write, plain) = channel(QUEUE_LENGTH);
         let unpacked = spawn_blocking(move || decode(decoder, compressed, &to_write));
@@ -95,6 +103,7 @@ impl Recovery<'_> {
         while let Some(piece) = pieces.next().await.transpose()? {
             read += piece.len() as u64;
             (self.progress)(Progress::Snapshot(read.min(size), size));
+            // The send fails if one of the threads has failed, whose error is returned below.
             if to_decode.send(piece).await.is_err() {
                 break;
             }

@@ -1,4 +1,8 @@
 //! The backups in a store, as the names of the store's objects describe them.
+//!
+//! Each timeline has a directory below `OWN`, whose name is an id of the type `ClusterId`. It holds
+//! the uploaded WAL, a *description* of each full snapshot, and *notes*: empty objects whose names
+//! state a fact about the timeline. The snapshots themselves are all in the directory `SNAPSHOTS`.
 
 use std::collections::BTreeMap;
 
@@ -40,6 +44,7 @@ impl Listing {
         }
     }
 
+    /// Whether a description was listed without its snapshot.
     fn lacks_snapshot(&self) -> bool {
         let is_missing = |full: &Full| !self.snapshots.contains_key(&full.snapshot_name());
         let mut objects = self.objects.values().flatten();
@@ -70,8 +75,8 @@ impl Catalog {
         )?;
         listing.snapshots = snapshots;
 
-        // A description is created after its snapshot, so only a later list shows that a snapshot
-        // is lost.
+        // The two lists ran at the same time, so a backup that was uploaded meanwhile may show only
+        // its description. List the snapshots again before such a snapshot counts as lost.
         if listing.lacks_snapshot() {
             store.visit(SNAPSHOTS, None, |name, size| listing.add(name, size)).await?;
         }
@@ -87,7 +92,9 @@ impl Catalog {
             return vec![timeline];
         }
 
-        // A later timeline that has lost its note looks like the first one of another cluster.
+        // A later timeline's directory is the cluster's id plus the timeline's number. If it has
+        // lost the note that names its cluster, it looks like timeline 1 of a cluster with that
+        // sum as its id. So for number 1, go by the directory.
         let is_of_cluster = |timeline: &&Timeline| match timeline.id.number {
             1 => TimelineId::for_directory(id, timeline.directory()).is_some(),
             _ => timeline.id.cluster == id,
@@ -99,8 +106,8 @@ impl Catalog {
         self.timelines.iter().find(|timeline| timeline.directory() == directory)
     }
 
-    /// Returns the timeline that a new history of a cluster gets. The number of an expired timeline
-    /// isn't used again while a note names it.
+    /// Returns the id for a cluster's next timeline, with the highest used number plus one. An
+    /// expired timeline's number counts as used while another timeline's note says it replaced it.
     pub(crate) fn next_timeline(&self, cluster: ClusterId) -> TimelineId {
         let with_backups = self.select(None).into_iter().map(Timeline::directory);
         let notes = self.timelines.iter().flat_map(|timeline| &timeline.notes);
@@ -122,7 +129,7 @@ impl Catalog {
     }
 
     /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on.
-    /// Includes our snapshots, except imported ones.
+    /// Includes our own snapshots, except those that a person has imported from a file.
     pub(super) fn not_imported(&self) -> Vec<String> {
         let imports = self.timelines.iter().filter(|timeline| timeline.is_imported());
         let imported: Vec<String> =

@@ -90,7 +90,8 @@ pub enum CipherError {
     Sealing,
 }
 
-/// Where a segment is in its object. The number is a part of the nonce.
+/// Whether a segment is the last of its object. The discriminant is a byte of the nonce, so a
+/// truncated object fails to decrypt.
 #[derive(Clone, Copy)]
 enum Place {
     Inner = 0,
@@ -139,9 +140,10 @@ impl Segments {
     }
 }
 
-/// Takes all segments from `rest` but the last segment, which may be incomplete.
-fn take_complete_segments(rest: &mut Vec<u8>, segment: usize) -> Vec<u8> {
-    let later = rest.split_off(rest.len().saturating_sub(1) / segment * segment);
+/// Takes all segments from `rest` but the last one, even if that is complete: it may turn out to be
+/// the object's last segment.
+fn take_complete_segments(rest: &mut Vec<u8>, segment_bytes: usize) -> Vec<u8> {
+    let later = rest.split_off(rest.len().saturating_sub(1) / segment_bytes * segment_bytes);
     std::mem::replace(rest, later)
 }
 
@@ -234,7 +236,9 @@ impl Opener {
     pub fn update(&mut self, bytes: &[u8]) -> Result<Vec<u8>, CipherError> {
         self.rest.extend_from_slice(bytes);
         if matches!(self.state, OpenerState::Begins) {
-            if !self.rest.starts_with(MAGIC) && !MAGIC.starts_with(&self.rest) {
+            // So far, there may be fewer bytes than `MAGIC` has.
+            let may_be_encrypted = self.rest.starts_with(MAGIC) || MAGIC.starts_with(&self.rest);
+            if !may_be_encrypted {
                 self.state = OpenerState::Plain;
             } else if self.rest.len() >= MAGIC.len() + SALT_BYTES {
                 let keys = self.keys.as_ref().ok_or(CipherError::NoKey)?;

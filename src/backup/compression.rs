@@ -26,7 +26,8 @@ impl Block {
         // With room for more than deflate ever needs, one call is enough. A flush that runs out of
         // room stays incomplete.
         let mut bytes = Vec::with_capacity(plain.len() + plain.len() / 8 + 1024);
-        let mut deflate = Compress::new(LEVEL, false);
+        let has_zlib_header = false;
+        let mut deflate = Compress::new(LEVEL, has_zlib_header);
         deflate.compress_vec(plain, &mut bytes, FlushCompress::Sync)?;
 
         let is_whole = deflate.total_in() == plain.len() as u64 && bytes.len() < bytes.capacity();
@@ -40,7 +41,8 @@ impl Block {
     }
 }
 
-/// Joins blocks to a gzip file with a single member (RFC 1952), which every reader takes.
+/// Joins blocks to a single gzip stream, since not every reader takes concatenated streams. Holds
+/// the checksum of the blocks so far.
 #[derive(Debug, Default)]
 pub(super) struct Gzip(Crc);
 
@@ -71,7 +73,7 @@ pub(crate) enum Decoder {
 impl Decoder {
     /// Creates the decoder for an object.
     pub(crate) fn of(name: &str) -> Self {
-        // A snapshot that was taken for a move has the further suffix `.final`.
+        // etcd-backup-restore appends `.final` to the last snapshot before a cluster is relocated.
         match name.trim_end_matches(".final").rsplit_once('.') {
             Some((_, "gz")) => Self::Gzip(GzDecoder::new(Vec::new())),
             Some((_, "zlib")) => Self::Zlib(ZlibDecoder::new(Vec::new())),

@@ -1,4 +1,8 @@
-//! A database that moves forward through a timeline's WAL.
+//! Replays a timeline's WAL on a snapshot's database, by sending the requests to a temporary etcd,
+//! the `Replica`.
+//!
+//! The store has the WAL in *parts*, one object each. Next to its entries, a part has *marks*: the
+//! applied index and the revision that the cluster had at some time. They verify the replay.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -70,7 +74,8 @@ impl<'r> ScratchDatabase<'r> {
             replica.flush().await?;
         }
 
-        // A compaction may still move pages, so that a single read can fail or mislead.
+        // A compaction may still move pages, so that a single read can fail or mislead. Read until
+        // two results in a row agree, or else return the last result.
         let read = || Ok((database::position(&path)?.revision, database::compacted(&path)?));
         let mut before: Result<_, RecoveryError> = read();
         for _ in 0..20 {
@@ -149,7 +154,8 @@ impl Wal {
     }
 }
 
-/// Reads a database whose history is about to be compacted.
+/// A callback that gets the database's file before each replayed compaction, to read the old
+/// revisions while they still exist.
 pub(crate) type Harvest<'h> = &'h (dyn Fn(&Path) -> io::Result<()> + Sync);
 
 /// A database, and the WAL that follows the database's last entry.
@@ -209,8 +215,7 @@ impl<'r> Cursor<'r> {
                 return Ok((revision, compacted));
             }
 
-            // A request adds one revision at most. So as many requests as revisions are missing
-            // never lead too far.
+            // An entry adds one revision at most, so `missing` more entries can't overshoot.
             self.advance_to((self.index + missing).min(self.wal.last)).await?;
         }
     }
@@ -226,10 +231,13 @@ impl<'r> Cursor<'r> {
                 return Err(RecoveryError::Missing(self.index + 1));
             }
 
-            if entry.raft_index() > self.index {
+            // Parts may overlap each other and the snapshot.
+            let is_new = entry.raft_index() > self.index;
+            if is_new {
                 if let Some(harvest) = self.harvest
                     && is_compaction(&entry)
                 {
+                    // Called only to wait until the file contains every request.
                     self.database.revisions().await?;
                     let path = self.database.path();
                     harvest(&path).map_err(|cause| RecoveryError::Write { path, cause })?;
@@ -281,10 +289,11 @@ impl<'r> Cursor<'r> {
         Ok(())
     }
 
-    /// Compares the keys with a hash from the cluster. Returns `false` if the two hashes would
-    /// cover different revisions.
+    /// Advances to the revision of a hash from the cluster, and fails if the database has another
+    /// hash there. Returns `false` without comparing if the two would cover different revisions.
     pub(super) async fn compare(&mut self, expected: KeyHash) -> Result<bool, RecoveryError> {
         let (revision, compacted) = self.advance_to_revision(expected.revision).await?;
+        // etcd's hash covers the revisions since the last compaction, and reports -1 for none.
         if revision < expected.revision
             || compacted != expected.compacted.max(0)
             || compacted >= expected.revision
@@ -322,19 +331,20 @@ impl<'r> Cursor<'r> {
     }
 }
 
-/// Checks that a replay has led to the revision that the marks have.
+/// Checks that the revision `found` after the entry `index` is possible, according to the last two
+/// marks at or before that entry. Succeeds if there is no such mark.
 fn check_revision(
     read: &[(Part, Vec<Mark>)],
     index: RaftIndex,
     found: i64,
 ) -> Result<(), RecoveryError> {
-    let around = read.iter().rev().find_map(|(_, marks)| {
+    let last_two_marks = read.iter().rev().find_map(|(_, marks)| {
         let at = marks.iter().rposition(|mark| mark.raft_index() <= index)?;
         let earlier = at.checked_sub(1).and_then(|before| marks.get(before));
         Some((earlier.copied().unwrap_or_default(), *marks.get(at)?))
     });
 
-    if let Some((earlier, later)) = around {
+    if let Some((earlier, later)) = last_two_marks {
         let (lowest, highest) = revisions_at(index, &earlier, &later);
         if !(lowest..=highest).contains(&found) {
             return Err(RecoveryError::Revision { found, expected: later.revision });

@@ -100,20 +100,22 @@ pub(crate) fn chain(names: &[String], target: Target) -> Option<Chain> {
     let mut found: Vec<Snapshot> = names.iter().filter_map(|name| Snapshot::parse(name)).collect();
     found.sort_by_key(|snapshot| (snapshot.revision, snapshot.taken));
 
-    // By time, since a rewound cluster has lower revisions than before.
+    // Choose the newest by time: a cluster that was restored to an earlier state has lower
+    // revisions than before.
     let fulls =
         found.iter().filter(|snapshot| snapshot.is_full && precedes_target(snapshot, target));
     let full = fulls.max_by_key(|snapshot| snapshot.taken)?.clone();
 
-    // The last changes before the target are in the first delta that was written after the target,
-    // so the loop includes that delta.
-    let mut changes = Vec::new();
-
-    // Another member, with another clock, may have written the next delta.
+    // A delta must not be older than the full snapshot, or it belongs to an earlier history. But
+    // another member, with another clock, may have written it.
     let earliest = full.taken.as_second() - CLOCK_SKEW_SECONDS;
     let follows = |snapshot: &&Snapshot| {
         snapshot.revision > full.revision && snapshot.taken.as_second() >= earliest
     };
+
+    // The last changes before the target are in the first delta that was written after the target,
+    // so the loop includes that delta.
+    let mut changes = Vec::new();
     for snapshot in found.iter().filter(|snapshot| !snapshot.is_full).filter(follows) {
         changes.push(snapshot.clone());
         if !precedes_target(snapshot, target) {
@@ -133,13 +135,13 @@ fn precedes_target(snapshot: &Snapshot, target: Target) -> bool {
     }
 }
 
-/// Returns a chain to the same state from an earlier full snapshot, if deltas without a gap lead
-/// there.
+/// Returns a replacement for a chain whose full snapshot is damaged: an earlier full snapshot, and
+/// deltas that lead to the same revision without a gap.
 pub(super) fn bypass(mut names: Vec<String>, damaged: &Chain, target: Target) -> Option<Chain> {
     names.retain(|name| *name != damaged.full.name);
     let longer = chain(&names, target)?;
 
-    // The deltas of a rewound cluster repeat revisions.
+    // If the cluster was restored to an earlier state in between, its deltas repeat revisions.
     let is_one_history = longer
         .changes
         .is_sorted_by(|one, next| one.taken <= next.taken && one.revision < next.revision);
@@ -157,7 +159,7 @@ pub(super) enum ChainError {
     End { newest: Timestamp },
 }
 
-/// Checks by the names in a store that a chain leads to its target.
+/// Returns why a chain doesn't lead to its target, as far as the object names show.
 pub(super) fn find_error(names: &[String], chain: &Chain, target: Target) -> Option<ChainError> {
     let mut reached = &chain.full;
     for change in &chain.changes {
@@ -175,8 +177,9 @@ pub(super) fn find_error(names: &[String], chain: &Chain, target: Target) -> Opt
         return Some(ChainError::Gap { after: reached.revision });
     }
 
+    // The chain ends before the wanted time. That is fine only if nothing was written in between.
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
-    // A later full snapshot of the same revision shows that nothing was written meanwhile.
+    // The first snapshot from that time on proves this, if it has the same revision.
     let later = all().filter(|snapshot| reaches_target(snapshot, target));
     match later.min_by_key(|snapshot| snapshot.taken) {
         Some(next) if next.revision == reached.revision => None,
@@ -185,6 +188,7 @@ pub(super) fn find_error(names: &[String], chain: &Chain, target: Target) -> Opt
     }
 }
 
+/// Whether a snapshot is from the target's time or revision, or later.
 fn reaches_target(snapshot: &Snapshot, target: Target) -> bool {
     match target {
         // Names have whole seconds.
@@ -271,7 +275,8 @@ pub(super) fn read_delta(
             return Err(ChangesError::Missing(expected));
         }
 
-        // Granting a lease that exists changes nothing.
+        // A put fails without its lease, so grant each lease first. If the lease exists already,
+        // that changes nothing.
         let leases = events.iter().map(|event| event.kv.lease).filter(|lease| *lease != 0);
         let leases = leases.map(|id| Request {
             lease_grant: Some(LeaseGrant { ttl: DEFAULT_TTL_SECONDS, id }),
@@ -298,7 +303,8 @@ fn operation(Event { r#type, kv }: Event) -> operation::Request {
 
 /// Encodes a request of the user `root`, who exists wherever authentication is enabled.
 fn encode_as_root(request: &Request) -> Vec<u8> {
-    // etcd rejects a request from before the last change of users and roles.
+    // etcd rejects a request from before the last change of users and roles, so claim the highest
+    // auth revision.
     let header = Some(UserHeader { id: 1, username: "root".to_owned(), auth_revision: u64::MAX });
     // Protobuf reads concatenated messages as one message.
     [Authentication { header, login: None }.encode_to_vec(), request.encode_to_vec()].concat()

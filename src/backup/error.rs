@@ -54,7 +54,7 @@ pub(crate) enum RecoveryError {
          --before {0}"
     )]
     Missing(RaftIndex),
-    /// A part of the WAL can't be read. The entries before `before` can.
+    /// An object with a part of the WAL can't be read. The entries below the index `before` can.
     #[error("{cause}. To accept the loss of all later writes, recover with --before {before}")]
     Wal { cause: Box<Self>, before: RaftIndex },
     /// A delta of etcd-backup-restore is damaged.
@@ -84,7 +84,8 @@ pub(crate) enum RecoveryError {
 }
 
 impl RecoveryError {
-    /// Adds how far a replay has come, if a damaged part has stopped the replay.
+    /// Turns the error of a damaged WAL object into advice for a partial recovery. `index` is the
+    /// last entry that was replayed. Any other error stays as it is.
     pub(super) fn after(self, index: RaftIndex) -> Self {
         match self {
             cause @ Self::Part { .. } => Self::Wal { cause: Box::new(cause), before: index + 1 },
@@ -97,7 +98,7 @@ impl RecoveryError {
         matches!(self, Self::Store(error) if error.is_not_found())
     }
 
-    /// Whether a single object is gone or damaged, so that another object may do.
+    /// Whether a single object is gone or damaged, so that a recovery from other objects may work.
     pub(super) fn is_about_object(&self) -> bool {
         match self {
             Self::Store(error) => error.is_about_object(),

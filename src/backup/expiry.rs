@@ -1,7 +1,8 @@
-//! Deletes expired objects, in an order in which the deletion may stop at any time.
+//! Deletes expired objects, in such an order that an interruption leaves no object that would be
+//! misread.
 //!
-//! A store may refuse any object, such as a locked one. That holds back only the objects that the
-//! refused one needs.
+//! A store may refuse to delete any object, such as a locked one. The objects without which that
+//! one would be misread then stay too, and all others are deleted.
 
 use std::collections::BTreeMap;
 
@@ -21,9 +22,12 @@ pub(crate) struct ExpiryError {
 /// The kinds of objects, in the order of their deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
+    /// The JSON objects that make a full snapshot part of a timeline.
     Descriptions,
     Snapshots,
+    /// The pieces of the uploaded WAL.
     Parts,
+    /// Empty objects whose names state a fact about a timeline.
     Notes,
     /// These notes say what the other objects are, and which timeline replaces which.
     Lineage,
@@ -33,6 +37,7 @@ impl Stage {
     fn from_name(name: &str) -> Self {
         match Object::parse(name) {
             Some(Object::Full(..)) => Self::Descriptions,
+            // Snapshots have etcd-backup-restore's names, which `Object` doesn't parse.
             None => Self::Snapshots,
             Some(Object::Part(..)) => Self::Parts,
             Some(Object::Note(_, note)) => match note {
@@ -58,10 +63,14 @@ impl Stage {
 /// Whether an expired object that stays would be misread without the object of this name.
 fn needs(staying: &Object, name: &str) -> bool {
     match (Object::parse(name), staying) {
+        // A description needs its snapshot.
         (None, _) => staying.snapshot_name().is_some_and(|snapshot| snapshot == name),
+        // This note says that the times of the entries up to `after` are unknown for a while. A
+        // part that begins by then needs the note.
         (Some(Object::Note(id, Note::Unmarked(unmarked))), Object::Part(of, part)) => {
             *of == id && part.first <= unmarked.after
         }
+        // Any object needs the lineage notes of its timeline, and those that replace its timeline.
         (Some(Object::Note(id, note)), _) if Stage::from_name(name) == Stage::Lineage => {
             let replaced = note.replacement().map(|replacement| replacement.directory);
             [Some(id), replaced].contains(&Some(staying.directory()))
@@ -77,6 +86,7 @@ pub(super) async fn delete_expired(store: &Store, names: Vec<String>) -> Result<
         stages.entry(Stage::from_name(&name)).or_default().push(name);
     }
 
+    // Read the descriptions before they are deleted, to put one back if its snapshot stays.
     let mut descriptions = Vec::new();
     for name in stages.get(&Stage::Descriptions).into_iter().flatten() {
         if let (Some(object), Ok(content)) = (Object::parse(name), store.read(name).await) {
@@ -84,29 +94,32 @@ pub(super) async fn delete_expired(store: &Store, names: Vec<String>) -> Result<
         }
     }
 
-    let mut all = Remaining::default();
+    let mut remaining = Remaining::default();
     for (stage, names) in stages {
-        let staying: Vec<Object> = all.names.iter().filter_map(|it| Object::parse(it)).collect();
+        let staying: Vec<Object> =
+            remaining.names.iter().filter_map(|it| Object::parse(it)).collect();
         let (needed, free): (Vec<_>, _) =
             names.into_iter().partition(|name| staying.iter().any(|object| needs(object, name)));
         let Remaining { names: refused, error } = store.delete_many(free).await;
 
-        // Without its description, a snapshot would count as etcd-druid's, and never expire.
+        // Put back the description of each snapshot that stays. Without it, the snapshot would
+        // count as etcd-druid's, and never expire.
         if stage == Stage::Snapshots {
             for (name, object, content) in descriptions.drain(..) {
                 if object.snapshot_name().is_some_and(|snapshot| refused.contains(&snapshot))
                     && store.create(&name, content).await.is_ok()
                 {
-                    all.names.push(name);
+                    remaining.names.push(name);
                 }
             }
         }
 
-        all.names.extend(needed.into_iter().chain(refused));
-        all.error = all.error.or(error);
+        remaining.names.extend(needed.into_iter().chain(refused));
+        remaining.error = remaining.error.or(error);
     }
 
-    all.error.map_or(Ok(()), |cause| Err(ExpiryError { count: all.names.len(), cause }))
+    let count = remaining.names.len();
+    remaining.error.map_or(Ok(()), |cause| Err(ExpiryError { count, cause }))
 }
 
 #[cfg(test)]

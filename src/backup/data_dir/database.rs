@@ -83,7 +83,8 @@ fn has_later_writes_in_older_root(newer: &Database, path: &Path) -> Result<bool,
     let older = Database { file: newer.file.try_clone()?, length: newer.length, root };
     let position = newer.position()?;
 
-    // `etcdutl snapshot restore` sets the index back to the number of members.
+    // `etcdutl snapshot restore` sets the index back to the number of members. In a restored
+    // database, a higher index in the older meta page is therefore no sign of a lost write.
     let is_restored = members(path).is_ok_and(|members| position.index <= members.len() as u64);
     let last_key = older.bucket(b"key").and_then(|keys| keys.last()).ok().flatten();
     let last_revision = last_key.and_then(|key| Revision::parse(&key));
@@ -104,8 +105,8 @@ pub(crate) fn compacted(path: &Path) -> Result<i64, DatabaseError> {
     read(path, Database::compacted)
 }
 
-/// Returns the revision of the last change that a database still has, which is what etcdutl adds a
-/// bump to.
+/// Returns the revision of the last change that a database still has, or 0. `etcdutl snapshot
+/// restore` adds its `--bump-revision` to this number.
 pub(crate) fn last_change(path: &Path) -> Result<i64, DatabaseError> {
     read(path, |database| Ok(database.last_change()?.unwrap_or_default()))
 }
@@ -119,8 +120,8 @@ pub(crate) fn cluster_version(path: &Path) -> Result<Option<String>, DatabaseErr
     })
 }
 
-/// Returns the alarms in a database, each as an encoded `AlarmMember`. A cluster has too few for a
-/// second page.
+/// Returns the alarms in a database, each as an encoded `AlarmMember`. Reads only the bucket's
+/// first leaf, which has room for all alarms of a cluster.
 pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     read(path, |database| {
         let page = database.bucket(b"alarm")?.leaf(|_| 0)?;
@@ -128,8 +129,8 @@ pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     })
 }
 
-/// Returns the members in a database, each as JSON. A page has room for more than a cluster should
-/// have.
+/// Returns the members in a database, each as JSON. Reads only the bucket's first leaf, which has
+/// room for more members than a cluster should have.
 pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     read(path, |database| {
         let page = database.bucket(b"members")?.leaf(|_| 0)?;
@@ -196,7 +197,7 @@ pub(crate) struct Revisions {
 pub(super) enum Checks {
     /// Only at what can't be read.
     Basic,
-    /// Also at all that a salvage would call damaged, except suspect values.
+    /// Also at malformed or outdated pages, and at missing revisions. Values aren't inspected.
     Strict,
 }
 
@@ -213,9 +214,10 @@ pub(super) fn visit_changes(
             ChangeWalker { database, after, checks, compacted, oldest: None, visit }.run()?;
             Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
         });
-        let is_consistent =
+        // After a write, even an error of the visit may only stem from a reused page.
+        let is_unchanged =
             Database::open(File::open(path)?)?.root.transaction == database.root.transaction;
-        is_consistent.then_some(visited).transpose()
+        if is_unchanged { visited.map(Some) } else { Ok(None) }
     })
 }
 
@@ -293,7 +295,8 @@ impl Database {
         let at = number.checked_mul(size as u64).filter(|at| *at < self.length);
         let at = at.ok_or(BoltError::Page(number, "is beyond its end"))?;
 
-        // Neighbours mostly have the same length, so one read is enough.
+        // Only the header says how many overflow pages follow. Guess that the page is as long as
+        // the one that was in the buffer, which mostly saves the second read below.
         let expected = (page.len() as u64).min(self.length - at).min(READ_AHEAD_MAX);
         let read = usize::try_from(expected).unwrap_or_default().max(size);
         page.resize(read);
@@ -327,7 +330,7 @@ struct ChangeWalker<'a, V> {
     after: i64,
     checks: Checks,
     compacted: i64,
-    /// The last change that was seen.
+    /// The oldest change so far, which is the one that was visited last.
     oldest: Option<Revision>,
     visit: V,
 }
@@ -340,7 +343,7 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
     }
 
     /// Visits the leaves below a page, whose first key must be `first`, according to the parent.
-    /// Returns whether older changes are wanted.
+    /// `depth` counts down from `DEPTH_MAX` at the root. Returns whether older changes are wanted.
     fn enter(
         &mut self,
         page: &[u8],
@@ -350,8 +353,10 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
         let below = depth.checked_sub(1).ok_or(BoltError::Damaged("its pages lead in a circle"))?;
         let entries = entries(page)?;
 
-        // bbolt removes empty pages. If many paths led to an empty page, the visit would never end.
-        if entries.is_empty() && depth < DEPTH_MAX {
+        // bbolt removes every empty page but the root. Reject any other: it has no revision that
+        // could be out of order, so damaged branches could lead to it almost endlessly.
+        let is_root = depth >= DEPTH_MAX;
+        if entries.is_empty() && !is_root {
             return Err(BoltError::Damaged("a page is empty"));
         }
         if self.checks == Checks::Strict && !is_well_formed(page, &entries, first) {
@@ -365,7 +370,8 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
                 self.enter(&buffer, Some(entry.key), below)?
             } else {
                 let place = EntryInPage { entry, page, page_size: self.database.root.page_size };
-                self.visit_entry(place, seen == 0)?
+                let ends_leaf = seen == 0;
+                self.visit_entry(place, ends_leaf)?
             };
             if !goes_on {
                 return Ok(false);
@@ -410,7 +416,8 @@ impl<V: FnMut(Change<'_>) -> io::Result<()>> ChangeWalker<'_, V> {
         Ok(is_wanted)
     }
 
-    /// Fails if changes are missing between `due` and the leaf that was visited last.
+    /// Fails if changes are missing between the revision `due` and the leaf that was visited last.
+    /// A database that a salvage has written is known to lack revisions, and never fails.
     fn check_follows(&self, due: Revision) -> Result<(), BoltError> {
         match self.oldest.and_then(|oldest| leaf::find_hole(due, oldest, self.compacted)) {
             Some(hole) if self.checks == Checks::Strict && !self.database.root.is_salvaged() => {

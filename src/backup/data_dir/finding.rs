@@ -62,8 +62,8 @@ pub(crate) enum DataFinding {
 }
 
 impl DataFinding {
-    /// Adds the affected revisions or values to the loss of a database whose last revision is
-    /// `revision`.
+    /// Notes in `loss` what this finding makes unreliable. `revision` is the database's last
+    /// revision. Most findings mean that later revisions may have existed.
     pub(crate) fn add_to(&self, loss: &mut Loss, revision: i64) {
         match self {
             Self::EarlierBreak(_) => {}
@@ -73,7 +73,7 @@ impl DataFinding {
         }
     }
 
-    /// Whether any value may be wrong.
+    /// Whether any value may be wrong: the alarm CORRUPT names this member, or may name it.
     pub(crate) const fn is_about_values(&self) -> bool {
         matches!(self, Self::Corrupt(CorruptMember { is_own: None | Some(true), .. }))
     }

@@ -1,8 +1,10 @@
 //! Reads the entries of a WAL while etcd appends to the WAL.
 //!
 //! Until an entry is committed, another entry with the same index can replace it. The WAL records
-//! the commit index, but only together with the next entry. So for the newest entries, the follower
+//! the commit index, but only together with the next entry. So for the newest entries, the reader
 //! relies on the member's applied index.
+//!
+//! A `Follower` follows a file as `tail -f` does. It has nothing to do with Raft's followers.
 
 use std::collections::VecDeque;
 use std::io::{BufReader, Seek as _, SeekFrom};
@@ -61,12 +63,15 @@ pub(crate) struct Bookmark {
 impl Bookmark {
     /// Returns the position after the last record in a directory of WAL files.
     pub(crate) fn at_end(directory: &Path) -> Result<Option<Self>, FollowError> {
+        // No entry has this index, so the call reads the newest file to its end and returns
+        // nothing.
         let mut follower = Follower::in_directory(directory, u64::MAX);
         follower.entries(0, 1)?;
         Ok(follower.bookmark())
     }
 
-    /// Whether a directory still has this WAL. etcd deletes the oldest files of a WAL that grows.
+    /// Whether a directory still has this WAL. If the bookmark's file is gone and only later files
+    /// exist, etcd has purged it, and the WAL counts as the same.
     pub(crate) fn is_in(&self, directory: &Path) -> Result<bool, WalError> {
         let files = wal::files_in(directory)?.unwrap_or_default();
         if files.contains(&self.file) {
@@ -121,6 +126,7 @@ impl Follower {
         let mut length = 0;
         loop {
             let is_at_end = self.read()?;
+            // `applied` counts only at the WAL's end: an unread record may still replace an entry.
             let last = if is_at_end { applied.max(self.committed) } else { self.committed };
             while length < size
                 && let Some(entry) = self.waiting.pop_front_if(|entry| entry.index <= last)
@@ -155,13 +161,14 @@ impl Follower {
             self.read_file(&mut cursor, left)?;
             left = left.saturating_sub(cursor.offset - before);
 
-            // etcd creates a file only after the last record of the previous file, and `files` was
-            // listed before the read.
+            // If a later file exists, this file was read completely: etcd creates a file only after
+            // the last record of the previous file, and `files` was listed before the read.
             match files.iter().find(|file| **file > cursor.file) {
                 Some(following) if left > 0 => cursor = Bookmark::at_start_of(following.clone()),
                 _ => {
                     self.cursor = Some(cursor);
-                    return Ok(left > 0);
+                    let is_at_end = left > 0;
+                    return Ok(is_at_end);
                 }
             }
         }
@@ -219,11 +226,12 @@ impl Follower {
         Ok(())
     }
 
-    /// Fails if the member has received a snapshot. The WAL's entries before that snapshot may
-    /// never have been committed.
+    /// Fails if the member has received a snapshot from the leader that covers entries which
+    /// weren't returned yet. The WAL's entries before that snapshot may never have been committed.
     fn check_snapshot(&self, Snapshot { index, term }: Snapshot) -> Result<(), FollowError> {
-        let is_own = self.waiting.iter().any(|entry| (entry.index, entry.term) == (index, term));
-        if index < self.next || is_own {
+        let is_taken_by_member =
+            self.waiting.iter().any(|entry| (entry.index, entry.term) == (index, term));
+        if index < self.next || is_taken_by_member {
             return Ok(());
         }
         Err(FollowError::Gap { next: self.next, found: index + 1 })
@@ -231,6 +239,8 @@ impl Follower {
 
     /// Adds an entry, which replaces all waiting entries with the same or a higher index.
     fn add_entry(&mut self, entry: Entry) -> Result<(), FollowError> {
+        // The entry precedes the wanted ones, or was returned already. It is an error only if it
+        // replaces a returned entry of another term.
         if entry.index < self.next {
             self.waiting.clear();
             let returned = self.unconfirmed.iter().find(|(index, _)| *index == entry.index);

@@ -43,6 +43,8 @@ pub(super) fn read_start(reader: impl Read) -> io::Result<Vec<u8>> {
     }
 }
 
+/// Detects the format from a file's first bytes. The order matters: fixed signatures come before
+/// the guesses.
 pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, FormatError> {
     match start {
         [] => Err(FormatError::Empty),
@@ -51,10 +53,11 @@ pub(super) fn recognize(start: &[u8]) -> Result<SnapshotFormat, FormatError> {
         [0x1f, 0x8b, ..] => Ok(SnapshotFormat::Gzip),
         [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(SnapshotFormat::Zlib),
         [b'P', b'K', ..] => Ok(SnapshotFormat::Zip),
-        // The length of a record, and the type of the first one.
+        // A WAL begins with a record's length in 8 bytes, and the protobuf of the type 4, checksum.
         [1..=255, 0, 0, 0, 0, 0, 0, _, 0x08, 0x04, 0x10, ..] => Err(FormatError::OfMember(
             "is a file of a member's WAL, which has requests and no keys",
         )),
+        // A database whose first meta page is damaged still shows other pages.
         _ if page::guess_size(start).is_some() => Ok(SnapshotFormat::Plain),
         _ if is_raft_snapshot(start) => Err(FormatError::OfMember(
             "is a member's .snap file, which has the list of members and no keys",
@@ -82,6 +85,7 @@ fn is_raft_snapshot(start: &[u8]) -> bool {
     let mut rest = start;
     let varints = [(); 4].map(|()| decode_varint(&mut rest));
     let [Ok(0x08), Ok(_), Ok(0x12), Ok(length)] = varints else { return false };
+    // If the file is longer than `start`, the stated length can't be checked.
     length == rest.len() as u64 || start.len() as u64 == SEARCHED_BYTES
 }
 
@@ -126,7 +130,8 @@ fn decompress<T>(
                 Ok(archive) => archive,
                 Err(error) => {
                     // A ZIP archive has the directory at the end, so an archive that is cut off is
-                    // read from the first file's header.
+                    // read from the first file's header. The result is still an error, but `read`
+                    // has got the bytes that are left.
                     packed.rewind()?;
                     skip_zip_header(&mut packed)
                         .and_then(|()| read(&mut DeflateDecoder::new(packed)))?;
@@ -153,6 +158,8 @@ fn decompress<T>(
 /// Goes to the data of the first file in an archive, which follows the file's name and extra
 /// fields.
 fn skip_zip_header(packed: &mut BufReader<File>) -> io::Result<()> {
+    // The fixed part of the header has the length of the name at byte 26, and that of the extra
+    // fields at byte 28.
     let mut header = [0; 30];
     packed.read_exact(&mut header)?;
     let length = |at| i64::from(bytes(&header, at).map_or(0, u16::from_le_bytes));

@@ -19,10 +19,13 @@ impl Revision {
     pub(super) const MIN: Self = Self::begin(2);
     pub(super) const MAX: Self = Self { main: i64::MAX, sub: i64::MAX };
 
+    /// Returns the first change of the transaction with this revision.
     pub(super) const fn begin(main: i64) -> Self {
         Self { main, sub: 0 }
     }
 
+    /// Parses a key of the bucket: 8 bytes for `main`, `_`, 8 bytes for `sub`, and `t` for a
+    /// tombstone.
     pub(super) fn parse(key: &[u8]) -> Option<Self> {
         if key.get(8) != Some(&b'_') || !matches!(key.get(17..), Some(b"" | b"t")) {
             return None;
@@ -44,10 +47,12 @@ fn read_revision_part(key: &[u8], offset: usize) -> Option<i64> {
     bytes(key, offset).map(i64::from_be_bytes).filter(|number| (0..1 << 62).contains(number))
 }
 
-/// Returns the changes that are missing between two leaves. The earlier leaf ends before `due`, and
-/// the later leaf begins with `found`.
+/// Returns the changes that are missing between two leaves. `due` is the `next` of the earlier
+/// leaf's last change, and `found` is the later leaf's first change. Compacted revisions aren't
+/// missing.
 pub(super) fn find_hole(due: Revision, found: Revision, compacted: i64) -> Option<Range<Revision>> {
     let due = due.max(Revision::begin(compacted.saturating_add(1)));
+    // The earlier leaf may have ended with its transaction's last change.
     let is_next_transaction = due.sub > 0 && found.sub == 0 && found.main - 1 == due.main;
     (due < found && !is_next_transaction).then_some(due..found)
 }
@@ -56,7 +61,7 @@ pub(super) fn is_deletion(entry: &Entry<'_>) -> bool {
     entry.key.ends_with(b"t") && entry.key.len() == 18
 }
 
-/// `etcdutl snapshot restore --bump-revision` adds an entry without a value.
+/// Whether this is the entry without a value that `etcdutl snapshot restore --bump-revision` adds.
 pub(super) fn is_bump(entry: &Entry<'_>) -> bool {
     entry.value.is_empty() && !is_deletion(entry)
 }
@@ -117,22 +122,26 @@ fn parse(entry: &Entry<'_>) -> Option<Revision> {
     (is_plausible && !entry.is_bucket).then_some(revision)
 }
 
-/// Returns the revision of each entry, or `None` for a damaged entry. The page may be cut off.
+/// Returns the revision of each entry, or `None` for an entry that is damaged or that `is_dropped`
+/// rejects. The page may be cut off.
 pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec<Option<Revision>> {
     let count = page::count(page).min(page.len() / HEADER_BYTES);
     let mut found = Vec::with_capacity(count);
     let mut newest = None;
+    // bbolt stores the entries back to back, after the page's header and table. `end` is where the
+    // previous entry ends, or `None` if that entry is unreadable.
     let mut end = Some(HEADER_BYTES + page::count(page) * HEADER_BYTES);
 
     for number in 0..count {
         let entry = page::entry(page, number);
-        let start = std::mem::replace(&mut end, entry.as_ref().map(|entry| entry.place.end));
+        let expected_start = end;
+        end = entry.as_ref().map(|entry| entry.place.end);
         let Some(entry) = entry.filter(|entry| !is_dropped(entry)) else {
             found.push(None);
             continue;
         };
 
-        let follows_previous = start.is_none_or(|start| start == entry.place.start);
+        let follows_previous = expected_start.is_none_or(|start| start == entry.place.start);
         let revision =
             parse(&entry).filter(|revision| follows_previous && newest < Some(*revision));
         if revision.is_none() {

@@ -1,4 +1,14 @@
 //! The pages of a bbolt file. Only the two meta pages have a checksum.
+//!
+//! A page has a header, a table with one row for each entry, and then the keys and values. The
+//! offsets in this file are those of the following fields, all in little-endian:
+//!
+//! | part | fields, each with its offset |
+//! |---|---|
+//! | header | 0 page number, 8 flags, 10 number of entries, 12 number of overflow pages |
+//! | row of a branch | 0 distance to the key, 4 key length, 8 child page |
+//! | row of a leaf | 0 flags, 4 distance to the key, 8 key length, 12 value length |
+//! | meta, after the header | 0 magic, 8 page size, 16 root, 40 page count, 48 transaction |
 
 use std::fs::File;
 use std::ops::{Deref, DerefMut, Range};
@@ -99,8 +109,8 @@ impl MetaPage {
         Self::decode(&page).filter(|root| offset == 0 || offset == root.page_size)
     }
 
-    /// Whether a salvage has written the database, which may then lack revisions. etcd's first
-    /// transaction has the number 2.
+    /// Whether a salvage has written the database, which may then lack revisions. A salvage numbers
+    /// its newer meta page 1, while etcd's first transaction has the number 2.
     pub(super) const fn is_salvaged(self) -> bool {
         self.transaction == 1
     }
@@ -123,6 +133,7 @@ impl MetaPage {
         const VERSION: u32 = 2;
         let size = u32::try_from(self.page_size).unwrap_or_default();
         let mut meta = [MAGIC, VERSION, size, 0].map(u32::to_le_bytes).concat();
+        // The 0 is the root bucket's sequence, and `u64::MAX` is bbolt's page for "no freelist".
         let numbers = [self.page, 0, u64::MAX, self.pages, self.transaction];
         meta.extend(numbers.map(u64::to_le_bytes).concat());
         meta.extend(fnv(&meta).to_le_bytes());
@@ -167,6 +178,8 @@ pub(super) fn length(page: &[u8], page_size: usize) -> u64 {
 
 /// Whether these are the first bytes of a page, and not the middle of a value.
 pub(super) fn is_start(page: &[u8]) -> bool {
+    // The first key begins right after the table. `place` is the offset of the distance to the key
+    // in the first row.
     let follows_table =
         |place| length_at(page, HEADER_BYTES + place) == Some(count(page) * HEADER_BYTES);
     number(page).is_some_and(|number| number < 1 << 32)
@@ -203,15 +216,15 @@ pub(super) struct Entry<'a> {
 pub(super) fn entry(page: &[u8], number: usize) -> Option<Entry<'_>> {
     let at = HEADER_BYTES + number * HEADER_BYTES;
     let word = |place| length_at(page, at + place);
-    let (offset, key, value, child) = if flags(page) == BRANCH {
+    let (offset, key_length, value_length, child) = if flags(page) == BRANCH {
         (word(0)?, word(4)?, 0, Some(u64_at(page, at + 8)?))
     } else {
         (word(4)?, word(8)?, word(12)?, None)
     };
 
     let start = at.checked_add(offset)?;
-    let place = start..start.checked_add(key)?.checked_add(value)?;
-    let (key, value) = page.get(place.clone())?.split_at(key);
+    let place = start..start.checked_add(key_length)?.checked_add(value_length)?;
+    let (key, value) = page.get(place.clone())?.split_at(key_length);
     Some(Entry { key, value, child, is_bucket: child.is_none() && word(0)? != 0, place })
 }
 
@@ -240,11 +253,12 @@ impl Entry<'_> {
         /// If this many zeros precede a sector of zeros, all the zeros count as part of the value.
         const OWN_ZEROS_BEFORE_SECTOR: usize = 8;
 
-        /// Fewer zeros than this at the end of a value count as part of the value, unless the zeros
-        /// are alone in a page.
+        /// A value may end with fewer zeros than this, which then run into the page's padding. That
+        /// isn't accepted at the start of an overflow page, which may be lost as a whole.
         const OWN_ZEROS_AT_END: usize = 16;
 
-        /// How Kubernetes ends each object in protobuf.
+        /// How Kubernetes ends each object in protobuf. Its last zero is accepted even at the start
+        /// of an overflow page.
         const ENVELOPE_END: &[u8] = b"\x1a\0\x22\0";
 
         let end = self.place.end;
@@ -254,9 +268,9 @@ impl Entry<'_> {
         let first_sector = start.next_multiple_of(SECTOR_BYTES).max(SECTOR_BYTES);
         (first_sector..end).step_by(SECTOR_BYTES).any(|at| {
             if has_zeros(at, at + SECTOR_BYTES) {
-                let is_own = end - at < OWN_ZEROS_AT_END
+                let is_end_of_value = end - at < OWN_ZEROS_AT_END
                     && (at % page_size != 0 || self.value.ends_with(ENVELOPE_END));
-                return !is_own && !has_zeros(at - OWN_ZEROS_BEFORE_SECTOR, at);
+                return !is_end_of_value && !has_zeros(at - OWN_ZEROS_BEFORE_SECTOR, at);
             }
             at % page_size == 0 && page.get(at..).is_some_and(is_start)
         })

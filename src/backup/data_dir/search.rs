@@ -66,10 +66,10 @@ fn has_wal_files(directory: &Path) -> bool {
     matches!(wal::files_in(directory), Ok(Some(files)) if !files.is_empty())
 }
 
-/// Returns the snapshots and the members' databases in any other directory. Returns nothing if the
-/// directory contains a backup store, which shows by a subdirectory with a name in `of_store`. The
-/// directory of a member's WAL stands for that member's database.
-pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
+/// Searches a directory tree for snapshot files and members' databases. Returns nothing if the tree
+/// contains a backup store, which shows by a subdirectory with a name in `store_directories`. For
+/// `member/wal`, returns that member's database.
+pub(crate) fn search(directory: &Path, store_directories: &[&str]) -> Vec<PathBuf> {
     if directory.ends_with("member/wal")
         && let Some(member) = directory.parent()
     {
@@ -79,7 +79,7 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
         }
     }
 
-    let is_store = |path: &Path| of_store.iter().any(|name| path.join(name).is_dir());
+    let is_store = |path: &Path| store_directories.iter().any(|name| path.join(name).is_dir());
     let walk = WalkDir::new(directory).max_depth(SEARCH_DEPTH).sort_by_file_name().into_iter();
     let visible = walk.filter_entry(|entry| {
         entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b".")
@@ -95,6 +95,7 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
         }
     }
 
+    // A `member/snap/db` counts even if it is too damaged to be recognized.
     files.retain(|file| {
         file.ends_with(DATABASE_PATHS[0]) || (has_database(file) && !is_extra_database(file))
     });

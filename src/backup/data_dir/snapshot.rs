@@ -23,7 +23,7 @@ use crate::base::text::in_shell;
 /// appended checksum.
 const SECTOR_BYTES: u64 = 512;
 const CHECKSUM_BYTES: u64 = SHA256_OUTPUT_LEN as u64;
-/// Up to this size in bytes, a checksum takes too little time to be skipped.
+/// Up to this size in bytes, `open` verifies the checksum. A larger file needs a call of `verify`.
 const ALWAYS_VERIFIED_BYTES: u64 = 64 << 20;
 
 /// Why a file can't be read as a snapshot.
@@ -80,7 +80,8 @@ pub(crate) struct SnapshotFile {
     pub(crate) size: u64,
     pub(crate) position: Position,
     pub(crate) has_checksum: bool,
-    /// What is wrong with the file's length, even if no key is lost.
+    /// A message if the file is truncated, has an impossible length, or was unpacked only in part.
+    /// It is set even if no key is lost.
     pub(crate) cut: Option<String>,
     /// Whether lines of text precede the database in the file.
     pub(crate) is_behind_text: bool,
@@ -109,7 +110,7 @@ impl SnapshotFile {
     /// directory.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, FileError> {
         let (mut file, _) = Self::prepare(path, scratch, Damage::Rejected)?;
-        // The last pages may be free pages.
+        // Accept a truncated file if it has lost only free pages, which a trial salvage shows.
         if let Some(cut) = &file.cut
             && !Salvage::read(&file.database, Suspects::Kept)
                 .is_ok_and(|salvage| salvage.loss.has_all_changes())
@@ -143,6 +144,8 @@ impl SnapshotFile {
         let read = |suspects| {
             Salvage::read(&file.database, suspects).map_err(|cause| unreadable(path, &cause))
         };
+        // Verify the checksum while the file is read. If it is right, values that seem overwritten
+        // are what clients wrote, and a second read keeps them.
         let (salvage, is_proven) = std::thread::scope(|scope| {
             let checking = scope.spawn(|| file.has_checksum && file.checksum().is_ok());
             (read(suspects), checking.join().unwrap_or(false))
@@ -153,8 +156,8 @@ impl SnapshotFile {
             salvage = read(Suspects::Proven)?;
         }
 
-        // Damage that was found explains a wrong checksum. A suspect value doesn't, since the value
-        // may be intact.
+        // A wrong checksum without a known cause means that any value may be damaged. Lost pages or
+        // revisions are such a cause. A suspect value isn't, since the value may be intact.
         let is_explained = !salvage.loss.has_all_changes() && salvage.loss.suspects.is_empty();
         if is_garbled || (file.has_checksum && !is_proven && !is_explained) {
             Arc::make_mut(&mut salvage.loss).is_unlocated = true;
@@ -163,6 +166,7 @@ impl SnapshotFile {
     }
 
     /// Returns the intact tree of each meta page of a salvaged `db`, as a separate database.
+    /// Returns nothing for a snapshot with a checksum, or if any value may be damaged.
     pub(crate) fn each_root(&self) -> Vec<Self> {
         match &self.salvage {
             Some(salvage) if !self.has_checksum && !salvage.loss.is_unlocated => {
@@ -197,7 +201,7 @@ impl SnapshotFile {
         self.findings.extend(findings);
     }
 
-    /// Whether damage has left no change of a key.
+    /// Whether the database is damaged, and a salvage has found no key at all.
     pub(crate) fn is_lost(&self) -> bool {
         self.salvage.as_ref().is_some_and(|salvage| salvage.is_empty() && !salvage.loss.is_empty())
     }
@@ -212,9 +216,11 @@ impl SnapshotFile {
         }
 
         let mut database = path.to_owned();
-        let mut broken = None;
+        // The kind and the message of an error at which the unpacking has stopped midway.
+        let mut unpack_error = None;
         let mut is_behind_text = false;
         let mut is_compressed = false;
+        // Remove one layer at a time, since text may precede a compressed snapshot.
         while let format = identify_format(path, &file, damage)?
             && format != SnapshotFormat::Plain
         {
@@ -233,7 +239,7 @@ impl SnapshotFile {
                 let has_some = plain.stream_position().is_ok_and(|length| length > 0);
                 match describe_unpacking(path, &error, scratch) {
                     FileError::Damaged { why, .. } if damage == Damage::Accepted && has_some => {
-                        broken = Some((error.kind(), why));
+                        unpack_error = Some((error.kind(), why));
                     }
                     failure => return Err(failure),
                 }
@@ -245,7 +251,7 @@ impl SnapshotFile {
         let length = file.metadata().map_err(|cause| unreadable(path, &cause))?.len();
         let roots = MetaPage::read(&file);
         let is_garbled =
-            broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
+            unpack_error.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
         let cut = describe_length(length, &roots);
         // With one damaged meta page, etcd uses the other, which may be older.
         let findings = if roots.len() == 1 {
@@ -260,7 +266,7 @@ impl SnapshotFile {
             size: length - length % SECTOR_BYTES,
             position: Position { index: 0, revision: 0 },
             has_checksum: cut.is_none() && length % SECTOR_BYTES == CHECKSUM_BYTES,
-            cut: cut.or_else(|| broken.map(|(_, why)| why)),
+            cut: cut.or_else(|| unpack_error.map(|(_, why)| why)),
             is_behind_text,
             buckets: Arc::default(),
             findings,
@@ -359,7 +365,7 @@ fn identify_format(path: &Path, file: &File, damage: Damage) -> Result<SnapshotF
         Err(FormatError::Zeros | FormatError::Unknown) if damage == Damage::Accepted => {
             Ok(SnapshotFormat::Plain)
         }
-        found => found.map_err(|other| describe_other(path, other)),
+        found => found.map_err(|other| explain_wrong_format(path, other)),
     }
 }
 
@@ -375,6 +381,7 @@ fn unreadable(path: &Path, cause: &io::Error) -> FileError {
     unusable(path, &format!("can't be read: {cause}"))
 }
 
+/// Returns what is wrong with a file's length, or `None` if a database can have that length.
 fn describe_length(length: u64, roots: &[MetaPage]) -> Option<String> {
     match roots.first().map(|root| root.pages.saturating_mul(root.page_size as u64)) {
         Some(least) if length < least => {
@@ -387,7 +394,7 @@ fn describe_length(length: u64, roots: &[MetaPage]) -> Option<String> {
     }
 }
 
-fn describe_other(path: &Path, other: FormatError) -> FileError {
+fn explain_wrong_format(path: &Path, other: FormatError) -> FileError {
     let why = match other {
         FormatError::Empty if snap_directory_of(path).is_some() => "is empty",
         FormatError::Empty => "is empty: the snapshot was never written",

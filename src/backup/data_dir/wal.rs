@@ -118,8 +118,9 @@ pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
                 ENTRY if let Ok(Entry { term, index, .. }) = Entry::decode(data) => {
                     last = Some(LastEntry { term, index });
                 }
-                // A snapshot that the member took itself is older than this file's first entry, or
-                // than an entry that was read.
+                // A snapshot from the leader stands for entries that the WAL lacks, so it can be
+                // the end. The member's own snapshots never win: they are before this file's first
+                // index, or not after an entry that was read.
                 SNAPSHOT
                     if let Ok(Snapshot { term, index }) = Snapshot::decode(data)
                         && index >= first_index(file) =>
@@ -218,7 +219,7 @@ pub(crate) fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'sta
         return Err("a record has an impossible length");
     }
 
-    // The length may be damaged.
+    // Reserve 1 MiB at most, since a damaged length may be huge.
     let mut bytes =
         Vec::with_capacity(usize::try_from((length + padding).min(1 << 20)).unwrap_or_default());
     file.take(length + padding).read_to_end(&mut bytes).map_err(|_| CUT_OFF)?;

@@ -6,6 +6,10 @@
 //!
 //! The comparison covers the last writes of keys, leases and users. With authentication, it covers
 //! only the requests of `root`, since etcd may have rejected those of other users.
+//!
+//! The *anchor* is the database's newest put, or its last compaction if that is later. Since the
+//! anchor, the database has seen only deletions. So no request that was applied since can have put
+//! a key, and every key that such a request deletes must be gone.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
@@ -19,7 +23,7 @@ use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::backup::request::DISARM;
 use crate::base::pb::walpb::{DeleteRange, UserHeader};
 
-/// Number of requests after the newest put that are checked. Each is held against every key.
+/// Number of requests after the anchor that are checked. Each is compared with every key.
 const ATTEMPTS_MAX: usize = 64;
 /// etcd rejects a lease with a longer time to live, in seconds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
@@ -41,11 +45,13 @@ pub(crate) enum Agreement {
 pub(super) struct TxnComparison<'a> {
     file: &'a SnapshotFile,
     puts: PutMatcher,
-    /// Whether the WAL has the request of the anchor, after which the database has only deletions.
+    /// Whether the WAL has a request that can have caused the anchor, or the database has no
+    /// anchor.
     is_anchored: bool,
-    /// The requests since the anchor. The database must already have the effect of each.
+    /// The last requests since the anchor. The database must already have the effect of each.
     attempts: VecDeque<KeyRequest>,
-    /// Whether each lease and user must exist.
+    /// Whether each lease and user must exist (`true`) or be gone (`false`). There is no entry if
+    /// the last request about it may have failed.
     leases: BTreeMap<i64, bool>,
     users: BTreeMap<Vec<u8>, bool>,
 }
@@ -63,6 +69,7 @@ struct KeyRequest {
 #[derive(Default)]
 struct BranchEffect {
     deleted: Vec<DeleteRange>,
+    /// A revoked lease, whose keys are deleted with it.
     revoked: Option<i64>,
     /// Whether the database lacks the effect: the branch puts a key, or deletes a key that the
     /// database has.
@@ -123,9 +130,10 @@ impl<'a> TxnComparison<'a> {
                 let is_sure = self.is_administrator(&header) && user.name != ROOT_USER.as_bytes();
                 set_expectation(&mut self.users, user.name, is_sure.then_some(false));
             }
-            // Until here, etcd may have rejected any request.
-            RequestKind::DisableAuthentication(_) => self.forget(),
-            RequestKind::Alarm(alarm) if alarm.action == DISARM => self.forget(),
+            // Authentication or an alarm was active until here, so etcd may have rejected any
+            // earlier request.
+            RequestKind::DisableAuthentication(_) => self.forget_earlier_requests(),
+            RequestKind::Alarm(alarm) if alarm.action == DISARM => self.forget_earlier_requests(),
             _ => {}
         }
     }
@@ -137,6 +145,7 @@ impl<'a> TxnComparison<'a> {
     /// Whether neither authentication nor an alarm can have stopped a request.
     fn is_permitted(&self, header: &UserHeader) -> bool {
         let buckets = &self.file.buckets;
+        // etcd rejects a request from before the last change of users and roles.
         let is_current =
             || buckets.get("auth", b"authRevision") == Some(&header.auth_revision.to_be_bytes());
         buckets.keys("alarm").next().is_none()
@@ -148,7 +157,7 @@ impl<'a> TxnComparison<'a> {
         self.is_anchored = true;
     }
 
-    fn forget(&mut self) {
+    fn forget_earlier_requests(&mut self) {
         self.attempts.clear();
         self.puts.forget_requests();
         self.leases.clear();
@@ -159,13 +168,16 @@ impl<'a> TxnComparison<'a> {
         let puts: Vec<_> = txn.puts().into_iter().map(PutFingerprint::from_put).collect();
         let is_unconditional = txn.compare.is_empty() && txn.failure.is_empty();
         let success = self.effect(txn.success);
+        // At this point, `is_missing` only says that the branch has a put and can't fail.
+        let has_surely_put = is_permitted && is_unconditional && success.is_missing;
         for put in &puts {
-            self.puts.request(*put, is_permitted && is_unconditional && success.is_missing);
+            self.puts.request(*put, has_surely_put);
         }
 
         if puts.iter().any(|put| self.puts.may_be_newest(*put)) {
             self.set_anchor();
         } else if is_permitted {
+            // Assume that no key exists. `lacks_change` corrects that for the keys that it finds.
             let conditions = txn.compare.into_iter().map(evaluate_for_absent_key).collect();
             self.add_attempt(KeyRequest { conditions, success, failure: self.effect(txn.failure) });
         }
@@ -178,7 +190,8 @@ impl<'a> TxnComparison<'a> {
         self.attempts.push_back(attempt);
     }
 
-    /// One operation that can fail makes the whole branch unsure.
+    /// Returns what a branch surely does. That is nothing if one operation can fail, such as a put
+    /// with an unknown lease or a read of an old revision: etcd then rejects the whole branch.
     fn effect(&self, branch: Vec<Operation>) -> BranchEffect {
         let mut effect = BranchEffect::default();
         let has_lease = |id: i64| id == 0 || self.leases.get(&id) == Some(&true);
@@ -227,6 +240,7 @@ impl<'a> TxnComparison<'a> {
         let mut seen = HashSet::new();
         self.file.visit(0, |change| {
             let pair = change.decode()?;
+            // The newest change of a key comes first, and only that counts.
             if !seen.insert(hasher.hash_one(pair.key)) {
                 return Ok(());
             }
@@ -247,6 +261,7 @@ impl<'a> TxnComparison<'a> {
             Ok(())
         })?;
 
+        // A missing effect counts only in a branch that has surely run.
         Ok(self.attempts.iter().any(|KeyRequest { conditions, success, failure }| {
             (success.is_missing && conditions.iter().all(|(_, held)| *held == Some(true)))
                 || (failure.is_missing && conditions.iter().any(|(_, held)| *held == Some(false)))
@@ -264,6 +279,7 @@ impl BranchEffect {
 fn range_contains(range: &DeleteRange, key: &[u8]) -> bool {
     match range.range_end.as_slice() {
         [] => range.key == key,
+        // In etcd, the end `\0` means all keys from the start on.
         end => range.key.as_slice() <= key && (end == [0] || key < end),
     }
 }
@@ -274,15 +290,21 @@ fn evaluate_for_absent_key(condition: Compare) -> (Compare, Option<bool>) {
     (condition, held)
 }
 
-/// Evaluates the kinds of conditions that Kubernetes and locks use.
+/// Evaluates the kinds of conditions that Kubernetes and locks use: that a single key's version,
+/// create revision or mod revision equals a number. Returns `None` for any other condition.
 fn evaluate_condition(condition: &Compare, pair: &Pair<'_>) -> Option<bool> {
+    const TARGET_VERSION: i32 = 0;
+    const TARGET_CREATE: i32 = 1;
+    const TARGET_MOD: i32 = 2;
+    const RESULT_EQUAL: i32 = 0;
+
     let is_equal = match condition.target {
-        0 => condition.version == pair.version,
-        1 => condition.created == pair.create_revision,
-        2 => condition.written == pair.mod_revision,
+        TARGET_VERSION => condition.version == pair.version,
+        TARGET_CREATE => condition.created == pair.create_revision,
+        TARGET_MOD => condition.written == pair.mod_revision,
         _ => return None,
     };
-    (condition.result == 0 && condition.range_end.is_empty()).then_some(is_equal)
+    (condition.result == RESULT_EQUAL && condition.range_end.is_empty()).then_some(is_equal)
 }
 
 fn set_expectation<K: Ord>(expected: &mut BTreeMap<K, bool>, key: K, exists: Option<bool>) {

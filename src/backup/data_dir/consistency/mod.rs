@@ -48,6 +48,7 @@ pub(crate) struct MemberFiles {
 /// The result of checking one database against the [`MemberFiles`].
 #[derive(Debug, Default)]
 pub(crate) struct ConsistencyCheck {
+    /// The database's consistent index: the last WAL entry that it contains.
     applied: u64,
     /// The part of the WAL that can be replayed on the database, if any.
     pub(crate) reach: Option<LogReach>,
@@ -83,11 +84,11 @@ impl MemberFiles {
         };
         let Some(snap) = snap_directory_of(database) else { return found };
 
-        let own = snap.with_file_name("wal");
-        let used = found.wal.get_or_insert_with(|| own.clone());
-        found.is_wal_elsewhere = used.canonicalize().ok() != own.canonicalize().ok();
-        if found.is_wal_elsewhere && wal::read_in(&own).is_ok_and(|ids| ids.is_some()) {
-            found.findings.push(DataFinding::SecondWal(own));
+        let default_wal = snap.with_file_name("wal");
+        let used_wal = found.wal.get_or_insert_with(|| default_wal.clone());
+        found.is_wal_elsewhere = used_wal.canonicalize().ok() != default_wal.canonicalize().ok();
+        if found.is_wal_elsewhere && wal::read_in(&default_wal).is_ok_and(|ids| ids.is_some()) {
+            found.findings.push(DataFinding::SecondWal(default_wal));
         }
 
         let listed =
@@ -119,6 +120,7 @@ impl MemberFiles {
         found
     }
 
+    /// Whether the WAL consists of the one file that etcd creates at a member's first start.
     pub(crate) fn has_only_first_wal_file(&self) -> bool {
         let files = self.wal.as_deref().and_then(|directory| wal::files_in(directory).ok()?);
         matches!(files.as_deref(), Some([file]) if wal::first_index(file) == 0)
@@ -144,7 +146,9 @@ impl MemberFiles {
 
         if let Some(directory) = &self.wal {
             match LogReach::read(directory, check.applied) {
-                Ok(reach) if reach.member.is_some_and(|member| self.excludes(member)) => {
+                Ok(reach)
+                    if reach.member.is_some_and(|member| self.is_missing_in_snap_files(member)) =>
+                {
                     check.agreement = Agreement::Foreign;
                 }
                 Ok(reach) => check.add_wal_evidence(reach, file, self.is_wal_elsewhere)?,
@@ -158,11 +162,13 @@ impl MemberFiles {
             }
         }
 
-        // A snapshot file may be of another member than the WAL.
-        let is_members = file.is_none_or(|file| snap_directory_of(&file.original).is_some());
+        // Only a database in `member/snap` surely belongs to the member that the WAL names. A
+        // snapshot file may come from any member. An alarm with the id 0 names no member.
+        let is_of_wal_member = file.is_none_or(|file| snap_directory_of(&file.original).is_some());
         let own = check.reach.as_ref().and_then(|reach| reach.member);
         for id in check.corrupt.iter().copied().map(MemberId) {
-            let is_own = if is_members && id.0 != 0 { own.map(|own| own == id) } else { None };
+            let is_own =
+                if is_of_wal_member && id.0 != 0 { own.map(|own| own == id) } else { None };
             let name = self.name_of(id, file);
             check.findings.push(DataFinding::Corrupt(CorruptMember { id, name, is_own }));
         }
@@ -170,7 +176,7 @@ impl MemberFiles {
         Ok(check)
     }
 
-    fn excludes(&self, member: MemberId) -> bool {
+    fn is_missing_in_snap_files(&self, member: MemberId) -> bool {
         !self.members.is_empty() && !self.members.contains(&member.0)
     }
 
@@ -207,11 +213,14 @@ impl ConsistencyCheck {
         // and users.
         let stored_term = file.and_then(|file| file.buckets.number("term")).map(i64::unsigned_abs);
         let logged_term = reach.term_of(self.applied);
+        // `stored_term` and `logged_term` are both the term of the database's last entry.
         let has_both_terms = stored_term.is_some() && logged_term.is_some();
         let is_comparable =
             has_both_terms && file.is_some_and(|file| file.loss().has_all_changes());
 
         let mut comparison = file.map(TxnComparison::begin).transpose()?;
+        // The WAL's member, if the database has never heard of it. That suggests another cluster,
+        // unless a later entry adds the member.
         let mut unknown_member =
             reach.member.filter(|member| file.is_some_and(|file| !knows_member(file, *member)));
         let mut corrupt = self.corrupt.clone();
@@ -236,6 +245,8 @@ impl ConsistencyCheck {
                 if alarm.action == RAISE {
                     corrupt.insert(alarm.member_id);
                 } else if is_later || !self.corrupt.contains(&alarm.member_id) {
+                    // The alarm is disarmed. An entry that the database has already applied can't
+                    // clear an alarm that the database still stores.
                     corrupt.remove(&alarm.member_id);
                 }
             }
@@ -249,8 +260,9 @@ impl ConsistencyCheck {
             }
         }
 
-        // An old database doesn't know a member that has joined in the missing part.
-        let has_unknown_member = unknown_member.is_some() && reach.highest <= reach.end();
+        // If the WAL lacks entries, one of those may have added the member.
+        let has_all_entries = reach.highest <= reach.end();
+        let has_unknown_member = unknown_member.is_some() && has_all_entries;
         let is_unrelated =
             is_elsewhere && comparison.as_ref().is_some_and(TxnComparison::is_unrelated);
         if has_unknown_member || is_unrelated || (has_both_terms && stored_term != logged_term) {

@@ -29,6 +29,7 @@ impl PutFingerprint {
         Self { key: hash(&put.key), value: (!put.ignore_value).then(|| hash(&put.value)) }
     }
 
+    /// Whether this requested put can have produced the stored put.
     fn may_write(self, stored: Self) -> bool {
         self.key == stored.key && (self.value.is_none() || self.value == stored.value)
     }
@@ -43,7 +44,7 @@ pub(super) struct PutMatcher {
     stored: Vec<(i64, PutFingerprint)>,
     /// The stored puts that the WAL doesn't have so far.
     unmatched: Vec<PutFingerprint>,
-    /// Number of the WAL's puts that the database should know of.
+    /// Number of the WAL's puts up to the database's consistent index.
     applied: usize,
     compacted: i64,
     /// The WAL's puts, the newest first. The flag is set for a put that can't have failed.
@@ -53,6 +54,7 @@ pub(super) struct PutMatcher {
 impl PutMatcher {
     pub(super) fn read(file: &SnapshotFile) -> Result<Self, DatabaseError> {
         let mut stored = Vec::new();
+        // Try the last revisions first. If they have only deletions, search the whole database.
         for after in [file.position.revision.saturating_sub(STORED_MAX.into()), 0] {
             file.visit(after, |change| {
                 if !change.is_deletion && stored.len() < STORED_MAX.into() {
@@ -82,12 +84,14 @@ impl PutMatcher {
         newest.map(|(_, print)| *print)
     }
 
-    /// Returns the revision after which the database has only deletions.
+    /// Returns the revision after which the database has only deletions: that of the newest put, or
+    /// of the last compaction if that is later. It is 0 if there is neither.
     pub(super) fn anchor(&self) -> i64 {
         self.stored.first().map_or(0, |(revision, _)| *revision).max(self.compacted)
     }
 
-    /// Returns the first revision that a difference can be in.
+    /// Returns the first revision that a difference can be in: that of the oldest stored put, but
+    /// after the last compaction, and at least 2, which is etcd's first write.
     pub(super) fn oldest_compared(&self) -> i64 {
         self.stored.last().map_or(0, |(revision, _)| *revision).max(self.compacted.max(1) + 1)
     }
@@ -96,23 +100,26 @@ impl PutMatcher {
         self.uncompacted().next().is_none()
     }
 
+    /// Whether a requested put can have produced the database's newest put.
     pub(super) fn may_be_newest(&self, put: PutFingerprint) -> bool {
         self.uncompacted().next().is_some_and(|newest| put.may_write(newest))
     }
 
-    /// Notes a put from anywhere in the WAL.
+    /// Notes a put from anywhere in the WAL, for `is_unrelated`.
     pub(super) fn relate(&mut self, put: PutFingerprint, is_applied: bool) {
         self.applied += usize::from(is_applied);
         self.unmatched.retain(|stored| !put.may_write(*stored));
     }
 
-    /// Whether the WAL has far too few of the stored puts. Clients of two clusters can make a few
-    /// equal puts.
+    /// Whether the WAL has less than a quarter of the stored puts that it should have. A single
+    /// match isn't enough, since clients of two clusters can make a few equal puts.
     pub(super) fn is_unrelated(&self) -> bool {
         let matched = self.stored.len() - self.unmatched.len();
         matched * 4 < self.stored.len().min(self.applied)
     }
 
+    /// Notes a put that the database has applied, for `lacks_certain_put`. `is_sure` says that the
+    /// put can't have failed.
     pub(super) fn request(&mut self, put: PutFingerprint, is_sure: bool) {
         self.requested.push_front((put, is_sure));
         self.requested.truncate(REQUESTED_MAX);
@@ -129,6 +136,8 @@ impl PutMatcher {
     /// on must be among the stored puts.
     pub(super) fn lacks_certain_put(&self) -> bool {
         let mut stored: Vec<PutFingerprint> = self.uncompacted().collect();
+        // Both lists begin with the newest put. Each `find` only advances `earlier`, which ends up
+        // with the requests before the oldest match.
         let mut earlier = self.requested.iter();
         for put in &stored {
             earlier.find(|(requested, _)| requested.may_write(*put));

@@ -3,8 +3,9 @@
 //! A later record can replace an entry. So a first pass notes which records count, and a second
 //! pass returns those entries. Neither pass keeps an entry in memory.
 //!
-//! The WAL counts up to its first hole. Unconfirmed entries just before a hole don't count if the
-//! lost part may have overwritten them.
+//! The WAL is usable up to the first damage or missing entry after the database's last entry.
+//! Uncommitted entries just before that place are dropped too, if the lost records may have
+//! replaced them.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -40,8 +41,9 @@ pub(crate) struct LogReach {
     pub(super) member: Option<MemberId>,
     /// The break at which the usable part ends.
     broken: Option<WalBreak>,
-    /// A break before the usable part.
+    /// A break before the usable part. The database already has the entries that were lost there.
     passed: Option<WalBreak>,
+    /// Whether the usable part is complete, so that further records only raise `highest`.
     has_ended: bool,
 }
 
@@ -107,14 +109,18 @@ impl LogReach {
 
     fn add_entry(&mut self, place: usize, EntryHead { term, index }: EntryHead) {
         let before = index.saturating_sub(1);
-        if !self.has_ended && (self.broken.is_some() || before > self.last) {
+        let follows_gap = self.broken.is_some() || before > self.last;
+        if !self.has_ended && follows_gap {
             if before <= self.applied {
+                // The database has all that is missing, so the usable part begins again here.
                 self.runs.clear();
                 self.passed = self.broken.take().or_else(|| self.passed.take());
             } else if self.term_of(self.last) == Some(term) {
-                // A leader never replaces its own entries.
+                // The term is the same on both sides of the gap, and a leader never replaces its
+                // own entries. So all entries before the gap are valid.
                 self.end_at(self.last);
             } else {
+                // A new leader may have replaced the uncommitted entries within the gap.
                 self.end_at(self.committed);
             }
         }
@@ -136,23 +142,28 @@ impl LogReach {
         self.last = index;
     }
 
-    /// A snapshot that the member didn't take itself replaces the member's entries, which may never
-    /// have been committed.
+    /// Handles the record of a snapshot. One that the member has received from the leader replaces
+    /// the member's entries, which may never have been committed.
     fn add_snapshot(&mut self, Snapshot { index, term }: Snapshot) {
         self.highest = self.highest.max(index);
-        let is_own = index <= self.last && self.term_of(index).is_none_or(|own| own == term);
+        let is_taken_by_member =
+            index <= self.last && self.term_of(index).is_none_or(|logged| logged == term);
         if term == RESTORED_TERM && index > self.applied {
+            // The WAL begins with restored keys that the database lacks: nothing can be replayed.
             self.end_at(self.applied);
-        } else if is_own || !self.is_unbroken() {
+        } else if is_taken_by_member || !self.is_unbroken() {
             // Such a snapshot doesn't affect the runs.
         } else if index <= self.applied {
+            // The database contains the received snapshot, so the usable part begins again here.
             self.runs.clear();
             self.last = index;
         } else {
+            // The database lacks the received snapshot, so no later entry continues the database.
             self.end_at(self.committed);
         }
     }
 
+    /// Ends the usable part at an index, but keeps the entries that the database has.
     fn end_at(&mut self, index: u64) {
         self.last = self.last.min(index.max(self.applied));
         self.drop_after(self.last);
@@ -207,8 +218,10 @@ impl LogReach {
 
     /// Returns why the member may have had more than the usable part.
     pub(super) fn findings(&self) -> Vec<DataFinding> {
-        let is_recent = self.term_of(self.applied.saturating_sub(RECENT_ENTRIES)).is_none();
-        let passed = if is_recent { DataFinding::RecentBreak } else { DataFinding::EarlierBreak };
+        let has_recent_entries =
+            self.term_of(self.applied.saturating_sub(RECENT_ENTRIES)).is_some();
+        let passed =
+            if has_recent_entries { DataFinding::EarlierBreak } else { DataFinding::RecentBreak };
         let mut findings = Vec::from_iter(self.passed.clone().map(passed));
         findings.extend(self.broken.clone().map(DataFinding::BrokenWal));
 

@@ -54,12 +54,13 @@ impl<'a> Records<'a> {
         let before = self.checksum.take();
         let (checksum, found) = match segment.read() {
             Some(record) if offset == 0 && record.r#type == CHECKSUM => {
-                let continues = before.is_none_or(|before| before == record.crc);
-                (record.crc, if continues { Ok(None) } else { Err(WalFileError::Detached) })
+                let follows_last_file = before.is_none_or(|before| before == record.crc);
+                (record.crc, if follows_last_file { Ok(None) } else { Err(WalFileError::Detached) })
             }
             Some(record) if before.is_some_and(|before| continues(before, &record)) => {
                 (record.crc, Ok(Some(record)))
             }
+            // No good record is here. What follows shows whether this is damage or the file's end.
             _ => match segment.search(offset) {
                 SegmentTail::Records(checksum) => (checksum, Err(WalFileError::Hole(offset))),
                 SegmentTail::Garbage => return Err(WalFileError::Torn(offset)),
@@ -99,6 +100,7 @@ impl Iterator for Records<'_> {
     }
 }
 
+/// Whether a record is intact, given the checksum of all earlier records.
 fn continues(checksum: u32, record: &Record) -> bool {
     // The checksum doesn't cover the type.
     (wal::METADATA..=wal::SNAPSHOT).contains(&record.r#type)
@@ -131,9 +133,10 @@ impl<'a> Segment<'a> {
     fn is_cut_at(&self, offset: u64) -> bool {
         let is_repaired =
             offset < PREALLOCATED_BYTES && self.path.with_extension("wal.broken").exists();
-        // In a shorter file, few zeros may be the beginning of a hole.
-        let needed = if self.length < PREALLOCATED_BYTES { READ_BYTES } else { FRAME_BYTES };
-        self.length - offset < needed as u64 && !is_repaired
+        // A file below the preallocated size has lost its end. A few zeros there may be the
+        // beginning of a hole, so only a long run of zeros proves that no record is lost.
+        let zeros_needed = if self.length < PREALLOCATED_BYTES { READ_BYTES } else { FRAME_BYTES };
+        self.length - offset < zeros_needed as u64 && !is_repaired
     }
 
     /// Searches the rest of the file for a record that can be trusted, and goes there.
@@ -150,7 +153,8 @@ impl<'a> Segment<'a> {
 
             rest = SegmentTail::Garbage;
             for (offset, word) in (start..).step_by(FRAME_BYTES).zip(piece.chunks(FRAME_BYTES)) {
-                // After the frame, a record has the type and the tag of the checksum.
+                // A record's protobuf follows its frame, and begins with the tag 0x08, a type from
+                // 1 to 5, and the tag 0x10 of the checksum.
                 if matches!(word, [0x08, 1..=5, 0x10, ..])
                     && offset > from
                     && let Some(checksum) = self.resume_after(offset - FRAME_BYTES as u64)

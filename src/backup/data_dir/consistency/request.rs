@@ -9,6 +9,10 @@ use crate::base::pb::walpb::{
     Alarm, DeleteRange, Empty, Entry, LeaseGrant, LeaseRevoke, UserHeader,
 };
 
+/// Raft's types of entries: a request, and a change of the members.
+const ENTRY_NORMAL: i64 = 0;
+const ENTRY_CONF_CHANGE: i64 = 1;
+
 /// A client's request that can change the database.
 pub(super) struct LoggedRequest {
     pub(super) header: UserHeader,
@@ -137,21 +141,22 @@ pub(super) struct LoggedRange {
 }
 
 impl LoggedRequest {
+    /// Decodes an entry's request. A put or a deletion becomes a transaction with one operation.
     /// Returns `None` for an entry that only reads, logs in, extends a lease, or is about members.
     pub(super) fn from_entry(entry: Entry) -> Option<Self> {
-        if entry.r#type != 0 {
+        if entry.r#type != ENTRY_NORMAL {
             return None;
         }
 
         let InternalRaftRequest { header, kind } =
             InternalRaftRequest::decode(Bytes::from(entry.data)).ok()?;
-        let alone =
+        let as_txn =
             |operation| RequestKind::Txn(Txn { success: vec![operation], ..Txn::default() });
         let kind = match kind? {
             RequestKind::Alarm(alarm) if ![RAISE, DISARM].contains(&alarm.action) => return None,
-            RequestKind::Put(put) => alone(Operation { put: Some(put), ..Operation::default() }),
+            RequestKind::Put(put) => as_txn(Operation { put: Some(put), ..Operation::default() }),
             RequestKind::Delete(range) => {
-                alone(Operation { delete: Some(range), ..Operation::default() })
+                as_txn(Operation { delete: Some(range), ..Operation::default() })
             }
             other => other,
         };
@@ -179,7 +184,7 @@ pub(super) fn changed_member(entry: &Entry) -> Option<u64> {
         node_id: u64,
     }
 
-    if entry.r#type != 1 {
+    if entry.r#type != ENTRY_CONF_CHANGE {
         return None;
     }
     ConfChange::decode(entry.data.as_slice()).ok().map(|change| change.node_id)

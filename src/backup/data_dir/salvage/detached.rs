@@ -1,4 +1,6 @@
-//! Searches the pages that no tree leads to, for the changes in the gaps.
+//! Searches the *detached* pages, which no tree leads to, for the changes in the *gaps*: the ranges
+//! of revisions that the tree of the bucket `key` has lost. A *run* is a series of intact changes
+//! in one leaf.
 //!
 //! Those pages are the leaves below a lost branch, and damaged, misplaced and free pages. A change
 //! is never rewritten, so each copy is as good as the original. But a compaction may have removed
@@ -55,12 +57,15 @@ struct DetachedSearch<'a> {
     gaps: &'a [Range<Revision>],
     candidates: Vec<ChangeCopy>,
     /// For each run, the range of revisions in which the run has every change that existed when the
-    /// page was written. With the page's number, if the run is the whole page.
+    /// page was written. If the run is a whole leaf, also the leaf's number, by which `coverage`
+    /// finds a branch that extends the range up to the next leaf.
     spans: Vec<(Range<Revision>, Option<u64>)>,
     /// For each child of a branch, the first revision of the next child.
     ends: HashMap<PageIdentity, Revision>,
+    /// For each branch, its last child.
     last_children: HashMap<PageIdentity, PageIdentity>,
-    /// The places, in bytes, at which misplaced pages belong. The file has other content there.
+    /// The file offsets at which misplaced pages belong, according to the number in their header.
+    /// The file has other content there.
     vacated: BTreeSet<u64>,
 }
 
@@ -85,6 +90,7 @@ pub(super) fn search(pages: &Pages, survey: &TreeSurvey) -> DetachedChanges {
 
         match page::flags(&page) {
             BRANCH => search.add_branch(number, &page),
+            // A leaf that lists buckets is a copy of the root, with the small buckets inline.
             LEAF if page::entry(&page, 0).is_some_and(|entry| entry.is_bucket) => {
                 let Some((buckets, keys)) = read_inline(pages, extent, &page) else { continue };
                 if let Some((BucketRoot::Inline(page), extent)) = keys {
@@ -118,18 +124,20 @@ impl Coverage {
     }
 
     /// Returns what can be missing between the change that is due and the next one that was found.
+    /// `due` follows the last found change, so its transaction may or may not have more changes.
     fn hole(&self, due: Revision, next: Revision) -> Option<Range<Revision>> {
         let end = Revision::begin(due.main + 1).min(next);
-        // After a compaction, a run can span `due` although the transaction goes on in a lost leaf.
-        let has_ended =
+        // The transaction is complete if a run spans the place just before `end`. To span `due`
+        // isn't enough: after a compaction, the transaction may still go on in a lost leaf.
+        let is_transaction_complete =
             due < next && due.sub > 0 && self.at(Revision { sub: end.sub - 1, ..end }) > 0;
-        let start = if has_ended { end } else { due };
+        let start = if is_transaction_complete { end } else { due };
         (start < next).then_some(start..next)
     }
 }
 
 impl DetachedSearch<'_> {
-    fn is_wanted(&self, revisions: &Range<Revision>) -> bool {
+    fn overlaps_gap(&self, revisions: &Range<Revision>) -> bool {
         let gap = self.gaps.get(self.gaps.partition_point(|gap| gap.end <= revisions.start));
         gap.is_some_and(|gap| gap.start < revisions.end)
     }
@@ -142,7 +150,7 @@ impl DetachedSearch<'_> {
 
         for (&child, next) in children.iter().zip(children.iter().skip(1)) {
             let end = next.first;
-            if self.is_wanted(&(child.first..end)) {
+            if self.overlaps_gap(&(child.first..end)) {
                 self.ends.entry(child).and_modify(|known| *known = end.min(*known)).or_insert(end);
             }
         }
@@ -166,7 +174,7 @@ impl DetachedSearch<'_> {
 
             for &(entry, revision) in run {
                 let Some(revision) = revision else { continue };
-                if !self.is_wanted(&(revision..revision.next())) {
+                if !self.overlaps_gap(&(revision..revision.next())) {
                     continue;
                 }
 
@@ -201,8 +209,9 @@ impl DetachedSearch<'_> {
         Coverage { starts, ends }
     }
 
-    /// Whether no misplaced page belongs within a leaf, after the leaf's first byte.
-    fn is_in_place(&self, Extent { at, length }: Extent) -> bool {
+    /// Whether a leaf has its own overflow pages. It hasn't if a page that was found elsewhere
+    /// belongs within the leaf's extent.
+    fn has_own_overflow_pages(&self, Extent { at, length }: Extent) -> bool {
         self.vacated.range(at + 1..).next().is_none_or(|place| *place >= at + length as u64)
     }
 
@@ -225,9 +234,10 @@ impl DetachedSearch<'_> {
             {
                 found.holes.extend(coverage.hole(due, *revision));
                 due = revision.next();
-                let is_trusted = coverage.at(*revision) <= copies.len()
+                let is_in_every_spanning_run = coverage.at(*revision) <= copies.len();
+                let is_trusted = is_in_every_spanning_run
                     && copies.iter().all(|copy| copy.hash == *hash)
-                    && copies.iter().any(|copy| self.is_in_place(copy.leaf));
+                    && copies.iter().any(|copy| self.has_own_overflow_pages(copy.leaf));
                 if is_trusted {
                     add_to_runs(&mut runs, copies);
                 } else {

@@ -1,7 +1,7 @@
 //! What is missing in a damaged database, and which keys that can affect.
 //!
-//! The loss travels with the state, so the continuity check and the plan never take an unreadable
-//! key for an absent one.
+//! Code that reads keys from a salvaged database also gets its `Loss`, so that a diff or an undo
+//! never takes an unreadable key for a deleted one.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -63,7 +63,8 @@ impl Loss {
         self.gaps.push(first..=i64::MAX);
     }
 
-    /// Returns the revision up to which the keys are exact, if only later revisions are lost.
+    /// Returns the revision up to which the keys are exact, if only later revisions are lost. That
+    /// needs a single gap, which begins after the last compaction and has no end.
     pub(crate) fn exact_until(&self) -> Option<i64> {
         let [gap] = self.gaps.as_slice() else { return None };
         let is_sure = self.has_right_values() && !self.may_have_leftovers();
@@ -75,8 +76,9 @@ impl Loss {
         self.touches(i64::MAX..=i64::MAX)
     }
 
-    /// Whether a change that was found in a detached page may be one that a compaction has removed,
-    /// together with the key's tombstone.
+    /// Whether a deleted key may have come back. A page that no tree leads to can still have a
+    /// change that a compaction has removed together with the key's tombstone. That is possible in
+    /// a gap up to the last compaction, or in any gap if `meta` has lost that revision.
     pub(crate) fn may_have_leftovers(&self) -> bool {
         self.found > 0 && (self.buckets.contains(&"meta") || self.touches(0..=self.scheduled))
     }
@@ -87,13 +89,17 @@ impl Loss {
         gap.is_some_and(|gap| gap.start() <= revisions.end()) && !revisions.is_empty()
     }
 
-    /// Whether a key may have had another value at a revision, or none, although the key's last
-    /// readable write is `written`.
+    /// Whether a key may have had another value at `revision`, or none, although the key's last
+    /// readable write has the revision `written`.
     pub(crate) fn may_be_outdated(&self, written: i64, revision: i64) -> bool {
+        // The last readable revision stands for the newest state, so a lost end counts too.
         let until = if revision < self.last { revision } else { i64::MAX };
-        // What was found in a gap may be a leftover of a compaction.
-        written <= self.last
-            && (self.touches(written..=written)
-                || self.touches(written.max(self.compacted).saturating_add(1)..=until))
+        // A write that was found in a gap may be one that a compaction has removed.
+        let may_be_leftover = || self.touches(written..=written);
+        let may_lack_later_change =
+            || self.touches(written.max(self.compacted).saturating_add(1)..=until);
+
+        let is_from_this_database = written <= self.last;
+        is_from_this_database && (may_be_leftover() || may_lack_later_change())
     }
 }

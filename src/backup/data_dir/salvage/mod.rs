@@ -1,9 +1,9 @@
 //! Reads what is left of a damaged database, and writes that to a new database. A salvage keeps
 //! only the positions of the changes in memory, not the values.
 //!
-//! etcd stores changes in revision order, so a lost page leaves a range of revisions missing. The
-//! file is read twice. If the newer meta page leads to no data, the older meta page is used. The
-//! new database has no alarms.
+//! etcd stores changes in revision order, so a lost page leaves a *gap*: a range of missing
+//! revisions. `tree` surveys what a meta page leads to, and `detached` searches all other pages for
+//! the changes in the gaps. `write` then reads the found changes again, and copies them.
 
 mod detached;
 mod loss;
@@ -81,20 +81,22 @@ impl Salvage {
             survey.runs.extend(found.runs);
             survey.runs.sort_by_key(|run| run.first);
 
-            if loss.buckets.len() == BUCKETS.len()
-                && let Some(copy) = found.buckets
-            {
+            let are_all_buckets_lost = loss.buckets.len() == BUCKETS.len();
+            if are_all_buckets_lost && let Some(copy) = found.buckets {
                 survey.buckets = copy;
             }
 
-            // Only after the last compaction do revisions without a hole show that nothing is
-            // missing, and nothing is left over. If the end is lost, any key may be stale anyway.
+            // After the last compaction, every revision has a change, so there the gaps shrink to
+            // the holes that the search has left. Before it, a missing revision may be compacted or
+            // lost, so those gaps stay. This needs the compaction's revision from the bucket
+            // `meta`, unless the end is lost: any key may be stale then anyway.
             let lacks_end = survey.gaps.last().is_some_and(|gap| gap.end == Revision::MAX);
             if lacks_end || !loss.buckets.contains(&"meta") {
-                let after = Revision::begin(survey.buckets.compacted().unwrap_or_default() + 1);
-                survey.gaps.retain(|gap| gap.start < after);
+                let first_uncompacted =
+                    Revision::begin(survey.buckets.compacted().unwrap_or_default() + 1);
+                survey.gaps.retain(|gap| gap.start < first_uncompacted);
                 for gap in &mut survey.gaps {
-                    gap.end = gap.end.min(after);
+                    gap.end = gap.end.min(first_uncompacted);
                 }
                 survey.gaps.extend(found.holes);
             }
@@ -136,6 +138,7 @@ impl Salvage {
             return Ok(found);
         }
 
+        // A dropped value has made its page count as lost. Check those pages without dropping any.
         for (_, page) in loss.pages.iter().filter_map(|number| self.pages.read(*number)) {
             for (number, revision) in leaf::check(&page, |_| false).into_iter().enumerate() {
                 if revision.is_some_and(|revision| loss.touches(revision.main..=revision.main)) {
@@ -176,6 +179,7 @@ impl Salvage {
                     return Ok(());
                 }
 
+                // An entry without a value only bumps the revision, after a restore.
                 if !entry.value.is_empty() {
                     let is_deletion = leaf::is_deletion(&entry);
                     visit(Change { revision, is_deletion, pair: entry.value, place: None })?;
@@ -205,7 +209,8 @@ impl Salvage {
     }
 }
 
-/// Reads all buckets except `key`.
+/// Reads all buckets except `key`. The inner error names a damaged page, which is 0 if both meta
+/// pages are damaged.
 pub(super) fn read_buckets(
     path: &Path,
     suspects: Suspects,
@@ -252,6 +257,7 @@ fn survey_best_root(pages: &Pages, roots: &[MetaPage], is_behind_older_root: boo
         is_newest = false;
     }
 
+    // The followed root may not be the last that etcd wrote, so all later revisions count as lost.
     if !is_newest && survey.gaps.last().is_none_or(|gap| gap.end != Revision::MAX) {
         let last = survey.last.max(survey.buckets.compacted().unwrap_or_default()).max(1);
         survey.gaps.push(Revision::begin(last + 1)..Revision::MAX);
@@ -274,6 +280,8 @@ fn join_gaps(mut gaps: Vec<Range<Revision>>) -> Vec<RangeInclusive<i64>> {
     gaps.sort_by_key(|gap| gap.start);
     let mut joined: Vec<RangeInclusive<i64>> = Vec::new();
     for Range { start, end } in gaps {
+        // `end` is exclusive: its main revision is affected only if `end` is within the
+        // transaction.
         let last = (end.main - i64::from(end.sub == 0)).max(start.main);
         match joined.last_mut() {
             Some(gap) if start.main - 1 <= *gap.end() => *gap = *gap.start()..=last.max(*gap.end()),

@@ -8,7 +8,8 @@ use std::os::unix::fs::FileExt as _;
 use crate::backup::data_dir::leaf::{self, Revision};
 use crate::backup::data_dir::page::{self, Entry, PAGE_MAX, PageBuffer};
 
-/// What becomes of a value that seems overwritten. A client may have written such a value, though.
+/// What becomes of a *suspect*: a value that seems overwritten, since it contains a sector of zeros
+/// or a page header. A client may have written such a value, though.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Suspects {
     /// The change counts as lost.
@@ -62,23 +63,25 @@ impl Pages {
             return None;
         }
 
-        // A misplaced page isn't followed by its overflow pages.
+        // A page whose header has another number is misplaced, and isn't followed by its overflow
+        // pages. The length 0 skips the loop that reads them.
         let stated =
             if page::number(&page) == Some(position) { page::length(&page, self.size) } else { 0 };
         let length = usize::try_from(stated).map_or(left, |stated| stated.min(left));
         while let read = page.len()
             && read < length
         {
-            // In steps, since the stated length may be damaged.
+            // Grow the buffer in steps, since a damaged header may state a huge length.
             page.resize(length.min(read.saturating_mul(8)));
             let rest = page.get_mut(read..)?;
-            let own = match self.file.read_exact_at(rest, at + read as u64) {
+            // How many of the pages just read belong to this page. `None` if all of them do.
+            let valid_pages = match self.file.read_exact_at(rest, at + read as u64) {
                 Ok(()) => self.find_other_page(rest, position + (read / self.size) as u64),
                 Err(_) => Some(0),
             };
 
-            if let Some(own) = own {
-                page.resize(read + own * self.size);
+            if let Some(valid_pages) = valid_pages {
+                page.resize(read + valid_pages * self.size);
                 break;
             }
         }
@@ -89,6 +92,8 @@ impl Pages {
     /// Returns the index of the first overflow page that is in fact another page: bbolt reuses the
     /// parts of a free page one by one. `overflow` begins at the page number `first`.
     fn find_other_page(&self, overflow: &[u8], first: u64) -> Option<usize> {
+        // A value may contain a page header. Unless suspects are dropped, a header therefore counts
+        // only if its number matches its position.
         overflow.chunks(self.size).zip(first..).position(|(piece, number)| {
             page::is_start(piece)
                 && (self.suspects == Suspects::Dropped || page::number(piece) == Some(number))

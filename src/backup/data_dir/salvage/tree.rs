@@ -1,4 +1,9 @@
-//! Follows the trees from a root page, and notes the damaged pages and the gaps.
+//! Follows the trees from a root page, and notes the damaged pages and the *gaps*: the ranges of
+//! revisions that those pages had.
+//!
+//! In bbolt, the root's tree lists the buckets, and each bucket is a tree of its own. One
+//! `TreeWalker` walks all these trees, with a `LeafVisitor` for each of the three kinds: the list
+//! of buckets, a small bucket, and the bucket `key`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -28,6 +33,7 @@ pub(super) type FoundBucket = BTreeMap<Vec<u8>, Vec<u8>>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Buckets {
     pub(super) entries: BTreeMap<&'static str, FoundBucket>,
+    /// The buckets that may lack entries because of a damaged page.
     pub(super) incomplete: Vec<&'static str>,
 }
 
@@ -79,6 +85,7 @@ pub(super) struct TreeSurvey {
     /// The revision of the last change in `runs`.
     pub(super) last: i64,
     pub(super) buckets: Buckets,
+    /// The numbers of the damaged pages.
     pub(super) lost: Vec<u64>,
     /// For each page, whether the page is an intact part of a tree.
     pub(super) reached: Vec<bool>,
@@ -134,6 +141,7 @@ impl TreeSurvey {
         let (mut walker, directory) = TreeWalker::begin(pages, root);
         let buckets = walker.read_buckets(&directory);
         let is_salvaged = root.is_some_and(MetaPage::is_salvaged);
+        // A database that an earlier salvage has written is known to lack revisions.
         let complete_after = if is_salvaged { None } else { buckets.compacted() };
         let mut changes =
             ChangeSurveyor { pages, complete_after, next: Revision::MIN, survey: Self::default() };
@@ -155,8 +163,8 @@ impl TreeSurvey {
     }
 }
 
-/// Reads the buckets that lie within a detached leaf of a root. Also returns the bucket `key`, if
-/// that bucket is inline.
+/// Reads the inline buckets from a leaf that lists buckets, and that no meta page leads to. Also
+/// returns the start of the bucket `key`, if that bucket is inline.
 pub(super) fn read_inline(
     pages: &Pages,
     extent: Extent,
@@ -246,6 +254,7 @@ impl<'a> TreeWalker<'a> {
     ) -> Option<()> {
         let first = usize::try_from(number).ok()?;
         let below = depth.checked_sub(1)?;
+        // In an intact tree, only one path leads to a page.
         if *self.reached.get(first)? {
             return None;
         }
@@ -288,9 +297,11 @@ impl BucketDirectory<'_> {
     /// is damaged.
     fn parse_start(&self, extent: Extent, page: &[u8], entry: &Entry<'_>) -> Option<BucketStart> {
         let length = entry.value.len().checked_sub(HEADER_BYTES)?;
-        // The header of an empty bucket has many zeros, but never a whole sector of zeros.
+        // The value is the bucket's header, and `length` bytes of an inline page. Without inline
+        // entries it is mostly zeros by nature, which must not count as an overwritten sector.
+        let has_inline_entries = length > HEADER_BYTES;
         let is_intact =
-            entry.is_bucket && (length <= HEADER_BYTES || !self.pages.is_suspect(entry, page));
+            entry.is_bucket && (!has_inline_entries || !self.pages.is_suspect(entry, page));
         if !is_intact {
             return None;
         }
@@ -351,11 +362,12 @@ impl LeafVisitor for BucketCopier<'_> {
     }
 }
 
-/// After a lost write, a page can still have the entries of another bucket, at which etcd would
-/// panic.
+/// Whether an entry has the format of this bucket. After a lost write, a page can still have the
+/// entries of another bucket, at which etcd would panic.
 fn can_be_in(bucket: &str, entry: &Entry<'_>) -> bool {
     match (bucket, entry.value) {
-        // A lease's value begins with the id, and a user's or role's value with the name.
+        // The values are protobuf. A lease begins with the tag 0x08 of its id. A user or a role
+        // begins with the tag 0x0a of its name, which is also the key.
         ("lease", [0x08, ..]) => entry.key.len() == 8,
         ("authUsers" | "authRoles", [0x0a, rest @ ..]) => {
             let mut rest = rest;
@@ -370,7 +382,8 @@ fn can_be_in(bucket: &str, entry: &Entry<'_>) -> bool {
 /// Lists the leaves of the bucket `key`.
 struct ChangeSurveyor<'a> {
     pages: &'a Pages,
-    /// Each revision after this one must have a change.
+    /// The last compaction. Each revision after it must have a change. `None` if that can't be
+    /// checked.
     complete_after: Option<i64>,
     /// The earliest revision that is neither in a run nor in a gap.
     next: Revision,
@@ -391,7 +404,8 @@ impl LeafVisitor for ChangeSurveyor<'_> {
         }
 
         let survey = &mut self.survey;
-        // If a disk drops a write, an intact but outdated page stays in the file.
+        // Even between intact leaves, revisions can be missing: if a disk drops a write, an
+        // outdated page stays in the file.
         let hole = self.complete_after.and_then(|after| leaf::find_hole(self.next, first, after));
         survey.gaps.extend(hole);
         self.next = last.next();

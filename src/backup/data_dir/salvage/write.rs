@@ -44,6 +44,7 @@ impl Salvage {
         let leases = buckets.entry("lease").or_default();
 
         let mut keys = TreeBuilder::default();
+        // The keys whose newest version has a lease that is lost, each with that lease's id.
         let mut orphans = HashMap::new();
         self.visit_runs(&self.runs, |_, entry, _| {
             let Pair { key, lease, .. } = Pair::decode(entry.value).unwrap_or_default();
@@ -55,7 +56,8 @@ impl Salvage {
             keys.add(&mut out, entry.key, entry.value)
         })?;
 
-        // Without a lease, a lock would be held for ever.
+        // Create the lost leases again, or their keys, such as locks, would never expire. In etcd's
+        // message `Lease`, field 1 is the id and field 2 the time to live.
         for lease in orphans.values() {
             let mut encoded = Vec::new();
             uint64::encode(1, &lease.cast_unsigned(), &mut encoded);
@@ -68,7 +70,8 @@ impl Salvage {
             // With only some of the users or roles, the administrator could be locked out.
             is_lost("authUsers") || is_lost("authRoles")
         } else {
-            // An earlier copy of the root may be from before authentication was enabled.
+            // If the bucket `auth` was lost, it is empty or comes from an old copy of the root. So
+            // the cluster may have used authentication after all.
             self.loss.buckets.contains(&"auth")
         };
 
@@ -88,7 +91,8 @@ impl Salvage {
     }
 }
 
-/// Writes the database of a member that has applied nothing to an empty file.
+/// Writes a database without any content, as of a member that has applied nothing. `file` must be
+/// empty.
 pub(crate) fn write_empty(file: &File) -> io::Result<()> {
     PageWriter::begin(file)?
         .finish(TreeBuilder::default(), BUCKETS.map(|name| (name, FoundBucket::new())).into())
@@ -103,6 +107,7 @@ pub(crate) fn mark_as_salvaged(file: &File) -> io::Result<()> {
     write_meta_pages(file, root)
 }
 
+/// Writes both meta pages, with the transactions 0 and 1, which mark the database as salvaged.
 fn write_meta_pages(file: &File, root: MetaPage) -> io::Result<()> {
     (0..2).try_for_each(|number| {
         let page = MetaPage { transaction: number, ..root }.encode(number);
@@ -119,6 +124,7 @@ struct PageWriter<'a> {
 impl<'a> PageWriter<'a> {
     fn begin(file: &'a File) -> io::Result<Self> {
         let mut file = BufWriter::with_capacity(1 << 20, file);
+        // Leave room for the two meta pages, which `finish` writes.
         file.write_all(&[0; 2 * PAGE_BYTES]).map(|()| Self { file, pages: 2 })
     }
 
@@ -133,6 +139,7 @@ impl<'a> PageWriter<'a> {
         let mut names = TreeBuilder::default();
         names.leaf.has_buckets = true;
         for (name, root) in roots {
+            // A bucket's value is the number of its top page, and a sequence that etcd doesn't use.
             names.add(&mut self, name.as_bytes(), &[root, 0].map(u64::to_le_bytes).concat())?;
         }
 
@@ -181,6 +188,7 @@ impl PendingPage {
         out.file.write_all(&page::header(number, flags, stated, word(pages - 1)?))?;
 
         for (at, &TableEntry { start, key_length, last_field }) in self.table.iter().enumerate() {
+            // bbolt counts a key's offset from its own row of the table.
             let offset = word((count - at) * HEADER_BYTES + start)?;
             let place = [offset, word(key_length)?].map(u32::to_le_bytes).concat();
             out.file.write_all(&if flags == BRANCH {
@@ -218,12 +226,11 @@ impl TreeBuilder {
         let added = HEADER_BYTES + key.len() + value.len();
         let room = length.next_multiple_of(PAGE_BYTES) - length;
 
-        // A leaf grows by a page rather than leave much of a page empty, so that the database stays
-        // within its quota.
-        if added > room
-            && !self.leaf.table.is_empty()
-            && (room * 8 < length || self.leaf.table.len() >= 4)
-        {
+        // If the entry doesn't fit, begin a new leaf. But a leaf with a few large entries rather
+        // grows by an overflow page than wastes much room, so that the database stays in its quota.
+        let wastes_little = room * 8 < length;
+        let has_several_entries = self.leaf.table.len() >= 4;
+        if added > room && !self.leaf.table.is_empty() && (wastes_little || has_several_entries) {
             self.written.push(self.leaf.write(out, LEAF)?);
         }
 
@@ -243,7 +250,7 @@ impl TreeBuilder {
             let mut rest = &level[..];
             let mut above = Vec::new();
             while !rest.is_empty() {
-                // bbolt panics at a branch with one child.
+                // bbolt panics at a branch with one child, so leave two for the last branch.
                 let count = if rest.len() == CHILDREN_MAX + 1 {
                     CHILDREN_MAX - 1
                 } else {
