@@ -1,6 +1,9 @@
-//! Translates the notes of releases up to 0.8.0, which say only when a timeline began, and when
-//! some other timeline replaced it. A replacement counts only if the notes and the snapshots' names
-//! show who wrote it, and that this was neither an empty cluster nor one that ran next to it.
+//! Translates the notes of releases up to 0.8.0. A note is an empty object whose name states a fact
+//! about a timeline.
+//!
+//! Those releases wrote `began` into a new timeline, and `replaced` into the old timeline, without
+//! naming the successor. The successor is taken to be the last timeline that began before
+//! `replaced`. It counts only if its cluster neither began empty, nor ran next to the old cluster.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -10,7 +13,8 @@ use super::timeline::Timeline;
 const BEGAN: &str = "began";
 const REPLACED: &str = "replaced";
 
-/// A beginning has whole seconds, and may come from another machine's clock.
+/// How long before the old timeline's end its successor may seem to begin. A beginning has whole
+/// seconds, and may come from another machine's clock.
 const OVERLAP_MAX: SignedDuration = SignedDuration::from_secs(10);
 
 /// Gives each successor the note that it would write today.
@@ -25,27 +29,30 @@ pub(super) fn translate(timelines: &mut [Timeline]) {
 
 /// Returns the position of a timeline's successor, and the successor's note.
 fn find_successor(timelines: &[Timeline], old: &Timeline) -> Option<(usize, Note)> {
-    let at = times_of(old, REPLACED).filter(|at| Some(*at) >= old.end()).min()?;
+    // A backup after `replaced` shows that the old cluster has gone on, and voids that note.
+    let replaced_at = times_of(old, REPLACED).filter(|at| Some(*at) >= old.end()).min()?;
+    // So does a person's choice of the old timeline, or a later release's note of a member.
     if old.notes.iter().any(|note| matches!(note, Note::Kept(_) | Note::Member(_))) {
         return None;
     }
 
-    let uploaded = timelines.iter().enumerate().filter(|(_, it)| it.has_backups());
-    let (began, position, successor) = uploaded
+    let with_backups = timelines.iter().enumerate().filter(|(_, it)| it.has_backups());
+    let (began, position, successor) = with_backups
         .filter(|(_, it)| !it.is_imported() && it.id != old.id)
         .filter_map(|(position, it)| Some((find_beginning(it)?, position, it)))
-        .filter(|(began, ..)| *began <= at)
+        .filter(|(began, ..)| *began <= replaced_at)
         .max_by_key(|(began, ..)| *began)?;
 
-    // Releases up to 0.7.0 let a copy take over, and didn't record since when it had run.
-    let is_dated =
+    // Releases up to 0.7.0 let a copy of a cluster replace the original's timeline, and wrote no
+    // `began`. Such a copy, with another cluster id, may have run long before its first snapshot.
+    let is_beginning_known =
         successor.id.cluster == old.id.cluster || times_of(successor, BEGAN).next().is_some();
-    let is_later = old.end().is_none_or(|end| end.duration_since(began) <= OVERLAP_MAX)
+    let began_after_old = old.end().is_none_or(|end| end.duration_since(began) <= OVERLAP_MAX)
         && find_beginning(old) < Some(began);
-    if !is_dated || !is_later || may_have_begun_empty(successor) {
+    if !is_beginning_known || !began_after_old || may_have_begun_empty(successor) {
         return None;
     }
-    Some((position, Note::Replaces(old.replacement(at))))
+    Some((position, Note::Replaces(old.replacement(replaced_at))))
 }
 
 fn times_of(timeline: &Timeline, wanted: &str) -> impl Iterator<Item = Timestamp> {
@@ -55,20 +62,23 @@ fn times_of(timeline: &Timeline, wanted: &str) -> impl Iterator<Item = Timestamp
     })
 }
 
+/// Returns the time of a timeline's first snapshot or of its note `began`, whichever is earlier.
 fn find_beginning(timeline: &Timeline) -> Option<Timestamp> {
     timeline.described().map(|full| full.taken).chain(times_of(timeline, BEGAN)).min()
 }
 
-/// A new cluster has revision 1 after at least three entries: its member, an election, and the
-/// member's name. An entry adds one revision at most. A restored cluster has a new WAL, but keeps
-/// its revisions.
+/// Whether every snapshot's revision is at least 2 below its index, as in a cluster that began
+/// empty. Such a cluster still has revision 1 after three entries: its member, an election, and the
+/// member's name. Each further entry adds one revision at most. A restored cluster begins a new
+/// WAL, but keeps its revisions.
 fn may_have_begun_empty(timeline: &Timeline) -> bool {
     timeline
         .described()
         .all(|full| full.revision.unsigned_abs().saturating_add(2) <= full.at_most.0)
 }
 
-/// Whether a note of these kinds can't matter any more.
+/// Whether a note of releases up to 0.8.0 may be deleted, because the timeline has a later backup.
+/// `began` always stays, since [`translate`] reads it.
 pub(super) fn is_outdated(kind: &str, at: Timestamp, timeline: &Timeline) -> bool {
     kind != BEGAN && Some(at) < timeline.end()
 }

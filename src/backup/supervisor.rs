@@ -1,5 +1,8 @@
-//! Runs programs as children that can't outlive this process, and keeps a pod's backup process from
-//! ending its container.
+//! Supervises the backup process in a member's pod, so that a crash doesn't end the container.
+//!
+//! The container's first process calls [`supervise`], which starts the same program again as its
+//! child. The child calls [`confine`], and does the backup. [`exec`] is for a further level: it
+//! runs etcd or etcdutl so that they exit with their parent.
 
 use std::ffi::OsString;
 use std::io;
@@ -24,6 +27,8 @@ use crate::base::util::signals::Signals;
 const SUPERVISED_VARIABLE: &str = "ETCD_WARDEN_SUPERVISED";
 /// How much of the container's memory is left for the supervisor and the kernel, in bytes.
 const RESERVED_BYTES: u64 = 8 * 1024 * 1024;
+/// A process that has run for longer than this resets the backoff of restarts.
+const STABLE_AFTER: Duration = Duration::from_mins(10);
 
 /// Replaces this process by a program that can't outlive its parent. Returns only on failure.
 pub(crate) fn exec(program: &OsString, arguments: &[OsString]) -> io::Error {
@@ -57,8 +62,8 @@ fn exit_with_parent() {
     let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
 }
 
-/// Restarts the backup process whenever the process exits. A container that has exited would make
-/// the member unready.
+/// Runs the backup process, and restarts it after each failure: a container that has exited would
+/// make the member unready. Returns when the process succeeds, or after a signal to stop.
 pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
     let mut signals = Signals::listen()?;
     let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_mins(1));
@@ -78,7 +83,7 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
         }
 
         telemetry::write(format!("error: {last_error}\n").as_bytes());
-        if began.elapsed() > Duration::from_mins(10) {
+        if began.elapsed() > STABLE_AFTER {
             backoff.succeeded();
         }
 
@@ -98,18 +103,23 @@ pub(crate) async fn supervise(arguments: &[OsString]) -> io::Result<()> {
     }
 }
 
-/// Runs one backup process, and forwards signals to the process. Also returns the last cause of an
-/// exit that the process has printed.
+/// Runs one backup process, and copies its standard error. At a signal, sets `is_stopping` and
+/// terminates the process. Returns the exit status, and the last cause of an exit that the process
+/// has printed.
 async fn run_child(
     arguments: &[OsString],
-    error: &str,
+    previous_error: &str,
     signals: &mut Signals,
     is_stopping: &mut bool,
 ) -> io::Result<(ExitStatus, Option<String>)> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.args(arguments).env(SUPERVISED_VARIABLE, error).stderr(Stdio::piped()).process_group(0);
+    command
+        .args(arguments)
+        .env(SUPERVISED_VARIABLE, previous_error)
+        .stderr(Stdio::piped())
+        .process_group(0);
 
-    // The stack and the arena of each thread count towards the child's memory limit.
+    // The child gets few threads and arenas: each stack and arena counts towards its memory limit.
     let mut child =
         command.env("TOKIO_WORKER_THREADS", "2").env("MALLOC_ARENA_MAX", "1").spawn()?;
     let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
@@ -120,13 +130,16 @@ async fn run_child(
     loop {
         tokio::select! {
             line = lines.next_segment() => {
+                // Standard error ends when the process exits.
                 let Ok(Some(line)) = line else { return Ok((child.wait().await?, cause)) };
                 telemetry::write(&[&line, &b"\n"[..]].concat());
                 cause = describe_exit(&line).or(cause);
             }
             _ = signals.next() => {
                 *is_stopping = true;
-                pid.map(|pid| kill_process(pid, Signal::TERM)).transpose()?;
+                if let Some(pid) = pid {
+                    kill_process(pid, Signal::TERM)?;
+                }
             }
         }
     }

@@ -3,6 +3,11 @@
 //!
 //! A cluster's first timeline is in a directory with the cluster's id. Another history with the
 //! same id is another timeline, whose directory is the cluster's id plus the timeline's number.
+//!
+//! A timeline has three kinds of objects. A *full* describes a snapshot, which is stored
+//! separately, and whose last entry has an index from `at_least` to `at_most`. A *part* has a range
+//! of the WAL, and *marks*, which say which entry was applied at which time. A *note* is an empty
+//! object whose name states a fact.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +27,8 @@ pub(crate) struct Timeline {
     pub(crate) id: TimelineId,
     /// The snapshots that a recovery can start from, the oldest first.
     pub(crate) fulls: Vec<Full>,
-    /// Snapshots of which only the description is left, or that are behind an earlier snapshot.
+    /// Snapshots of which only the description is left, or that have fewer entries than an earlier
+    /// snapshot.
     pub(crate) unusable: Vec<Full>,
     /// Snapshots that a reader has tried, and can't decrypt.
     pub(crate) undecryptable: Vec<Full>,
@@ -31,6 +37,7 @@ pub(crate) struct Timeline {
     /// The size of each part, in bytes.
     pub(crate) sizes: BTreeMap<Part, u64>,
     pub(crate) notes: Vec<Note>,
+    /// The parts, grouped into stretches without a gap.
     runs: Runs,
 }
 
@@ -53,24 +60,26 @@ impl Timeline {
             }
         }
 
-        let later = notes.iter().find_map(|note| match note {
+        let noted_id = notes.iter().find_map(|note| match note {
             Note::TimelineOf(cluster) => TimelineId::for_directory(*cluster, directory),
             _ => None,
         });
-        let id = later.unwrap_or(TimelineId { cluster: directory, number: 1 });
+        let id = noted_id.unwrap_or(TimelineId { cluster: directory, number: 1 });
 
-        // A clock can go back. But only a timeline with members is proved to be one history.
-        if notes.iter().any(|note| matches!(note, Note::Member(_))) {
+        // The index orders snapshots better than the time, since a clock can go back. But it grows
+        // only within one history, and only the notes of members prove that there is just one.
+        let is_one_history = notes.iter().any(|note| matches!(note, Note::Member(_)));
+        if is_one_history {
             fulls.sort_by_key(|full| (full.at_most, full.taken));
         } else {
             fulls.sort_by_key(|full| (full.taken, full.at_most));
         }
-        let mut reached = RaftIndex::default();
+        let mut highest_earlier = RaftIndex::default();
         let (fulls, unusable) = fulls.into_iter().partition(|full| {
-            // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound
-            // cluster.
-            let is_usable = full.at_most >= reached && exists(full);
-            reached = reached.max(full.at_least);
+            // A snapshot can be behind an earlier snapshot: release 0.1.0 also took snapshots of a
+            // member without a quorum, and of a rewound cluster.
+            let is_usable = full.at_most >= highest_earlier && exists(full);
+            highest_earlier = highest_earlier.max(full.at_least);
             is_usable
         });
 
@@ -84,6 +93,7 @@ impl Timeline {
         self.id.directory()
     }
 
+    /// Whether the timeline was made from a snapshot file, and not uploaded by a cluster.
     pub(crate) fn is_imported(&self) -> bool {
         self.notes.contains(&Note::Imported)
     }
@@ -93,7 +103,7 @@ impl Timeline {
         self.described().next().is_some() || !self.parts.is_empty()
     }
 
-    /// Returns all snapshots that have a description.
+    /// Returns all snapshots that the store describes, whether they can be used or not.
     pub(crate) fn described(&self) -> impl Iterator<Item = &Full> {
         self.fulls.iter().chain(&self.unusable).chain(&self.undecryptable)
     }
@@ -105,8 +115,8 @@ impl Timeline {
         let mut until = full.taken;
         for part in &self.parts {
             // A part without entries still shows that nothing was written until the part's time.
-            let adds = part.last > last || (part.last == last && part.until > until);
-            if adds && part.first <= last + 1 {
+            let extends_chain = part.last > last || (part.last == last && part.until > until);
+            if extends_chain && part.first <= last + 1 {
                 chain.push(*part);
                 last = part.last;
                 until = until.max(part.until);
@@ -131,8 +141,11 @@ impl Timeline {
     /// notes.
     pub(crate) fn indices(&self) -> Option<(RaftIndex, RaftIndex)> {
         let fulls = self.described().map(|full| (full.at_least, full.at_least));
+        // A part begins with the state before its first entry.
         let parts = self.parts.iter().map(|part| (part.first - 1, part.last));
-        fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+        fulls
+            .chain(parts)
+            .reduce(|(lowest, highest), (from, to)| (lowest.min(from), highest.max(to)))
     }
 
     /// Returns a revision that the timeline's backups don't exceed.
@@ -142,7 +155,8 @@ impl Timeline {
         self.described().map(highest).max().unwrap_or_default()
     }
 
-    /// Returns the time of the newest snapshot or part, even if that time can't be recovered.
+    /// Returns the time of the newest snapshot or part. Unlike [`Self::newest`], this may be a time
+    /// that can't be recovered.
     pub(crate) fn end(&self) -> Option<Timestamp> {
         let parts = self.parts.iter().map(|part| part.until);
         self.described().map(|full| full.taken).chain(parts).max()
@@ -179,11 +193,14 @@ impl Timeline {
         })
     }
 
+    /// Whether this data directory is proved to have had the timeline's data.
     pub(crate) fn has_member(&self, member: MemberData) -> bool {
-        member.created != 0 && self.members().any(|noted| noted == member)
+        let is_creation_known = member.created != 0;
+        is_creation_known && self.members().any(|noted| noted == member)
     }
 
-    /// Returns the times without marks.
+    /// Returns the gaps in which entries were written, but no marks. A time in such a gap can't be
+    /// recovered, since its entry is unknown.
     pub(crate) fn unmarked(&self) -> impl Iterator<Item = Unmarked> {
         self.notes.iter().filter_map(|note| match note {
             Note::Unmarked(unmarked) => Some(*unmarked),
@@ -204,6 +221,8 @@ impl Timeline {
         let mut unmarked: Vec<Unmarked> = self.unmarked().collect();
         unmarked.sort_unstable();
 
+        // Inclusive ranges of Unix seconds: from each snapshot to the end of its WAL, without the
+        // gaps. Empty ranges are removed below.
         let mut seconds: Vec<(i64, i64)> = Vec::new();
         for full in &self.fulls {
             let mut from = full.taken;
@@ -219,10 +238,13 @@ impl Timeline {
 
         seconds.retain(|(from, until)| from <= until);
         seconds.sort_unstable();
-        seconds.dedup_by(|next, before| {
-            let follows = next.0 <= before.1 + 1;
-            before.1 = if follows { before.1.max(next.1) } else { before.1 };
-            follows
+        // Ranges that overlap or touch become one.
+        seconds.dedup_by(|(next_from, next_until), (_, kept_until)| {
+            let touches = *next_from <= *kept_until + 1;
+            if touches {
+                *kept_until = (*kept_until).max(*next_until);
+            }
+            touches
         });
 
         let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
@@ -234,14 +256,15 @@ impl Timeline {
 
     /// Returns the parts that have the marks around a time.
     pub(crate) fn parts_around(&self, time: Timestamp) -> Vec<Part> {
-        // A part without marks has the time of the previous part, so the first part with a time has
-        // the mark of that time.
+        // A part without marks repeats the `until` of the previous part. So of several parts with
+        // the same `until`, the first has the mark. `max_by_key` returns the last, hence `rev`.
         let parts = || self.parts.iter().copied();
         let before = parts().filter(|part| part.until < time).rev().max_by_key(|part| part.until);
         let later = || parts().filter(|part| part.until >= time);
         let after = later().min_by_key(|part| part.until);
 
-        // Parts of two members can overlap. The part that ends first may begin after the time.
+        // Parts of two members can overlap. `after` may then begin after the time, so the part that
+        // begins first is needed too.
         let overlapping = later().min_by_key(|part| (part.first, part.until));
         before
             .into_iter()

@@ -19,7 +19,7 @@ use crate::etcd::{EtcdFix, Minor, Release};
 /// The first minor that can replay a WAL without a cluster.
 const OLDEST_MINOR: Minor = Minor::new(3, 5);
 
-/// Name of a member that runs for itself.
+/// Name of the member that replays a WAL, without any peer.
 const ALONE_NAME: &str = "alone";
 /// A URL at which nothing ever answers.
 const UNREACHABLE_URL: &str = "http://127.0.0.1:1";
@@ -33,7 +33,7 @@ pub(crate) const EXEC: &str = "exec";
 pub struct Tools {
     etcd: PathBuf,
     etcdutl: PathBuf,
-    /// The path of etcd-warden, if etcd-warden starts the two programs.
+    /// The path of etcd-warden, if the two programs are started through `etcd-warden backup exec`.
     launcher: Option<PathBuf>,
     /// The release of etcd.
     pub release: Release,
@@ -62,7 +62,7 @@ pub enum ToolsError {
     Restore { directory: PathBuf, said: String },
 }
 
-/// An etcd that serves no clients of its own, and is killed on drop.
+/// An etcd process that replays a WAL. It serves no clients, and is killed on drop.
 #[derive(Debug)]
 pub(crate) struct Etcd {
     process: Child,
@@ -90,8 +90,7 @@ impl Etcd {
         ToolsError::Etcd { what: what.to_owned(), said: failure_reason(&said) }
     }
 
-    /// Kills etcd. No write is incomplete afterwards, since etcd's database can be read at any
-    /// time.
+    /// Kills etcd. That leaves the database consistent, since it changes only in transactions.
     pub(crate) async fn kill(mut self) -> Result<(), ToolsError> {
         let killed = self.process.kill().await;
         killed.map_err(|error| self.failed(&error.to_string()))
@@ -129,15 +128,15 @@ impl Member {
     }
 
     /// Returns a member that no peer can reach, in a cluster with `others` further members that
-    /// never exist.
+    /// never exist. With such members, it never has a quorum, and so never leads.
     pub(crate) fn alone(others: u16) -> Self {
-        let others =
+        let other_entries =
             (1..=others).map(|number| format!(",{number}=http://127.0.0.1:{}", number + 1));
         Self {
             name: ALONE_NAME.to_owned(),
             initial_cluster: format!(
                 "{ALONE_NAME}={UNREACHABLE_URL}{}",
-                others.collect::<String>()
+                other_entries.collect::<String>()
             ),
             peer_urls: UNREACHABLE_URL.to_owned(),
             token: format!("replay-{:016x}", fastrand::u64(..)),
@@ -152,7 +151,7 @@ impl Tools {
         let etcd = find_program(search, "etcd")?;
         let etcdutl = find_program(search, "etcdutl")?;
 
-        let said = output(command(&etcd).arg("--version"), &etcd).await?.text;
+        let said = output(isolated_command(&etcd).arg("--version"), &etcd).await?.text;
         match Release::of_binary(&said).filter(|release| release.minor >= OLDEST_MINOR) {
             Some(release) => Ok(Self { etcd, etcdutl, launcher: None, release }),
             None => Err(ToolsError::Release { path: etcd, said: tail(&said) }),
@@ -165,14 +164,16 @@ impl Tools {
         Self { launcher: std::env::current_exe().ok().filter(|path| path.is_file()), ..self }
     }
 
+    /// Returns the command for a program, through the launcher if there is one.
     fn command(&self, path: &Path) -> Command {
-        let Some(launcher) = &self.launcher else { return command(path) };
-        let mut command = command(launcher);
+        let Some(launcher) = &self.launcher else { return isolated_command(path) };
+        let mut command = isolated_command(launcher);
         command.args(["backup", EXEC, "--"]).arg(path);
         command
     }
 
-    /// Starts an etcd that receives entries at `peer_url`, and keeps few entries.
+    /// Starts an etcd that follows this process: it receives the entries to replay at `peer_url`.
+    /// It keeps few entries in memory.
     pub(super) fn start_follower(
         &self,
         data: &Path,
@@ -180,11 +181,12 @@ impl Tools {
         log: &Path,
     ) -> Result<Etcd, ToolsError> {
         let mut command = self.command(&self.etcd);
-        // etcd deletes WAL files only every 30 seconds, and exits if another program is faster.
+        // `--max-wals=0` leaves old WAL files to the caller. etcd would delete them only every 30
+        // seconds, and exits if one is already gone.
         command.args(["--pre-vote=true", "--snapshot-count=5000", "--max-wals=0"]);
 
-        // Collecting garbage less often saves a third of the time. Near its share of the memory, Go
-        // collects more often.
+        // `GOGC` makes Go collect garbage less often, which saves a third of the time. `GOMEMLIMIT`
+        // makes it collect more often again as etcd nears its share of the memory.
         let shares = [
             memory::limit().map(|limit| limit / 2),
             memory::available().map(|available| available / 4),
@@ -266,7 +268,7 @@ fn failure_reason(said: &str) -> String {
     tail(failure.unwrap_or(said))
 }
 
-fn command(path: &Path) -> Command {
+fn isolated_command(path: &Path) -> Command {
     let mut command = Command::new(path);
     // The settings of another etcd, and proxy variables, must not reach this etcd.
     command.env_clear().stdin(Stdio::null()).kill_on_drop(true);

@@ -1,5 +1,9 @@
 //! Verifies backups: restores every snapshot, replays the following WAL, and compares the keys with
 //! the cluster's hashes.
+//!
+//! It also checks the *marks* in the WAL's parts, which say which entry was applied at which time.
+//! A time in a gap between marks can't be recovered. `backup list` reads only the names of objects,
+//! so it knows such a gap only from a note in the store.
 
 use std::collections::BTreeMap;
 
@@ -24,17 +28,18 @@ use crate::base::util::time::next_second;
 /// What was verified of a timeline.
 #[derive(Clone, Debug)]
 pub(crate) struct Verified {
-    /// The timeline's last state. `until` is the time of that state.
+    /// The timeline's last state.
     pub(crate) recovered: Recovered,
+    /// The time of that state.
     pub(crate) until: Timestamp,
     /// The revisions at which the keys had the cluster's hash.
     pub(crate) compared: Vec<i64>,
     /// Whether a hash was compared for the last snapshot or the following WAL.
     pub(crate) is_newest_compared: bool,
-    /// Times without marks that the listing didn't show. The listing shows these times from now on,
-    /// if the store can be written.
+    /// The gaps between marks that had no note yet. They have one now, if the store can be written.
     pub(crate) unmarked: Vec<Unmarked>,
-    /// Whether the cluster had keys of the v2 API at the last snapshot, or afterwards.
+    /// Whether the last state lacks keys of the v2 API that the cluster had at the last snapshot,
+    /// or afterwards.
     pub(crate) lacks_v2: bool,
 }
 
@@ -58,7 +63,7 @@ impl Verified {
         let (newest, until) = newest.ok_or(PlanBlocker::NoSnapshot(timeline.id))?;
         let is_newest_compared = !newest.compared.is_empty();
         let Replayed { recovered, lacks_v2, .. } = newest;
-        let unmarked = find_unlisted(recovery.store, timeline, fulls, marks).await?;
+        let unmarked = find_unnoted_gaps(recovery.store, timeline, fulls, marks).await?;
         for gap in &unmarked {
             let name = Note::Unmarked(*gap).name(recovery.cluster);
             if let Err(error) = recovery.store.create(&name, Bytes::new()).await {
@@ -95,8 +100,9 @@ async fn replay(
         timeline.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
 
-    // A snapshot's last entry has an index from `at_least` to `at_most`, or is the one that etcd
-    // was just applying. If the WAL gets there, it must lead to the next snapshot's hash.
+    // If the WAL reaches the next snapshot, the replay stops there, and must lead to that
+    // snapshot's hash. A snapshot's last entry has an index from `at_least` to `at_most`, or
+    // `at_most + 1` if etcd was just applying that entry.
     if let Some(next_full) = next_full
         && next_full.at_least <= last_index
     {
@@ -104,7 +110,8 @@ async fn replay(
         checks.extend(read_description(recovery.store, recovery.cluster, next_full).await?.check);
     }
 
-    // The snapshot's own hash needs no WAL, even if it was taken after the last entry.
+    // Hashes beyond the replay are dropped. The snapshot's own hash stays even then, since it needs
+    // no WAL.
     checks.retain(|check| check.index <= last_index || Some(*check) == description.check);
     checks.sort_by_key(|check| check.index);
 
@@ -124,28 +131,29 @@ async fn replay(
     Ok(Replayed { recovered: cursor.finish().await?, compared, marks, lacks_v2 })
 }
 
-/// Reads the parts that the replay didn't need. Returns the times without marks that the listing
-/// still offers.
-async fn find_unlisted(
+/// Returns the gaps between marks that `backup list` still shows as recoverable. Adds the marks of
+/// the parts that the replay didn't need to `marks_by_part`.
+async fn find_unnoted_gaps(
     store: &Store,
     timeline: &Timeline,
     fulls: &[Full],
-    mut read: BTreeMap<Part, Vec<Mark>>,
+    mut marks_by_part: BTreeMap<Part, Vec<Mark>>,
 ) -> Result<Vec<Unmarked>, RecoveryError> {
-    let unread = timeline.parts.iter().filter(|part| !read.contains_key(part));
-    let rest: Vec<Part> =
+    let unread = timeline.parts.iter().filter(|part| !marks_by_part.contains_key(part));
+    let to_read: Vec<Part> =
         unread.filter(|part| follows_snapshot(timeline, fulls, part)).copied().collect();
 
-    let mut fetched = prefetch(store, timeline, &rest);
-    for part in rest {
+    let mut fetched = prefetch(store, timeline, &to_read);
+    for part in to_read {
         let content = parse_part(timeline.directory(), &part, &fetched.next().await?)?;
-        read.insert(part, content.marks().collect());
+        marks_by_part.insert(part, content.marks().collect());
     }
 
     let mut marks: Vec<Mark> =
-        read.into_values().flatten().chain(fulls.iter().map(Full::mark)).collect();
+        marks_by_part.into_values().flatten().chain(fulls.iter().map(Full::mark)).collect();
     marks.sort_by_key(|mark| mark.time);
-    // A mark of a member that lags, or of a snapshot, can have a lower index than an earlier mark.
+    // Each index is raised to the highest so far: a mark of a member that lags, or of a snapshot,
+    // can have a lower index than an earlier mark.
     let mut highest = 0;
     for mark in &mut marks {
         highest = mark.index.max(highest);
@@ -153,8 +161,10 @@ async fn find_unlisted(
     }
 
     let periods = timeline.periods();
-    let first = fulls.first().map_or(Timestamp::MAX, |full| full.taken);
-    Ok(find_unmarked(&marks).filter(|gap| is_offered(gap, &periods, first)).collect())
+    let verified_from = fulls.first().map_or(Timestamp::MAX, |full| full.taken);
+    Ok(find_unmarked(&marks)
+        .filter(|gap| is_shown_as_recoverable(gap, &periods, verified_from))
+        .collect())
 }
 
 /// Whether a part belongs to the unbroken WAL after one of these snapshots.
@@ -162,11 +172,12 @@ fn follows_snapshot(timeline: &Timeline, fulls: &[Full], part: &Part) -> bool {
     fulls.iter().any(|full| full.at_least <= part.last && part.last <= timeline.reach(full).last)
 }
 
-/// Whether the periods offer a whole second in a gap, at or after the time `first`.
-fn is_offered(gap: &Unmarked, periods: &[Period], first: Timestamp) -> bool {
-    let second = next_second(gap.last_known());
+/// Whether one of the recoverable periods has a whole second in the gap, at or after
+/// `verified_from`.
+fn is_shown_as_recoverable(gap: &Unmarked, periods: &[Period], verified_from: Timestamp) -> bool {
+    let first_unknown = next_second(gap.last_known());
     periods.iter().any(|period| {
-        let from = period.from.max(first).max(second);
+        let from = period.from.max(verified_from).max(first_unknown);
         gap.contains(from) && from <= period.until
     })
 }

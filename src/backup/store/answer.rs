@@ -17,10 +17,11 @@ use crate::base::util::credentials::REMOVED;
 const CODE_MAX: usize = 64;
 /// Maximum length of a message, in characters.
 const MESSAGE_MAX: usize = 200;
-/// A message's word is removed if it has this many consecutive bytes of a credential. So a
-/// credential is also found if it is cut or escaped.
+/// A word of a message is removed if it overlaps this many consecutive bytes of a credential. So a
+/// credential is also found if the store has cut or escaped it.
 const SHARED_BYTES: usize = 12;
-/// A shorter value, such as the `*` of a condition, would match harmless words.
+/// Minimum length of a value that is searched for as a credential. A shorter value, such as the `*`
+/// of `If-None-Match`, would match harmless words.
 const CREDENTIAL_BYTES_MIN: usize = 4;
 
 /// The headers and parameters that hold no credential. Every other one may.
@@ -84,12 +85,19 @@ struct ErrorBody {
 
 impl ErrorBody {
     fn parse(body: &str) -> Self {
-        let Ok(json) = serde_json::from_str::<Value>(body) else {
-            let mut xml: Self = quick_xml::de::from_str(body).unwrap_or_default();
-            return xml.error.take().map_or(xml, |nested| *nested);
-        };
+        match serde_json::from_str::<Value>(body) {
+            Ok(json) => Self::from_json(&json),
+            Err(_) => Self::from_xml(body),
+        }
+    }
 
-        // OAuth's format, and Google's.
+    fn from_xml(body: &str) -> Self {
+        let mut xml: Self = quick_xml::de::from_str(body).unwrap_or_default();
+        xml.error.take().map_or(xml, |nested| *nested)
+    }
+
+    fn from_json(json: &Value) -> Self {
+        // Of each pair of pointers, the first is OAuth's format, and the second is Google's.
         let first = |pointers: [&str; 2]| {
             pointers.iter().find_map(|pointer| json.pointer(pointer)?.as_str()).map(str::to_owned)
         };
@@ -111,7 +119,7 @@ impl Answer {
                 && without_credentials(code, credentials) == *code
         });
 
-        // Azure's further lines have the request's id and time.
+        // Only the first line is kept: Azure adds lines with the request's id and time.
         let line = message.as_deref().and_then(|message| message.trim().lines().next());
         let message = line.map(|line| without_credentials(line, credentials));
         let message = message.map(|message| shortened(&escaped(&message), MESSAGE_MAX));
@@ -195,7 +203,9 @@ pub(super) fn credentials_in(request: &HttpRequest) -> Vec<String> {
     for (name, value) in headers {
         let value = String::from_utf8_lossy(value.as_bytes());
         if name == AUTHORIZATION {
-            // The scheme, the region and the names of the signed headers explain many errors.
+            // S3's header reads `SCHEME Credential=KEY_ID/DATE/REGION/…, SignedHeaders=…,
+            // Signature=…`. Only the key's id and the signature count as credentials: the other
+            // parts explain many errors, and must stay in the message.
             let fields = value.split([' ', ',']).skip(1);
             let fields = fields.filter(|field| !field.starts_with("SignedHeaders="));
             found.extend(fields.map(|field| match field.split_once('=') {
@@ -213,11 +223,15 @@ pub(super) fn credentials_in(request: &HttpRequest) -> Vec<String> {
 
 /// Replaces each word that has a part of a credential.
 fn without_credentials(text: &str, credentials: &[String]) -> String {
-    let mut is_shared = vec![false; text.len()];
+    let mut is_credential_byte = vec![false; text.len()];
     for credential in credentials.iter().filter(|value| value.len() >= CREDENTIAL_BYTES_MIN) {
         for piece in credential.as_bytes().windows(SHARED_BYTES.min(credential.len())) {
             for at in memchr::memmem::find_iter(text.as_bytes(), piece) {
-                is_shared.iter_mut().skip(at).take(piece.len()).for_each(|byte| *byte = true);
+                is_credential_byte
+                    .iter_mut()
+                    .skip(at)
+                    .take(piece.len())
+                    .for_each(|byte| *byte = true);
             }
         }
     }
@@ -225,7 +239,8 @@ fn without_credentials(text: &str, credentials: &[String]) -> String {
     let mut words = Vec::new();
     let mut at = 0;
     for word in text.split(' ') {
-        let is_clean = is_shared.get(at..at + word.len()).is_some_and(|all| !all.contains(&true));
+        let is_clean =
+            is_credential_byte.get(at..at + word.len()).is_some_and(|flags| !flags.contains(&true));
         words.push(if is_clean { word } else { REMOVED });
         at += word.len() + 1;
     }

@@ -14,6 +14,7 @@ use super::mock::{CUSTOMER_KEY, Mock, error};
 use super::{Prefetch, Store, StoreError};
 use crate::base::text::shortened;
 
+/// Returns the names of 1200 WAL parts, the objects in which a backup stores the WAL.
 fn parts() -> impl Iterator<Item = String> {
     (0..1200).map(|number| format!("warden/7/log/{number:04}"))
 }
@@ -40,12 +41,13 @@ async fn fetch_parts(store: &Store) -> Result<Duration, StoreError> {
 async fn parts_arrive_128_at_a_time_without_a_limit() {
     let mock = Mock::with_keys(parts());
     let took = fetch_parts(&mock.open("s3://b")).await.unwrap();
-    // The listing, and ten rounds.
+    // The listing takes one round trip, and 1200 parts at 128 a time take ten.
     assert!(took < mock.latency * 13, "{took:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn recovery_slows_down_to_the_limit_of_the_store() {
+    // The store serves `rate` requests a second, and answers further requests with `status`.
     for (rate, status) in [(100, 503), (50, 503), (50, 429), (5, 503)] {
         let mock = Mock::with_keys(parts());
         let began = Instant::now();
@@ -66,22 +68,24 @@ async fn recovery_slows_down_to_the_limit_of_the_store() {
         let took = fetch_parts(&mock.open("s3://b")).await.unwrap();
         let requests = requests.load(Relaxed);
         assert!(took < Duration::from_secs(2 * 1200 / rate), "{rate}: {took:?}");
-        // Without slowing down, 128 parts would be requested several times in each second.
+        // The limit allows one request for each part, 40 rejected requests a second, and six
+        // attempts for each of the first 128 parts. Without slowing down, 128 parts would be
+        // requested several times in each second.
         assert!(u64::from(requests) < 1200 + 40 * 1200 / rate + 128 * 6, "{rate}: {requests}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn recovery_outlasts_minutes_of_errors() {
-    // From the listing on, and from a part on.
-    for (status, healthy) in [(429, 0), (500, 0), (502, 300), (503, 300)] {
+    // The errors begin with the listing, or after 300 successful requests.
+    for (status, successes) in [(429, 0), (500, 0), (502, 300), (503, 300)] {
         let mock = Mock::with_keys(parts());
         let ends = Instant::now() + Duration::from_mins(8);
         let mut requests = 0;
         mock.set_rule(move |_| {
             requests += 1;
             assert!(requests < 5000, "the store gets no rest");
-            (requests > healthy && Instant::now() < ends).then(|| (status, "<html>".to_owned()))
+            (requests > successes && Instant::now() < ends).then(|| (status, "<html>".to_owned()))
         });
 
         let took = fetch_parts(&mock.open("s3://b")).await.unwrap();
@@ -119,6 +123,7 @@ async fn only_transient_errors_are_waited_for_and_not_for_ever() {
 
 #[tokio::test(start_paused = true)]
 async fn empty_pages_are_no_silence() {
+    // Twenty empty pages take 80 s, but only a single request may time out, after 30 s.
     let page = |token: u32| {
         let token = format!("<NextContinuationToken>{token}</NextContinuationToken>");
         (200, format!("<ListBucketResult>{token}</ListBucketResult>"))
@@ -180,10 +185,12 @@ async fn policy_need_not_allow_the_encoded_prefix() {
     };
     let store = mock.open("s3://b/50%").impatient();
 
+    // The query encodes the prefix once more: `50%2525` is the encoded prefix `50%25`.
     answer_to("prefix=50%2525%2F", 403);
     assert_eq!(list(&store, "v2").await.unwrap(), ["v2/a"]);
 
-    // Half of the objects could be an outdated backup.
+    // Any other error fails the listing: the objects of only one prefix could be an outdated
+    // backup.
     answer_to("prefix=50%2525%2F", 503);
     list(&store, "v2").await.unwrap_err();
     answer_to("prefix=50%25%2F", 403);
@@ -197,8 +204,9 @@ async fn no_error_has_a_key_that_the_store_repeats() {
         let mock = Mock::with_keys(["v2/a"]);
         let repeated = format!("{encoded} {CUSTOMER_KEY}");
         mock.set_rule(move |request| {
-            let is_customer = request.headers().keys().any(|name| name.as_str().ends_with("-key"));
-            let echo = if is_customer { repeated.as_str() } else { "" };
+            let has_customer_key =
+                request.headers().keys().any(|name| name.as_str().ends_with("-key"));
+            let echo = if has_customer_key { repeated.as_str() } else { "" };
             let body = format!(
                 "<Error><Code>InternalError</Code><Message>got {echo}</Message>\
                  <CanonicalRequest>{repeated}</CanonicalRequest>\
@@ -217,6 +225,7 @@ async fn no_error_has_a_key_that_the_store_repeats() {
         ];
 
         let errors: Vec<_> = errors.into_iter().flatten().collect();
+        // With 200, only the listing and the start of the upload fail, since they parse the body.
         assert_eq!(errors.len(), if status == 200 { 2 } else { 5 }, "{errors:?}");
         for error in errors {
             let text = format!("{error} {error:?}");

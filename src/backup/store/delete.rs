@@ -13,8 +13,9 @@ use super::{Store, StoreError};
 const CONCURRENT_DELETIONS: usize = 16;
 /// For how long a deletion is repeated while the store throttles or fails.
 const PATIENCE: Duration = Duration::from_mins(1);
-/// After this many rejections in a row that name no lock, the credentials probably can't delete at
-/// all. Then the number of expired objects grows without limit.
+/// A deletion stops after this many rejections in a row, not counting locked objects. The
+/// credentials then probably can't delete at all, and trying every object would take ever longer as
+/// expired objects pile up.
 const REJECTIONS_MAX: usize = 1000;
 
 /// The objects that a deletion has left in the store.
@@ -43,6 +44,7 @@ impl Store {
         let mut remaining = Remaining::default();
         let mut rejections = 0;
 
+        // `buffered` keeps the order, so each result belongs to the next name.
         while let Some(deleted) = deletions.next().await
             && let Some(name) = names.next()
         {
@@ -67,11 +69,13 @@ impl Store {
             }
         }
 
+        // After a `break`, the objects without a result count as remaining.
         remaining.names.extend(names);
         remaining
     }
 
     async fn delete_one(&self, name: String, patience: Duration) -> Result<(), Cause> {
+        // Earlier releases wrote below a percent-encoded prefix, so the object can be at two paths.
         let paths = [Some(self.prefix.path(&name)), self.prefix.encoded_path(&name)];
         for path in paths.iter().flatten() {
             match self.patiently(patience, || self.objects.delete(path)).await {

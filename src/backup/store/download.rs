@@ -25,12 +25,12 @@ type Pieces = BoxStream<'static, object_store::Result<Bytes>>;
 struct Download {
     store: Store,
     name: String,
-    /// The object's version when the download began.
+    /// The object's version when the download began. A resumed download demands this version.
     e_tag: Option<String>,
     size: u64,
-    read: u64,
+    bytes_read: u64,
     pieces: Pieces,
-    /// `None` after the last piece.
+    /// Decrypts the pieces. `None` after the last piece.
     opener: Option<Opener>,
 }
 
@@ -38,20 +38,21 @@ impl Download {
     /// Returns the next decrypted piece, and the download of the rest.
     async fn decrypt_next(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         let Some(opener) = self.opener.take() else { return Ok(None) };
-        let plain = match self.next().await? {
+        let plain = match self.next_stored_piece().await? {
             Some(piece) => self.opener.insert(opener).update(&piece),
             None => opener.finish(),
         };
-        let plain = plain.map_err(self.store.cipher(&self.name))?;
+        let plain = plain.map_err(self.store.cipher_failed(&self.name))?;
         Ok(Some((plain.into(), self)))
     }
 
-    async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
+    /// Returns the next piece as it is stored, and resumes the download after a failure.
+    async fn next_stored_piece(&mut self) -> Result<Option<Bytes>, StoreError> {
         let mut failures = 0;
-        while self.read < self.size {
+        while self.bytes_read < self.size {
             let error = match within(SILENCE, self.pieces.try_next()).await {
                 Ok(Some(piece)) => {
-                    self.read += piece.len() as u64;
+                    self.bytes_read += piece.len() as u64;
                     return Ok(Some(piece));
                 }
                 Ok(None) => Cause::Other("the download ended early".to_owned()),
@@ -63,8 +64,9 @@ impl Download {
                 return Err(self.store.failed("read", &self.name)(error));
             }
 
-            tracing::info!(%error, name = self.name, from = self.read, "resumes the download");
-            let range = Some(GetRange::Offset(self.read));
+            let from = self.bytes_read;
+            tracing::info!(%error, name = self.name, from, "resumes the download");
+            let range = Some(GetRange::Offset(from));
             let options =
                 GetOptions { range, if_match: self.e_tag.clone(), ..GetOptions::default() };
             self.pieces = match self.store.get(&self.name, options).await {
@@ -72,7 +74,8 @@ impl Download {
                 Err(cause @ Cause::Answer(_)) => {
                     return Err(self.store.failed("read", &self.name)(cause));
                 }
-                Err(cause) => stream::iter([Err(generic(cause))]).boxed(),
+                // The store hasn't answered. The next iteration counts that as one more failure.
+                Err(cause) => stream::iter([Err(client_error(cause))]).boxed(),
             };
         }
 
@@ -80,12 +83,13 @@ impl Download {
     }
 }
 
-fn generic(cause: impl std::error::Error + Send + Sync + 'static) -> object_store::Error {
+fn client_error(cause: impl std::error::Error + Send + Sync + 'static) -> object_store::Error {
     object_store::Error::Generic { store: "store", source: cause.into() }
 }
 
 fn pieces_of(found: GetResult) -> Pieces {
-    // The client reads a file in pieces of 8 KiB, each in another thread.
+    // `into_stream` reads a local file in pieces of 8 KiB, each in another thread. `read_piece`
+    // reads larger pieces, but can't begin in the middle of the file.
     match found {
         GetResult { payload: GetResultPayload::File(file, _), range, .. } if range.start == 0 => {
             stream::try_unfold(file, read_piece).boxed()
@@ -98,15 +102,15 @@ fn pieces_of(found: GetResult) -> Pieces {
 async fn read_piece(file: std::fs::File) -> object_store::Result<Option<(Bytes, std::fs::File)>> {
     let reading = tokio::task::spawn_blocking(move || {
         let mut piece = Vec::with_capacity(usize::try_from(PIECE_BYTES).unwrap_or_default());
-        let length = (&file).take(PIECE_BYTES).read_to_end(&mut piece).map_err(generic)?;
+        let length = (&file).take(PIECE_BYTES).read_to_end(&mut piece).map_err(client_error)?;
         Ok((length > 0).then(|| (piece.into(), file)))
     });
-    reading.await.map_err(generic)?
+    reading.await.map_err(client_error)?
 }
 
 impl Store {
     async fn get(&self, name: &str, options: GetOptions) -> Result<GetResult, Cause> {
-        let path = self.prefix.find(name);
+        let path = self.prefix.read_path(name);
         self.patiently(self.patience, || self.objects.get_opts(&path, options.clone())).await
     }
 
@@ -128,9 +132,9 @@ impl Store {
             name: name.to_owned(),
             e_tag: found.meta.e_tag.clone(),
             size: found.meta.size,
-            read: 0,
+            bytes_read: 0,
             pieces: pieces_of(found),
-            opener: Some(Opener::new(self.keys.as_ref(), name)),
+            opener: Some(Opener::new(self.encryption_keys.as_ref(), name)),
         };
         Ok((download.size, stream::try_unfold(download, Download::decrypt_next).boxed()))
     }
@@ -141,30 +145,33 @@ impl Store {
 pub(crate) struct Prefetch {
     store: Store,
     /// Names and sizes of the objects that aren't requested yet.
-    later: VecDeque<(String, u64)>,
+    queued: VecDeque<(String, u64)>,
+    /// The size and the task of each object that is requested, and not yet returned.
     requested: VecDeque<(u64, AbortOnDropHandle<Result<Bytes, StoreError>>)>,
 }
 
 impl Prefetch {
     /// Starts to read objects with these names and sizes.
     pub(crate) fn start(store: &Store, objects: impl IntoIterator<Item = (String, u64)>) -> Self {
-        let later = objects.into_iter().collect();
-        let mut prefetch = Self { store: store.clone(), later, requested: VecDeque::new() };
-        prefetch.request();
+        let queued = objects.into_iter().collect();
+        let mut prefetch = Self { store: store.clone(), queued, requested: VecDeque::new() };
+        prefetch.request_more();
         prefetch
     }
 
-    fn request(&mut self) {
-        let mut used: u64 = self.requested.iter().map(|(size, _)| size).sum();
+    /// Requests further objects, as far as the store's concurrency and [`AHEAD`] allow. If no bytes
+    /// are requested, the next object may have any size.
+    fn request_more(&mut self) {
+        let mut bytes_ahead: u64 = self.requested.iter().map(|(size, _)| size).sum();
         while self.requested.len() < self.store.pace.concurrency()
-            && let Some((name, size)) = self
-                .later
-                .pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= AHEAD)
+            && let Some((name, size)) = self.queued.pop_front_if(|(_, size)| {
+                bytes_ahead == 0 || bytes_ahead.saturating_add(*size) <= AHEAD
+            })
         {
             let store = self.store.clone();
             let task = tokio::spawn(async move { store.read(&name).await });
             self.requested.push_back((size, AbortOnDropHandle::new(task)));
-            used += size;
+            bytes_ahead += size;
         }
     }
 
@@ -174,7 +181,7 @@ impl Prefetch {
             Some((_, task)) => task.await.map_err(|error| Cause::Other(error.to_string())),
             None => Err(Cause::Other("all objects were read".to_owned())),
         };
-        self.request();
+        self.request_more();
         read.map_err(self.store.failed("read", "the next object"))?
     }
 }

@@ -12,8 +12,8 @@ use super::answer::Answer;
 use crate::backup::cipher::CipherError;
 use crate::base::text::{causes, escaped, shortened};
 
-/// Maximum length of a store's URL in a request's error, in characters. A condition cuts the middle
-/// out of a long message, and the status and the code must stay.
+/// Maximum length of a store's URL in a request's error, in characters. An Etcd's condition cuts
+/// the middle out of a long message. After a long URL, that would be the HTTP status and the code.
 const LOCATION_MAX: usize = 100;
 
 /// Why a store can't be used.
@@ -53,17 +53,18 @@ impl StoreError {
     }
 }
 
-/// Why a request has failed. Has nothing of a response but an [`Answer`].
+/// Why a request has failed. Keeps nothing of a response but an [`Answer`], since a response can
+/// repeat credentials.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Cause {
     #[error("{0}")]
     Answer(Answer),
     #[error("no answer within {} s", .0.as_secs())]
     Silence(Duration),
-    /// A directory's file can't be used.
+    /// The store is a directory, and a file in it can't be used.
     #[error("{message}")]
     Io { kind: io::ErrorKind, number: Option<Errno>, message: String },
-    /// The connection has failed, or the client has.
+    /// The connection has failed, or the client of `object_store` has an error of its own.
     #[error("{0}")]
     Other(String),
 }
@@ -87,36 +88,39 @@ impl Cause {
 
 impl From<object_store::Error> for Cause {
     fn from(error: object_store::Error) -> Self {
+        // `http` and `download` pass their own errors through the client, so these come first.
         if let Some(answer) = find::<Answer>(&error) {
             return Self::Answer(answer.clone());
         }
         if let Some(cause) = find::<Self>(&error) {
             return cause.clone();
         }
+        // An error in decoding is left to the cases below, since it may quote the response.
         if let Some(http) = find::<HttpError>(&error)
             && http.kind() != HttpErrorKind::Decode
         {
             return Self::Other(escaped(&causes(http)));
         }
 
-        let file = find::<io::Error>(&error);
+        let io_error = find::<io::Error>(&error);
         let kind = match &error {
             object_store::Error::NotFound { .. } => Some(io::ErrorKind::NotFound),
             object_store::Error::AlreadyExists { .. } => Some(io::ErrorKind::AlreadyExists),
-            _ => file.map(io::Error::kind),
+            _ => io_error.map(io::Error::kind),
         };
         if let Some(kind) = kind {
-            let number = file.and_then(Errno::from_io_error);
+            let number = io_error.and_then(Errno::from_io_error);
             return Self::Io { kind, number, message: escaped(&causes(&error)) };
         }
 
-        // The client's other errors name a step, and after a colon they may quote a response.
+        // The client's other errors name a step, and may quote a response after a colon. So only
+        // the text before the colon is kept.
         let text = error.source().unwrap_or(&error).to_string();
         Self::Other(escaped(text.split(": ").next().unwrap_or_default()))
     }
 }
 
-/// Returns the first cause of a type.
+/// Returns the first error of type `T` in the chain of sources.
 fn find<'a, T: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a T> {
     std::iter::successors(Some(error), |&error| error.source()).find_map(<dyn Error>::downcast_ref)
 }

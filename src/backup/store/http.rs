@@ -1,5 +1,6 @@
-//! Replaces each error response by an [`Answer`], before the store's client sees the response. That
-//! client would quote the response in its errors, and has its status only as text.
+//! Wraps the HTTP client of `object_store`, and replaces each error response by an [`Answer`].
+//! Otherwise `object_store` would quote the response in its errors, credentials included, and would
+//! give the status only as text.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use object_store::client::{
 use super::answer::{Answer, credentials_in};
 use super::pace::Pace;
 
-/// A longer error response is ignored, in bytes.
+/// Maximum length of an error response's body, in bytes. A longer body counts as empty.
 const BODY_MAX: usize = 64 * 1024;
 
 /// Creates HTTP clients whose errors are [`Answer`]s.
@@ -26,8 +27,8 @@ const BODY_MAX: usize = 64 * 1024;
 pub(super) struct AnswerConnector {
     pub inner: Arc<dyn HttpConnector>,
     pub pace: Arc<Pace>,
-    /// The keys that the store knows, although no request has them as they are written.
-    pub keys: Vec<String>,
+    /// Secret keys that an error response may repeat, although no request has them in this form.
+    pub secret_keys: Vec<String>,
 }
 
 impl std::fmt::Debug for AnswerConnector {
@@ -55,15 +56,19 @@ impl HttpService for AnswerClient {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let response = self.inner.execute(request.clone()).await?;
         let status = response.status();
-        let is_batch = request.uri().query().is_some_and(|query| query.ends_with("comp=batch"));
-        if status.is_success() && !is_batch {
+        // Azure answers a batch with success even if the request inside has failed.
+        let is_azure_batch =
+            request.uri().query().is_some_and(|query| query.ends_with("comp=batch"));
+        if status.is_success() && !is_azure_batch {
             self.connector.pace.speed_up();
             return Ok(response);
         }
 
-        // The client needs these statuses: for a condition, and to fall back to IMDSv1.
+        // `object_store` needs the status of these two responses, so only their body is dropped.
+        // 304 answers a conditional request, and a rejected token request can lead to IMDSv1.
         let (mut head, body) = response.into_parts();
-        if status == StatusCode::NOT_MODIFIED || request.uri().path() == "/latest/api/token" {
+        let is_imds_token_request = request.uri().path() == "/latest/api/token";
+        if status == StatusCode::NOT_MODIFIED || is_imds_token_request {
             return Ok(HttpResponse::from_parts(head, Bytes::new().into()));
         }
 
@@ -76,26 +81,29 @@ impl HttpService for AnswerClient {
             return Ok(HttpResponse::from_parts(head, body.clone().into()));
         };
 
-        let credentials = [credentials_in(&request), self.connector.keys.clone()].concat();
+        let credentials = [credentials_in(&request), self.connector.secret_keys.clone()].concat();
         let answer = Answer::parse(status, text, &credentials);
         let is_transient = answer.is_transient();
         let error = HttpError::new(HttpErrorKind::Unknown, answer);
         if is_transient {
             self.connector.pace.slow_down();
-        } else if status != StatusCode::CONFLICT {
+        }
+        let may_be_retried = is_transient || status == StatusCode::CONFLICT;
+        if !may_be_retried {
             return Err(error);
         }
 
-        // The client repeats a request by its status. When it gives up, it reads the body, and
-        // returns the body's error.
+        // `object_store` decides by the status whether to retry, so it must get a response. When it
+        // gives up, it reads the body. This body fails with the `Answer`, and the caller gets that
+        // error.
         head.status = status;
         let body = StreamBody::new(stream::iter([Err::<Frame<Bytes>, _>(error)]));
         Ok(HttpResponse::from_parts(head, HttpResponseBody::new(body)))
     }
 }
 
-/// Returns the status and the body of a failed request in Azure's response to a batch. The client
-/// sends each deletion as a batch.
+/// Returns the status and the body of a failed request in Azure's response to a batch.
+/// `object_store` sends each deletion as a batch with one request.
 fn failure_in_batch(batch: &str) -> Option<(StatusCode, &str)> {
     let (_, response) = batch.split_once("HTTP/1.1 ")?;
     let status: StatusCode = response.get(..3)?.parse().ok()?;

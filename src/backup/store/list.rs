@@ -10,11 +10,12 @@ use object_store::path::Path as ObjectPath;
 
 use super::error::Cause;
 use super::prefix::join;
-use super::{Listed, SILENCE, Store, StoreError, within};
+use super::{Listed, Pages, SILENCE, Store, StoreError, within};
 use crate::backup::object::Object;
 
 impl Store {
-    /// Lists the objects of a directory whose names come after `name`.
+    /// Lists the objects of a directory whose names come after `name`, or all of them if `name` is
+    /// empty. Skips names that [`Object::parse`] doesn't know.
     pub(crate) async fn list_after(
         &self,
         directory: &str,
@@ -39,6 +40,8 @@ impl Store {
         self.must_exist()?;
         let failed = || self.failed("list", "its objects");
 
+        // Releases up to 0.7.0 percent-encoded the prefix. Both forms of the prefix are listed, and
+        // a name that is below both is visited once.
         let mut seen = HashSet::new();
         if let Some(encoded) = &self.prefix.encoded {
             let add = |name: &str, size| {
@@ -46,8 +49,9 @@ impl Store {
                 seen.insert(name.to_owned());
                 visit(name, size);
             };
-            match self.visit_place(encoded, directory, after, add).await {
-                // A bucket policy may allow only the prefix as it is written.
+            match self.visit_below(encoded, directory, after, add).await {
+                // A bucket policy may allow only the literal prefix. A 403 is ignored then, unless
+                // it interrupts a listing that has already found objects.
                 Err(cause) if cause.status() == Some(StatusCode::FORBIDDEN) && seen.is_empty() => {}
                 listed => listed.map_err(failed())?,
             }
@@ -58,38 +62,51 @@ impl Store {
                 visit(name, size);
             }
         };
-        self.visit_place(&self.prefix.written, directory, after, add).await.map_err(failed())
+        self.visit_below(&self.prefix.literal, directory, after, add).await.map_err(failed())
     }
 
-    async fn visit_place(
+    /// Does what [`Self::visit`] does, below one form of the prefix.
+    async fn visit_below(
         &self,
-        place: &ObjectPath,
+        prefix: &ObjectPath,
         directory: &str,
         after: Option<&str>,
         mut visit: impl FnMut(&str, u64),
     ) -> Result<(), Cause> {
-        let directory = join(place, directory);
-        let offset = after.filter(|name| !name.is_empty()).map(|name| join(place, name));
+        let directory = join(prefix, directory);
+        let offset = after.filter(|name| !name.is_empty()).map(|name| join(prefix, name));
+        // Not every store can begin a listing at the offset, so the offset is checked here too.
         let mut add = |object: ObjectMeta| {
-            if let Some(name) = object.location.as_ref().strip_prefix(place.as_ref())
+            if let Some(name) = object.location.as_ref().strip_prefix(prefix.as_ref())
                 && offset.as_ref().is_none_or(|offset| object.location > *offset)
             {
                 visit(name.trim_start_matches('/'), object.size);
             }
         };
 
-        let Some(pages) = &self.pages else {
-            let offset = offset.clone().unwrap_or_default();
-            let mut found = self.objects.list_with_offset(Some(&directory), &offset);
-            while let Some(object) = within(SILENCE, found.try_next()).await? {
-                add(object);
-            }
-            return Ok(());
-        };
+        if let Some(pages) = &self.pages {
+            return self.visit_pages(pages, &directory, offset.as_ref(), add).await;
+        }
 
+        // A store in the file system has no pages.
+        let start = offset.clone().unwrap_or_default();
+        let mut found = self.objects.list_with_offset(Some(&directory), &start);
+        while let Some(object) = within(SILENCE, found.try_next()).await? {
+            add(object);
+        }
+        Ok(())
+    }
+
+    /// Requests one page after the other, and calls `add` with each object.
+    async fn visit_pages(
+        &self,
+        pages: &Pages,
+        directory: &ObjectPath,
+        offset: Option<&ObjectPath>,
+        mut add: impl FnMut(ObjectMeta),
+    ) -> Result<(), Cause> {
         let directory = format!("{directory}/");
-        let offset =
-            if pages.takes_offset { offset.as_ref().map(ToString::to_string) } else { None };
+        let offset = if pages.takes_offset { offset.map(ToString::to_string) } else { None };
         let mut options = PaginatedListOptions { offset, ..PaginatedListOptions::default() };
         loop {
             let request = || pages.client.list_paginated(Some(&directory), options.clone());

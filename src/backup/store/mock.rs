@@ -20,7 +20,7 @@ pub(in crate::backup) const CUSTOMER_KEY: &str = "a made-up key of 32 characters
 
 /// A status and a body.
 pub(in crate::backup) type Reply = (u16, String);
-/// Returns a reply in the place of the store's own.
+/// Lets a test answer a request itself. With `None`, the mock answers as a working store.
 type Rule = dyn FnMut(&HttpRequest) -> Option<Reply> + Send;
 
 #[derive(Clone)]
@@ -46,20 +46,20 @@ pub(super) fn secret(files: &[(&str, &str)]) -> Credentials {
 }
 
 /// Returns a Secret with made-up keys for S3 and Azure, and with further files.
-pub(super) fn keys_with(files: &[(&str, &str)]) -> Credentials {
+pub(super) fn credentials_with(files: &[(&str, &str)]) -> Credentials {
     let s3 = [("accessKeyID", "me"), ("secretAccessKey", "made-up")];
     let azure = [("storageAccount", "me"), ("storageKey", "bWFkZS11cA==")];
     secret(&[&s3, &azure, files].concat())
 }
 
-/// Returns the key that a request is about.
+/// Returns the object key in a request's path. `None` for a request about the whole bucket.
 pub(in crate::backup) fn key(request: &HttpRequest) -> Option<String> {
     let path = ObjectPath::from_url_path(request.uri().path()).unwrap();
     path.as_ref().split_once('/').map(|(_, key)| key.to_owned())
 }
 
 impl Mock {
-    /// Returns a store in which each object contains its key.
+    /// Returns a store with an object for each key. An object's content is its key.
     pub(in crate::backup) fn with_keys(keys: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let objects = keys.into_iter().map(Into::into).map(|key: String| (key.clone(), key.into()));
         Self {
@@ -81,7 +81,7 @@ impl Mock {
     }
 
     pub(in crate::backup) fn open(&self, url: &str) -> Store {
-        let credentials = keys_with(&[("sseCustomerKey", CUSTOMER_KEY)]);
+        let credentials = credentials_with(&[("sseCustomerKey", CUSTOMER_KEY)]);
         let endpoint = Some("http://127.0.0.1:1".to_owned());
         let location = Location { endpoint, ..url.parse().unwrap() };
         Store::open_with(location, &credentials, self.clone()).unwrap()
@@ -100,6 +100,7 @@ impl Mock {
                 Some(content) => (200, content.clone()),
                 None => text(error(404, "NoSuchKey")),
             },
+            // Every write counts as conditional, so no object is overwritten.
             ("PUT", Some(key)) if objects.contains_key(key) => {
                 text(error(412, "PreconditionFailed"))
             }

@@ -1,8 +1,9 @@
 //! An object store with backups: S3 and compatible stores, Azure, Google Cloud Storage, or a
 //! directory.
 //!
-//! A request passes `pace`, the client of `object_store`, and `http`, which reduces an error
-//! response to an `answer`.
+//! In this module, "the client" is that of the crate `object_store`. A request passes three layers:
+//! `pace` retries it while the store throttles, the client signs it, and `http` sends it and
+//! reduces an error response to an `Answer`.
 
 mod answer;
 #[cfg(test)]
@@ -101,7 +102,8 @@ impl FromStr for Location {
         };
 
         let (container, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-        // A password with a slash would continue in the prefix.
+        // Credentials in the URL are rejected. In `user:pass/word@bucket`, the `@` is in the
+        // prefix.
         let has_password = container.contains(':') && prefix.contains('@');
 
         // In a host, a backslash would end the name. A store's URL takes no parameters.
@@ -157,7 +159,7 @@ pub(crate) struct Credentials {
     files: BTreeMap<String, String>,
     /// The directory of the files. `None` if the files come from the API server.
     directory: Option<PathBuf>,
-    /// The keys for the backup's content, which the store never sees.
+    /// The keys that encrypt the backup's content. The store never sees them.
     pub encryption_keys: Option<Keys>,
 }
 
@@ -200,7 +202,7 @@ impl Credentials {
     ) -> Result<Self, StoreError> {
         let mut found = BTreeMap::new();
         for (name, text) in files {
-            // The file of a Google service account is used unchanged.
+            // A JSON file holds several credentials. Only a Google service account stays whole.
             if Path::new(&name).extension().is_some_and(|extension| extension == "json")
                 && name != SERVICE_ACCOUNT
             {
@@ -235,13 +237,13 @@ impl Credentials {
         self.files.get(key).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// Returns the keys that the store knows, too.
-    fn keys(&self) -> Vec<String> {
+    /// Returns the secret keys that the store also knows, and so could repeat in an error.
+    fn secret_keys(&self) -> Vec<String> {
         let names = ["secretAccessKey", "sseCustomerKey", "storageKey"];
         names.iter().filter_map(|name| self.get(name)).map(str::to_owned).collect()
     }
 
-    fn is(&self, key: &str) -> bool {
+    fn is_true(&self, key: &str) -> bool {
         self.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
@@ -270,7 +272,8 @@ impl Mounted {
         Self { hash: hash(&paths), paths }
     }
 
-    /// Whether the content has changed since the credentials were read.
+    /// Whether the content has changed since the credentials were read. Unreadable files count as
+    /// unchanged.
     pub(crate) fn has_changed(&self) -> bool {
         hash(&self.paths).is_some_and(|hash| Some(hash) != self.hash)
     }
@@ -299,7 +302,7 @@ pub(crate) struct Store {
     pages: Option<Pages>,
     location: Location,
     prefix: Arc<Prefix>,
-    keys: Option<Keys>,
+    encryption_keys: Option<Keys>,
     pace: Arc<Pace>,
     /// For how long a listing or a download is repeated while the store throttles or fails.
     patience: Duration,
@@ -321,7 +324,7 @@ impl fmt::Debug for Pages {
     }
 }
 
-/// Returns both interfaces of a cloud's client.
+/// Returns a cloud's client twice: as `Store::objects`, and as `Store::pages`.
 fn with_pages(
     client: impl ObjectStore + PaginatedListStore,
 ) -> (Arc<dyn ObjectStore>, Option<Pages>) {
@@ -340,13 +343,13 @@ pub(crate) struct Listed {
 impl Store {
     /// Opens a store. The first request shows whether the store exists.
     pub(crate) fn open(location: Location, credentials: &Credentials) -> Result<Self, StoreError> {
-        let trusting = match location.provider {
+        let with_trusted_ca = match location.provider {
             Provider::S3 | Provider::Azure => {
                 Connector::from_credentials(credentials, reqwest::Client::builder)?
             }
             Provider::Google | Provider::Directory => None,
         };
-        match trusting {
+        match with_trusted_ca {
             Some(connector) => Self::open_with(location, credentials, connector),
             None => Self::open_with(location, credentials, ReqwestConnector::default()),
         }
@@ -366,7 +369,7 @@ impl Store {
         let connector = AnswerConnector {
             inner: Arc::new(connector),
             pace: Arc::clone(&pace),
-            keys: credentials.keys(),
+            secret_keys: credentials.secret_keys(),
         };
 
         let (objects, pages) = match location.provider {
@@ -403,7 +406,7 @@ impl Store {
             pages,
             prefix: Arc::new(Prefix::new(&location.prefix)),
             location,
-            keys: credentials.encryption_keys.clone(),
+            encryption_keys: credentials.encryption_keys.clone(),
             pace,
             patience: PATIENCE,
             rejects_conditions: Arc::default(),
@@ -420,15 +423,16 @@ impl Store {
         &self.location
     }
 
-    /// Fails if a directory is gone. The client would create the directory again, for example in
-    /// the place of a volume that isn't mounted any more.
+    /// Fails if the store is a directory that is gone. The client would create the directory again,
+    /// for example in the place of a volume that isn't mounted any more.
     fn must_exist(&self) -> Result<(), StoreError> {
         let Location { provider, container, .. } = &self.location;
         let is_gone = *provider == Provider::Directory && !Path::new(container).is_dir();
         if is_gone { Err(StoreError::Gone(container.clone())) } else { Ok(()) }
     }
 
-    /// Names the request in which a cause has occurred, such as `read` of an object.
+    /// Returns a function for `map_err` that adds the failed request to a cause, such as `read` and
+    /// the object's name.
     fn failed(&self, verb: &str, object: &str) -> impl FnOnce(Cause) -> StoreError {
         move |cause| {
             let action = format!("{verb} {object}");
@@ -436,7 +440,8 @@ impl Store {
         }
     }
 
-    fn cipher(&self, name: &str) -> impl FnOnce(CipherError) -> StoreError {
+    /// Returns a function for `map_err` that adds the object's name to a cipher's error.
+    fn cipher_failed(&self, name: &str) -> impl FnOnce(CipherError) -> StoreError {
         move |cause| StoreError::Cipher {
             location: self.location.to_string(),
             name: name.to_owned(),
@@ -544,7 +549,7 @@ mod tests {
         let credentials = Credentials::read(directory.path()).unwrap();
         assert_eq!(credentials.get("accessKeyID"), Some("me"));
         assert_eq!(credentials.get("secretAccessKey"), Some("hidden"));
-        assert!(credentials.is("s3ForcePathStyle"));
+        assert!(credentials.is_true("s3ForcePathStyle"));
         assert_eq!(credentials.get(SERVICE_ACCOUNT), Some("{}"));
         assert!(!format!("{credentials:?}").contains("hidden"));
 

@@ -1,7 +1,8 @@
 //! Slows down while a store throttles or fails, and repeats requests until it recovers.
 //!
-//! The store's client repeats a request for a few seconds. It can't do more: it would also wait for
-//! a wrong endpoint, it never signs a request again, and its requests don't know of each other.
+//! The client of `object_store` retries a request only for a few seconds. A longer limit there has
+//! three flaws: it would also wait for a wrong endpoint, the request's signature would expire, and
+//! each request would retry without regard to the others.
 
 use std::sync::Once;
 use std::sync::atomic::Ordering::Relaxed;
@@ -19,10 +20,10 @@ use crate::base::telemetry;
 pub(super) const PATIENCE: Duration = Duration::from_mins(10);
 /// Number of objects that are fetched at the same time from a store that keeps up.
 const CONCURRENCY_MAX: usize = 128;
-/// Time between two attempts of all waiting requests.
+/// Time between two retries while the store fails, however many requests wait.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// How many requests a store takes.
+/// How many concurrent requests a store can bear at present. All clones of a `Store` share it.
 #[derive(Debug)]
 pub(super) struct Pace {
     concurrency: AtomicUsize,
@@ -30,8 +31,9 @@ pub(super) struct Pace {
     successes: AtomicUsize,
     /// The number of transient errors so far.
     errors: AtomicU64,
-    /// The requests that the client has given up take turns.
+    /// A failed request must hold this lock for its retry, so that only one retries at a time.
     turn: Mutex<()>,
+    /// Keeps the warning about the retries from being repeated.
     warning: Once,
 }
 
@@ -51,7 +53,8 @@ impl Pace {
         self.concurrency.load(Relaxed)
     }
 
-    /// Counts a success. After a whole round of them, one more object is fetched at a time.
+    /// Counts a success. Raises the concurrency by one after about as many successes as the
+    /// concurrency, that is, once in each round of requests.
     pub(super) fn speed_up(&self) {
         if self.successes.fetch_add(1, Relaxed).is_multiple_of(self.concurrency()) {
             self.concurrency.update(Relaxed, Relaxed, |now| CONCURRENCY_MAX.min(now + 1));
@@ -75,11 +78,16 @@ impl Store {
         let deadline = Instant::now() + patience;
         let mut turn = None;
         loop {
-            let errors = self.pace.errors.load(Relaxed);
+            let errors_before = self.pace.errors.load(Relaxed);
             let cause = match within(SILENCE, request()).await {
                 Err(Cause::Answer(answer)) if answer.is_transient() => Cause::Answer(answer),
-                // The time went into the client's own attempts, as when a gateway answers late.
-                Err(cause @ Cause::Silence(_)) if self.pace.errors.load(Relaxed) > errors => cause,
+                // A timeout counts as transient if transient errors arrived meanwhile. The time
+                // then went into the client's own retries, as when a gateway is slow to answer 504.
+                Err(cause @ Cause::Silence(_))
+                    if self.pace.errors.load(Relaxed) > errors_before =>
+                {
+                    cause
+                }
                 done => return done,
             };
             if Instant::now() >= deadline {
@@ -92,8 +100,11 @@ impl Store {
                 warn(&format!("{location}: {cause}: slows down, and retries for {minutes} min"));
             });
 
-            if let Some(_turn) = turn.take() {
+            // After a failed retry, the request keeps its turn during the pause, so that all other
+            // waiting requests pause too. Then it queues again.
+            if let Some(held) = turn.take() {
                 sleep(PAUSE).await;
+                drop(held);
             }
             turn = Some(timeout_at(deadline, self.pace.turn.lock()).await.map_err(|_| cause)?);
         }

@@ -1,7 +1,8 @@
 //! Finds an object below a prefix.
 //!
-//! A prefix means what is written, as for etcd-backup-restore. Releases up to 0.7.0 percent-encoded
-//! it. Their objects are still listed, read and deleted there, as if both places were one.
+//! A prefix is taken literally, as etcd-backup-restore takes it. Releases up to 0.7.0
+//! percent-encoded it, and so wrote below `team%7Ea` for the prefix `team~a`. Objects below the
+//! encoded prefix are still listed, read and deleted, as if they were below the literal prefix.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,23 +11,23 @@ use object_store::path::Path as ObjectPath;
 
 use crate::etcd::backup_place::clean_prefix;
 
-/// The places of a store's objects.
+/// Both forms of a store's prefix.
 #[derive(Debug)]
 pub(super) struct Prefix {
-    /// The place that is written to.
-    pub written: ObjectPath,
-    /// The place of earlier releases, if it differs.
+    /// The literal prefix, below which new objects are created.
+    pub literal: ObjectPath,
+    /// The percent-encoded prefix of earlier releases, if it differs.
     pub encoded: Option<ObjectPath>,
-    /// The names that listings have found in the encoded place.
+    /// The names that listings have found below the encoded prefix.
     encoded_names: Mutex<HashSet<String>>,
 }
 
 impl Prefix {
     pub(super) fn new(prefix: &str) -> Self {
         let encoded = ObjectPath::from(prefix);
-        let written = as_written(&clean_prefix(prefix));
-        let encoded = (encoded != written).then_some(encoded);
-        Self { written, encoded, encoded_names: Mutex::default() }
+        let literal = literal_path(&clean_prefix(prefix));
+        let encoded = (encoded != literal).then_some(encoded);
+        Self { literal, encoded, encoded_names: Mutex::default() }
     }
 
     pub(super) fn encoded_names(&self) -> MutexGuard<'_, HashSet<String>> {
@@ -35,26 +36,27 @@ impl Prefix {
 
     /// Returns the path at which an object is created.
     pub(super) fn path(&self, name: &str) -> ObjectPath {
-        join(&self.written, name)
+        join(&self.literal, name)
     }
 
-    /// Returns an object's path in the encoded place, if a listing has found the object there.
+    /// Returns an object's path below the encoded prefix, if a listing has found the object there.
     pub(super) fn encoded_path(&self, name: &str) -> Option<ObjectPath> {
         let encoded = self.encoded.as_ref()?;
         self.encoded_names().contains(name).then(|| join(encoded, name))
     }
 
     /// Returns the path from which an object is read.
-    pub(super) fn find(&self, name: &str) -> ObjectPath {
+    pub(super) fn read_path(&self, name: &str) -> ObjectPath {
         self.encoded_path(name).unwrap_or_else(|| self.path(name))
     }
 }
 
-pub(super) fn join(place: &ObjectPath, name: &str) -> ObjectPath {
-    place.parts().chain(as_written(name).parts()).collect()
+pub(super) fn join(prefix: &ObjectPath, name: &str) -> ObjectPath {
+    prefix.parts().chain(literal_path(name).parts()).collect()
 }
 
-/// The client can send a control character only in its encoded form.
-fn as_written(path: &str) -> ObjectPath {
+/// Converts a path without encoding it. A path that `object_store` can't send that way, such as one
+/// with a control character, is percent-encoded.
+fn literal_path(path: &str) -> ObjectPath {
     ObjectPath::parse(path).unwrap_or_else(|_| ObjectPath::from(path))
 }

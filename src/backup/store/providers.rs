@@ -16,8 +16,9 @@ use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
 /// Key of a Google store's URL in a Secret.
 const GOOGLE_ENDPOINT: &str = "storageAPIEndpoint";
 
-/// The keys of a Secret that are no credentials. With only these keys, the client uses the identity
-/// of its pod or machine. Any other key may be a misspelt credential.
+/// The keys of a Secret that are settings, not credentials. With only these keys, the client uses
+/// its own identity: that of its pod or machine. Any other key rules that out, since it may be a
+/// misspelt credential.
 const S3_SETTINGS: &[&str] = &[
     "bucketName",
     "endpoint",
@@ -48,7 +49,8 @@ impl Credentials {
             Provider::Azure => self.has_only(AZURE_SETTINGS) && self.redirects(endpoint, "domain"),
             Provider::Google => {
                 let endpoint = endpoint.or_else(|| self.get(GOOGLE_ENDPOINT));
-                endpoint.is_some_and(|endpoint| !is_plain(endpoint))
+                // Over plain HTTP, `google` sends no credentials at all.
+                endpoint.is_some_and(|endpoint| !is_plain_http(endpoint))
                     && self.get(SERVICE_ACCOUNT).is_none()
             }
             Provider::Directory => false,
@@ -62,13 +64,15 @@ impl Credentials {
         endpoint.is_some() || keys.iter().any(|key| self.get(key).is_some())
     }
 
-    /// Returns the path of the file with the web identity token.
+    /// Returns the path of the file with the web identity token. The Secret's key `token` holds
+    /// either that path, or the token itself.
     fn token_file(&self) -> Result<String, StoreError> {
         let token = self.required("token")?;
         match self.directory.as_ref().map(|directory| directory.join("token")) {
             // No token begins with a slash, so this value names a file that Kubernetes renews.
             Some(_) if token.starts_with('/') => Ok(token.to_owned()),
             Some(file) if file.is_file() => Ok(file.display().to_string()),
+            // The token is a field of a JSON file.
             Some(_) => Err(invalid("token", "give it a file of its own")),
             None => Err(StoreError::Credentials(
                 "a Secret with roleARN works only where it is mounted: give the URL of the store, \
@@ -104,7 +108,7 @@ fn checked_header_part<'a>(key: &str, value: &'a str) -> Result<&'a str, StoreEr
     if value.contains(char::is_control) { Err(invalid(key, remedy)) } else { Ok(value) }
 }
 
-fn is_plain(endpoint: &str) -> bool {
+fn is_plain_http(endpoint: &str) -> bool {
     endpoint.starts_with("http://")
 }
 
@@ -114,10 +118,11 @@ fn client_options(
 ) -> Result<ClientOptions, StoreError> {
     endpoint.map(check_endpoint).transpose()?;
     let mut options = ClientOptions::new()
-        .with_allow_http(endpoint.is_some_and(is_plain))
+        .with_allow_http(endpoint.is_some_and(is_plain_http))
         .with_timeout_disabled();
 
-    // The client needs at least one CA certificate, even for an endpoint without TLS.
+    // The client needs at least one CA certificate, even for an endpoint without TLS. So a system
+    // without any gets the built-in ones.
     if rustls_native_certs::load_native_certs().certs.is_empty() {
         let known = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
         let known = known.filter_map(|certificate| Certificate::from_der(certificate).ok());
@@ -125,7 +130,7 @@ fn client_options(
             .fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate);
     }
 
-    if credentials.is("insecureSkipVerify") {
+    if credentials.is_true("insecureSkipVerify") {
         options = options.with_allow_invalid_certificates(true);
     }
     Ok(options)
@@ -154,15 +159,16 @@ pub(super) fn s3(
     bucket: &str,
     endpoint: Option<&str>,
 ) -> Result<AmazonS3Builder, StoreError> {
-    let has_identity = credentials.has_only(S3_SETTINGS);
-    let variable = |name: &str| if has_identity { std::env::var(name).ok() } else { None };
-    let of_variable =
+    let uses_own_identity = credentials.has_only(S3_SETTINGS);
+    // Environment variables count only together with the own identity.
+    let variable = |name: &str| if uses_own_identity { std::env::var(name).ok() } else { None };
+    let env_endpoint =
         ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"].into_iter().find_map(variable);
-    let of_variable = of_variable.as_deref().filter(|endpoint| !endpoint.is_empty());
-    let endpoint = endpoint.or_else(|| credentials.get("endpoint")).or(of_variable);
+    let env_endpoint = env_endpoint.as_deref().filter(|endpoint| !endpoint.is_empty());
+    let endpoint = endpoint.or_else(|| credentials.get("endpoint")).or(env_endpoint);
     let options = client_options(credentials, endpoint)?;
 
-    let mut builder = if has_identity {
+    let mut builder = if uses_own_identity {
         AmazonS3Builder::from_env()
     } else if let Some(role) = credentials.get("roleARN") {
         AmazonS3Builder::new()
@@ -177,13 +183,14 @@ pub(super) fn s3(
     if let Some(region) = credentials.get("region") {
         // Amazon's host names contain the region, including the host that takes a role's token.
         // Other stores name regions freely.
-        let is_in_host = endpoint.is_none() || has_identity || credentials.get("roleARN").is_some();
-        let checked = if is_in_host { checked_host_part } else { checked_header_part };
-        builder = builder.with_region(checked("region", region)?);
+        let is_in_host =
+            endpoint.is_none() || uses_own_identity || credentials.get("roleARN").is_some();
+        let check = if is_in_host { checked_host_part } else { checked_header_part };
+        builder = builder.with_region(check("region", region)?);
     }
 
     let mut endpoint = endpoint.map(str::to_owned);
-    // The client knows only the domain of the other regions.
+    // China's regions are below `amazonaws.com.cn`, and the client knows only `amazonaws.com`.
     if let Some(region) = builder.get_config_value(&AmazonS3ConfigKey::Region)
         && region.starts_with("cn-")
         && endpoint.is_none()
@@ -203,12 +210,13 @@ pub(super) fn s3(
     }
 
     if let Some(endpoint) = &endpoint {
+        // `S3Endpoint` is set too: `from_env` may have filled it, and it takes precedence.
         builder =
             builder.with_endpoint(endpoint).with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
     }
 
-    // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject
-    // checksums.
+    // Checksums are sent by default, since a bucket with an object lock demands them.
+    // `when_required` turns them off, for the stores that reject them.
     let checksums = credentials.get("requestChecksumCalculation").map(str::to_owned);
     let checksums = checksums.or_else(|| variable("AWS_REQUEST_CHECKSUM_CALCULATION"));
     if !checksums.is_some_and(|when| when.eq_ignore_ascii_case("when_required")) {
@@ -226,9 +234,12 @@ pub(super) fn azure(
     endpoint: Option<&str>,
 ) -> Result<MicrosoftAzureBuilder, StoreError> {
     let options = client_options(credentials, endpoint)?;
-    let has_identity = credentials.has_only(AZURE_SETTINGS);
-    let builder =
-        if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
+    let uses_own_identity = credentials.has_only(AZURE_SETTINGS);
+    let builder = if uses_own_identity {
+        MicrosoftAzureBuilder::from_env()
+    } else {
+        MicrosoftAzureBuilder::new()
+    };
     let mut builder = builder.with_client_options(options);
 
     // AKS ends the URL with a slash, and the client adds another.
@@ -236,21 +247,23 @@ pub(super) fn azure(
         builder = builder.with_authority_host(host.trim_end_matches('/'));
     }
 
+    // With the own identity, the account may come from the environment. But a `domain` needs the
+    // account's name for the endpoint.
+    let needs_account = !uses_own_identity
+        || ["storageAccount", "domain"].iter().any(|key| credentials.get(key).is_some());
     let mut account = None;
-    if !has_identity
-        || ["storageAccount", "domain"].iter().any(|key| credentials.get(key).is_some())
-    {
+    if needs_account {
         let name = checked_host_part("storageAccount", credentials.required("storageAccount")?)?;
         builder = builder.with_account(name);
         account = Some(name);
     }
 
-    if !has_identity {
+    if !uses_own_identity {
         builder = builder.with_access_key(credentials.required("storageKey")?);
     }
 
-    let of_domain = || Some(format!("https://{}.{}", account?, credentials.get("domain")?));
-    Ok(match endpoint.map(str::to_owned).or_else(of_domain) {
+    let domain_endpoint = || Some(format!("https://{}.{}", account?, credentials.get("domain")?));
+    Ok(match endpoint.map(str::to_owned).or_else(domain_endpoint) {
         Some(endpoint) => check_endpoint(&endpoint).map(|()| builder.with_endpoint(endpoint))?,
         None => builder,
     })
@@ -266,7 +279,7 @@ pub(super) fn google(
     endpoint: Option<&str>,
 ) -> Result<GoogleCloudStorageBuilder, StoreError> {
     let endpoint = endpoint.or_else(|| credentials.get(GOOGLE_ENDPOINT));
-    // Only the system's CA certificates are trusted.
+    // Empty credentials leave out the Secret's TLS settings: only the system's CAs are trusted.
     let options = client_options(&Credentials::default(), endpoint)?;
     let mut builder = match credentials.get(SERVICE_ACCOUNT) {
         Some(key) if is_external_account(key) => {
@@ -284,8 +297,8 @@ pub(super) fn google(
         let without_path = Url::parse(endpoint).map(|url| url.origin().ascii_serialization());
         builder = builder.with_base_url(without_path.as_deref().unwrap_or(endpoint));
 
-        // Only servers for tests have no TLS, and such servers know no users.
-        if is_plain(endpoint) {
+        // Only emulators for tests use plain HTTP, and they need no credentials.
+        if is_plain_http(endpoint) {
             let anonymous = StaticCredentialProvider::new(GcpCredential { bearer: String::new() });
             builder = builder.with_credentials(Arc::new(anonymous));
         }
@@ -297,7 +310,7 @@ pub(super) fn google(
 #[cfg(test)]
 mod tests {
     use super::super::Store;
-    use super::super::mock::{keys_with, secret};
+    use super::super::mock::{credentials_with, secret};
     use super::*;
 
     const TOKEN: &str = "eyJhbGciOi.made-up";
@@ -316,7 +329,7 @@ mod tests {
             ("azure://c", "domain", "local host", "endpoint"),
             ("gs://b", GOOGLE_ENDPOINT, "localhost:4443", "endpoint"),
         ] {
-            let credentials = keys_with(&[(key, value)]);
+            let credentials = credentials_with(&[(key, value)]);
             let error = Store::open(url.parse().unwrap(), &credentials).unwrap_err().to_string();
             assert!(error.contains(&format!("{named} is invalid")), "{error}");
             assert!(!error.contains(value), "{error}");
@@ -347,7 +360,7 @@ mod tests {
     #[test]
     fn regions_in_china_have_their_own_domain() {
         let urls = |region, endpoint| {
-            let builder = s3(&keys_with(&[("region", region)]), "b", endpoint).unwrap();
+            let builder = s3(&credentials_with(&[("region", region)]), "b", endpoint).unwrap();
             [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::StsEndpoint]
                 .map(|key| builder.get_config_value(&key).unwrap_or_default())
         };

@@ -1,7 +1,8 @@
-//! Connects to a store with a `trustedCaCert`.
+//! Creates the HTTP client for a store whose Secret has CA certificates in `trustedCaCert`.
 //!
-//! The HTTP client of `object_store` rejects a server whose certificate is itself a CA, which is
-//! what `openssl req -x509` writes.
+//! The HTTP client of `object_store` isn't used for that: it rejects a server whose certificate is
+//! itself a CA, which is what `openssl req -x509` writes. [`Trusted`] accepts such a certificate if
+//! the Secret has it.
 
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ impl Connector {
         credentials: &Credentials,
         new_client: NewClient,
     ) -> Result<Option<Self>, StoreError> {
-        if credentials.is("insecureSkipVerify") {
+        if credentials.is_true("insecureSkipVerify") {
             return Ok(None);
         }
         let Some(pem) = credentials.get("trustedCaCert") else { return Ok(None) };
@@ -45,24 +46,25 @@ impl Connector {
     }
 
     fn tls_config(text: &str) -> Result<ClientConfig, Box<dyn std::error::Error>> {
-        let own = match pem::certificates(text.as_bytes()) {
+        let from_secret = match pem::certificates(text.as_bytes()) {
             Err(PemError::NoCertificate) => Vec::new(),
             read => read?,
         };
         let mut roots = RootCertStore::empty();
 
-        // The server that issues tokens has a public certificate.
+        // The system's CAs stay trusted, or the built-in CAs if the system has none: the provider's
+        // server that issues tokens has a public certificate.
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         if roots.is_empty() {
             roots.add_parsable_certificates(
                 webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned(),
             );
         }
-        for certificate in &own {
+        for certificate in &from_secret {
             roots.add(certificate.clone())?;
         }
 
-        Ok(Trusted::new(roots, own)?.client_config()?)
+        Ok(Trusted::new(roots, from_secret)?.client_config()?)
     }
 }
 
@@ -95,7 +97,7 @@ mod tests {
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::TcpListener;
 
-    use super::super::mock::keys_with;
+    use super::super::mock::credentials_with;
     use super::super::{Location, Store};
     use super::*;
     use crate::backup::note::OWN;
@@ -141,7 +143,7 @@ mod tests {
 
         let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
         let without_proxy = || reqwest::Client::builder().no_proxy();
-        let credentials = keys_with(&[("trustedCaCert", trusted)]);
+        let credentials = credentials_with(&[("trustedCaCert", trusted)]);
         let connector = Connector::from_credentials(&credentials, without_proxy).unwrap().unwrap();
         let store = Store::open_with(location, &credentials, connector).unwrap();
         let listed = store.list_after(OWN, "").await;
@@ -173,7 +175,7 @@ mod tests {
         if let Ok(endpoint) = std::env::var(ENDPOINT) {
             let (params, key) = authority("127.0.0.1");
             let pem = params.self_signed(&key).unwrap().pem();
-            let credentials = keys_with(&[("trustedCaCert", &pem)]);
+            let credentials = credentials_with(&[("trustedCaCert", &pem)]);
             let location = Location { endpoint: Some(endpoint), .."s3://b".parse().unwrap() };
             // The parent only awaits the request, and answers nothing.
             Store::open(location, &credentials).unwrap().list_after(OWN, "").await.unwrap_err();

@@ -13,11 +13,12 @@ use super::error::Cause;
 use super::{SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Sealer;
 
-/// Size of an upload's parts, in bytes. S3 accepts 10,000 parts, which is enough for 80 GB.
+/// Size of each chunk of a multipart upload, in bytes. S3 accepts 10,000 chunks, which is enough
+/// for 80 GB.
 pub(super) const CHUNK: usize = 8 * 1024 * 1024;
-/// Number of parts that are uploaded at the same time. This limits the memory.
+/// Number of chunks that are uploaded at the same time. This limits the memory.
 const CONCURRENT_CHUNKS: usize = 2;
-/// The slowest line on which an upload succeeds, in bytes per second.
+/// The lowest bandwidth at which an upload doesn't time out, in bytes per second.
 const SLOWEST_BYTES_PER_SECOND: usize = 64 * 1024;
 /// How often a write is repeated after a conflict.
 const CONFLICT_RETRIES: u32 = 3;
@@ -36,17 +37,18 @@ impl Store {
             return self.put(name, content).await.map(drop);
         };
         let encrypted =
-            sealer.update(&content).and_then(|begin| Ok([begin, sealer.finish()?].concat()));
-        self.put(name, encrypted.map_err(self.cipher(name))?.into()).await.map(drop)
+            sealer.update(&content).and_then(|start| Ok([start, sealer.finish()?].concat()));
+        self.put(name, encrypted.map_err(self.cipher_failed(name))?.into()).await.map(drop)
     }
 
     /// Begins to encrypt an object, if there is a key.
     fn sealer(&self, name: &str) -> Result<Option<Sealer>, StoreError> {
-        let sealer = self.keys.as_ref().map(|keys| Sealer::new(keys, name));
-        sealer.transpose().map_err(self.cipher(name))
+        let sealer = self.encryption_keys.as_ref().map(|keys| Sealer::new(keys, name));
+        sealer.transpose().map_err(self.cipher_failed(name))
     }
 
-    /// Returns whether the object is new.
+    /// Writes an object with one request, unless its name exists. Returns whether it was written. A
+    /// store without conditional writes overwrites an existing object.
     async fn put(&self, name: &str, content: Bytes) -> Result<bool, StoreError> {
         self.must_exist()?;
         let path = self.prefix.path(name);
@@ -59,17 +61,20 @@ impl Store {
             let request = self.objects.put_opts(&path, content.clone().into(), mode.into());
             let Err(error) = within(time, request).await else { return Ok(true) };
 
-            // S3 also answers 409 to a write that must be repeated.
+            // These statuses usually mean that the object exists. But S3 also answers 409 to a
+            // write that must be repeated, so a `HEAD` request decides.
             if let Some(StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED) = error.status() {
-                let Err(cause) = within(SILENCE, self.objects.head(&path)).await else {
-                    return Ok(false);
+                let is_missing = match within(SILENCE, self.objects.head(&path)).await {
+                    Ok(_) => return Ok(false),
+                    Err(cause) => cause.status() == Some(StatusCode::NOT_FOUND),
                 };
-                if cause.status() != Some(StatusCode::NOT_FOUND) || conflicts == CONFLICT_RETRIES {
+                if !is_missing || conflicts == CONFLICT_RETRIES {
                     break error;
                 }
                 conflicts += 1;
                 sleep(CONFLICT_DELAY).await;
             } else if is_conditional && lacks_conditions(&error) {
+                // The next iteration writes without the condition, as do all later writes.
                 self.rejects_conditions.store(true, Ordering::Relaxed);
             } else {
                 break error;
@@ -87,8 +92,9 @@ impl Store {
     }
 }
 
-/// Backblaze B2 and Alibaba OSS have no conditional writes. In a directory, such a write is a hard
-/// link, which SMB shares and many FUSE file systems lack.
+/// Whether an error means that the store has no conditional writes, as Backblaze B2 and Alibaba
+/// OSS. In a directory, such a write is a hard link, which SMB shares and many FUSE file systems
+/// lack.
 fn lacks_conditions(cause: &Cause) -> bool {
     match cause {
         Cause::Answer(answer) => answer.is_not_implemented(),
@@ -107,6 +113,7 @@ pub(crate) struct Upload {
     name: String,
     /// The whole content, as long as the content is smaller than one chunk.
     small: BytesMut,
+    /// The multipart upload, once the content has reached one chunk.
     large: Option<WriteMultipart>,
     sealer: Option<Sealer>,
 }
@@ -116,7 +123,8 @@ impl Upload {
     pub(crate) async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         match &mut self.sealer {
             Some(sealer) => {
-                let encrypted = sealer.update(bytes).map_err(self.store.cipher(&self.name))?;
+                let encrypted =
+                    sealer.update(bytes).map_err(self.store.cipher_failed(&self.name))?;
                 self.send(&encrypted).await
             }
             None => self.send(bytes).await,
@@ -144,23 +152,24 @@ impl Upload {
         Ok(())
     }
 
-    /// Completes the object unless its name exists. Returns whether the object has this upload's
-    /// content, as far as the store shows.
+    /// Completes the object unless its name exists. Returns `false` if an existing object was
+    /// found, and kept.
     pub(crate) async fn finish_if_new(mut self) -> Result<bool, StoreError> {
-        // An upload in parts has no condition.
-        let path = self.store.prefix.find(&self.name);
+        // A multipart upload can't be conditional, so the name is checked first.
+        let path = self.store.prefix.read_path(&self.name);
         if within(SILENCE, self.store.objects.head(&path)).await.is_ok() {
             self.abort().await;
             return Ok(false);
         }
 
         if let Some(sealer) = self.sealer.take() {
-            let end = sealer.finish().map_err(self.store.cipher(&self.name))?;
+            let end = sealer.finish().map_err(self.store.cipher_failed(&self.name))?;
             self.send(&end).await?;
         }
 
         match self.large {
             Some(large) => {
+                // The chunks in flight and the last, partial chunk may still have to be sent.
                 let finished =
                     within(time_to_send(CHUNK * (CONCURRENT_CHUNKS + 1)), large.finish()).await;
                 finished.map(|_| true).map_err(self.store.failed("write", &self.name))

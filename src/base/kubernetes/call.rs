@@ -64,7 +64,7 @@ impl Target {
         Self { verb, resource, namespace: None, name: None }
     }
 
-    /// Returns a request for the objects of a namespace, or of all namespaces.
+    /// Returns the target of a list of a namespace's objects, or of those of all namespaces.
     pub(crate) fn list(resource: &'static str, namespace: Option<&str>) -> Self {
         Self { namespace: namespace.map(str::to_owned), ..Self::all("list", resource) }
     }
@@ -123,8 +123,8 @@ impl CallError {
         matches!(self.code(), Some(404 | 405 | 422)) || self.is_forbidden()
     }
 
-    /// Whether a resize is rejected because the pod's node can never carry the resize out. Before
-    /// Kubernetes 1.36, the kubelet reports that instead.
+    /// Whether an in-place resize of a pod is rejected because its node can never carry it out.
+    /// Before Kubernetes 1.36, the API server accepts such a resize, and the kubelet reports it.
     pub(crate) fn is_infeasible(&self) -> bool {
         self.causes()
             .any(|cause| ["NodeCapacity", "UnsupportedPlatform"].contains(&cause.reason.as_str()))
@@ -140,8 +140,8 @@ impl CallError {
         details.into_iter().flat_map(|details| &details.causes)
     }
 
-    /// Returns the message for a user of the command line. A missing permission is then the user's
-    /// own.
+    /// Returns the message for a user of the command line. For a missing permission, it advises to
+    /// ask for the permission, while `Display` advises to grant it to the pod's service account.
     pub(crate) fn to_person(&self) -> String {
         match self.status() {
             Some(status) if lacks_permission(status) => {
@@ -178,8 +178,8 @@ impl CallError {
     }
 }
 
-/// Whether a request was rejected for lack of a permission: `User "NAME" cannot …`. Rules of the
-/// API server, such as quotas, forbid requests too.
+/// Whether RBAC has rejected a request, with the message `User "NAME" cannot …`. The code 403 alone
+/// doesn't show that: quotas, for example, cause it too.
 fn lacks_permission(status: &Status) -> bool {
     status.code == 403 && status.message.contains("\" cannot ")
 }

@@ -80,13 +80,16 @@ impl Cluster {
     fn from_config(settings: Settings, user: Option<String>) -> Result<Self, ConnectError> {
         let Settings { mut config, token_file } = settings;
         config.read_timeout = Some(READ_TIMEOUT);
+        // The timeout then counts from a request, and not from when its connection went idle.
         config.reset_reader_on_write = true;
 
         let namespace = config.default_namespace.clone();
         let address = config.cluster_url.to_string();
+        // This also accepts a client certificate of X.509 version 1, as kubectl does.
         let builder = with_any_version(|| ClientBuilder::try_from(config.clone()))
             .map_err(|error| ConnectError::Client(describe(&error)))?;
 
+        // kube doesn't get a kubeconfig's `tokenFile`, so a layer adds that token to each request.
         let token_file = token_file.map(Arc::new);
         let add_token = MapRequestLayer::new(move |mut request: Request<Body>| {
             if let Some(file) = &token_file {
@@ -118,8 +121,10 @@ fn files_from_env() -> Vec<PathBuf> {
     std::env::split_paths(&named).filter(|path| !path.as_os_str().is_empty()).collect()
 }
 
+/// Returns the error if no kubeconfig exists. `files` are those that `KUBECONFIG` names.
 fn no_kubeconfig_error(files: &[PathBuf]) -> ConnectError {
     let Some(first) = files.first() else { return ConnectError::NoCluster };
+    // This fetches the system's words for the missing file, unless the file has appeared since.
     let cause = fs::metadata(first)
         .map_or_else(|error| error.to_string(), |_| "it was just made".to_owned());
     let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
@@ -134,6 +139,7 @@ fn subject(token: &str) -> Option<String> {
 
 async fn from_files(paths: &[PathBuf], context: Option<&str>) -> Result<Settings, ConnectError> {
     let mut settings = kubeconfig::load(paths, context)?;
+    // kubectl refreshes an OIDC token in the files themselves, so they are read again afterwards.
     if oidc::needs_refresh(&settings.config.auth_info)
         && oidc::refresh_with_kubectl(paths, context).await
     {

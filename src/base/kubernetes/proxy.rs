@@ -9,8 +9,8 @@ use hyper_util::client::proxy::matcher::Matcher;
 pub(super) const PROXY_URL_ADVICE: &str =
     "write http(s)://[USER:PASSWORD@]HOST:PORT, or socks5://HOST:PORT without a user";
 
-/// Returns what to check if `error` comes from a proxy. hyper-util doesn't export the types of
-/// these errors.
+/// Returns advice to append to `error` if it comes from a proxy, or else an empty string. This
+/// reads the error's text, since hyper-util doesn't export the types of these errors.
 pub(super) fn advise(error: &str) -> &'static str {
     if error.contains("tunnel error") || error.contains("SOCKS error") {
         ": check the proxy in the kubeconfig's proxy-url or in HTTPS_PROXY; NO_PROXY exempts \
@@ -20,7 +20,7 @@ pub(super) fn advise(error: &str) -> &'static str {
     }
 }
 
-/// Where the URL of a proxy is invalid.
+/// Which setting has an invalid proxy URL: the kubeconfig's `proxy-url`, or `HTTPS_PROXY`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ProxyError {
     Kubeconfig,
@@ -60,14 +60,15 @@ impl ProxyVariables {
         parse_proxy(&self.https_proxy).map(Some).ok_or(ProxyError::Variable)
     }
 
+    /// Whether `server` is reached without the proxy: it is this machine, or `NO_PROXY` names it.
     fn excludes(&self, server: &Uri) -> bool {
         let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
         if host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback()) {
             return true;
         }
 
-        // The matcher knows domains and networks. Go also accepts ports, `*.example.com`, and `*`
-        // for addresses.
+        // hyper-util's `Matcher` knows domains and networks. The rest of Go's syntax is handled
+        // here: ports, `*.example.com`, and a `*` that also covers IP addresses.
         let port = format!(":{}", server.port_u16().unwrap_or(443));
         self.no_proxy.split(',').map(str::trim).any(|entry| {
             let name = entry
@@ -75,10 +76,12 @@ impl ProxyVariables {
                 .unwrap_or(entry)
                 .trim_matches(['[', ']'])
                 .trim_start_matches('*');
-            let wants_subdomain =
+            // `.example.com` covers the subdomains, but not the host `example.com` itself.
+            let is_parent_itself =
                 name.strip_prefix('.').is_some_and(|domain| domain.eq_ignore_ascii_case(host));
+            // The entry covers the server if a placeholder proxy wouldn't intercept it.
             let matcher = Matcher::builder().https("proxy.invalid").no(name).build_lossy();
-            entry == "*" || (!wants_subdomain && matcher.intercept(server).is_none())
+            entry == "*" || (!is_parent_itself && matcher.intercept(server).is_none())
         })
     }
 }
@@ -98,7 +101,7 @@ fn parse_proxy(url: &str) -> Option<Uri> {
         _ => return None,
     };
 
-    // This escapes an `@` in the password, at which kube would cut the password.
+    // Parsing as `Url` escapes an `@` in the password, at which kube would cut the password.
     let url = url::Url::parse(&format!("{scheme}://{rest}")).ok()?;
     if scheme == "socks5" && !url.username().is_empty() {
         return None;

@@ -57,7 +57,8 @@ impl<K> WatchStream<K> {
         self.resumes_at
     }
 
-    /// Begins with a list again. A watch that only resumes shows no sign that it works.
+    /// Replaces the watcher by a new one, which begins with a list. The list's events show that the
+    /// API server answers again, while a resumed watch is silent until an object changes.
     pub(crate) fn relist(&mut self) {
         self.events = (self.open)();
     }

@@ -55,7 +55,8 @@ impl Candidate {
         Self { identity, timing, seen: None, renewed: None }
     }
 
-    /// Returns the next step for a stored Lease.
+    /// Notes whether the stored Lease has changed, and returns the next step. The decision uses
+    /// only the monotonic `now`. `wall`, the wall clock's time, is only written into the Lease.
     pub(super) fn step(
         &mut self,
         stored: Option<&Record>,
@@ -74,8 +75,8 @@ impl Candidate {
         }
     }
 
-    /// Whether another replica may still act. Deleting a Lease doesn't stop its holder, so a
-    /// candidate waits then as well.
+    /// Whether another replica may still act. Deleting a Lease doesn't stop its holder, so `seen`
+    /// outlasts a deletion, and the candidate still waits.
     fn must_wait(&self, now: Instant) -> bool {
         self.seen.as_ref().is_some_and(|(seen, since)| {
             let is_free = seen.holder.is_empty() || seen.holder == self.identity;
@@ -85,12 +86,12 @@ impl Candidate {
 
     /// Records that a write was accepted, and when the write was sent. From now on this replica
     /// leads, or continues to.
-    pub(super) fn accepted(&mut self, sent: Instant) {
+    pub(super) fn record_renewal(&mut self, sent: Instant) {
         self.renewed = Some(sent);
     }
 
     /// Records that this replica leads no longer.
-    pub(super) fn stopped(&mut self) {
+    pub(super) fn step_down(&mut self) {
         self.renewed = None;
     }
 
@@ -104,6 +105,7 @@ impl Candidate {
     pub(super) fn released(&self, stored: &Record, wall: Timestamp) -> Option<Record> {
         let free = Record {
             holder: String::new(),
+            // The shortest duration that the API server accepts.
             duration: Duration::from_secs(1),
             ..self.next_record(Some(stored), wall)
         };
@@ -243,9 +245,9 @@ mod tests {
     fn acts_until_the_deadline_after_the_last_renewal() {
         let (mut candidate, start) = (candidate(), Instant::now());
         assert_eq!(candidate.acts_until(), None);
-        candidate.accepted(start);
+        candidate.record_renewal(start);
         assert_eq!(candidate.acts_until(), Some(start + 10 * SECOND));
-        candidate.stopped();
+        candidate.step_down();
         assert_eq!(candidate.acts_until(), None);
     }
 }

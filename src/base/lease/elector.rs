@@ -87,9 +87,18 @@ pub(crate) struct Elector<S> {
 
 /// Why a term as leader ended.
 enum TermEnd {
+    /// `stop` was cancelled.
     Stopped,
+    /// Another replica holds the Lease, or no renewal was accepted in time.
     Lost,
-    Work(Result<(), JoinError>),
+    /// The leader's work has returned or panicked by itself.
+    WorkEnded(Result<(), JoinError>),
+}
+
+/// Who holds the Lease after an attempt to acquire or renew it.
+enum Holder {
+    ThisReplica,
+    OtherReplica,
 }
 
 impl<S: Store> Elector<S> {
@@ -119,15 +128,15 @@ impl<S: Store> Elector<S> {
         F: Future<Output = ()> + Send + 'static,
     {
         while self.acquire(&stop).await {
-            let over = CancellationToken::new();
-            let mut working = tokio::spawn(work(over.clone()));
+            let term_over = CancellationToken::new();
+            let mut working = tokio::spawn(work(term_over.clone()));
             let end = self.lead(&stop, &mut working).await;
-            over.cancel();
-            self.candidate.stopped();
+            term_over.cancel();
+            self.candidate.step_down();
             self.metrics.leader.set(0);
 
             match end {
-                TermEnd::Work(result) => return Err(self.work_ended(result).await),
+                TermEnd::WorkEnded(result) => return Err(self.work_ended(result).await),
                 TermEnd::Lost => tracing::warn!("lease lost: the leader's work is stopped"),
                 TermEnd::Stopped => {}
             }
@@ -154,13 +163,13 @@ impl<S: Store> Elector<S> {
                 biased;
                 () = stop.cancelled() => return false,
                 tried = self.attempt() => match tried {
-                    Ok(true) => {
+                    Ok(Holder::ThisReplica) => {
                         self.metrics.leader.set(1);
                         self.metrics.terms.inc();
                         tracing::info!("lease taken: this replica leads");
                         return true;
                     }
-                    Ok(false) | Err(StoreError::Conflict) => {
+                    Ok(Holder::OtherReplica) | Err(StoreError::Conflict) => {
                         backoff.succeeded();
                         self.timing.retry.mul_f64(1.0 + JITTER_FACTOR * fastrand::f64())
                     }
@@ -182,21 +191,21 @@ impl<S: Store> Elector<S> {
             let renewed = tokio::select! {
                 biased;
                 () = stop.cancelled() => return TermEnd::Stopped,
-                result = &mut *working => return TermEnd::Work(result),
+                result = &mut *working => return TermEnd::WorkEnded(result),
                 renewed = timeout_at(deadline, renewal) => renewed,
             };
 
             match renewed {
                 // Another replica holds the Lease, or the renewal wasn't accepted in time.
-                Ok(Ok(false)) | Err(_) => return TermEnd::Lost,
-                Ok(Ok(true) | Err(_)) => {}
+                Ok(Ok(Holder::OtherReplica)) | Err(_) => return TermEnd::Lost,
+                // A failed renewal is retried until the deadline.
+                Ok(Ok(Holder::ThisReplica) | Err(_)) => {}
             }
         }
     }
 
-    /// Reads the Lease, and writes it if necessary. Returns whether this replica is the holder
-    /// then.
-    async fn attempt(&mut self) -> Result<bool, StoreError> {
+    /// Tries once to acquire or renew the Lease, and publishes the error or its absence.
+    async fn attempt(&mut self) -> Result<Holder, StoreError> {
         let attempted = self.try_acquire_or_renew().await;
         match &attempted {
             Ok(_) | Err(StoreError::Conflict) => drop(self.error.send_replace(None)),
@@ -205,9 +214,9 @@ impl<S: Store> Elector<S> {
         attempted
     }
 
-    async fn try_acquire_or_renew(&mut self) -> Result<bool, StoreError> {
-        // A leader remembers its last write. If the Lease has changed since, the API server rejects
-        // the next write.
+    async fn try_acquire_or_renew(&mut self) -> Result<Holder, StoreError> {
+        // A leader skips the read, and uses its last write. If the Lease has changed since, the API
+        // server rejects the next write.
         let stored = match self.known.take() {
             Some(known) if self.candidate.acts_until().is_some() => Some(known),
             _ => self.store.read().await?,
@@ -216,22 +225,24 @@ impl<S: Store> Elector<S> {
         let ElectionStep::Write(record) =
             self.candidate.step(record, Instant::now(), Timestamp::now())
         else {
-            return Ok(false);
+            return Ok(Holder::OtherReplica);
         };
 
         let sent = Instant::now();
         self.known = Some(self.store.write(record, stored.map(|stored| stored.version)).await?);
-        self.candidate.accepted(sent);
-        Ok(true)
+        self.candidate.record_renewal(sent);
+        Ok(Holder::ThisReplica)
     }
 
     fn record_error(&self, error: &str) {
         self.metrics.errors.inc();
-        if self.error.send_replace(Some(error.to_owned())).as_deref() != Some(error) {
+        let previous = self.error.send_replace(Some(error.to_owned()));
+        if previous.as_deref() != Some(error) {
             tracing::warn!(fault = %error, "leader election keeps trying");
         }
     }
 
+    /// Releases the Lease, and returns the error for work that has ended by itself or panicked.
     async fn work_ended(&mut self, result: Result<(), JoinError>) -> LeaseError {
         self.release().await;
         LeaseError::WorkEnded(

@@ -17,30 +17,29 @@ use super::elector::LeaseError;
 use super::store::{Record, Store, StoreError, Stored};
 use super::{Elector, Metrics, Timing};
 
-/// One attempt of a candidate. Times are in milliseconds of true time.
+/// The delays of one attempt of a candidate, in milliseconds of true time.
 #[derive(Clone, Debug)]
 struct Attempt {
+    /// Before the attempt.
     pause: u64,
+    /// Until the Lease is read.
     read: u64,
+    /// From sending the write until it arrives at the API server.
     write: u64,
+    /// From the write's arrival until its response arrives.
     answer: u64,
     answer_lost: bool,
 }
 
 fn attempts() -> impl Strategy<Value = Vec<Attempt>> {
-    let attempt = (200_u64..4000, 0_u64..3000, 0_u64..20_000, 0_u64..3000, any::<bool>());
+    let slow = (200_u64..4000, 0_u64..3000, 0_u64..20_000, 0_u64..3000, any::<bool>());
 
     // Most writes are quick: if all were slow, no candidate would lead.
     let quick = (200_u64..2500, 0_u64..200, 0_u64..200, 0_u64..200, Just(false));
-    let either = prop_oneof![1 => attempt, 4 => quick].prop_map(
-        |(pause, read, write, answer, answer_lost)| Attempt {
-            pause,
-            read,
-            write,
-            answer,
-            answer_lost,
-        },
-    );
+    let either =
+        prop_oneof![1 => slow, 4 => quick].prop_map(|(pause, read, write, answer, answer_lost)| {
+            Attempt { pause, read, write, answer, answer_lost }
+        });
     proptest::collection::vec(either, 40)
 }
 
@@ -49,12 +48,15 @@ struct Actor {
     candidate: Candidate,
     /// How fast the candidate's clock runs, in thousandths of true time.
     rate: u64,
+    /// What the candidate's clock shows at the true time 0.
     zero: Instant,
     script: std::vec::IntoIter<Attempt>,
+    /// The periods in which the candidate acted as the leader, from and until in true time.
     acted: Vec<(u64, u64)>,
 }
 
 impl Actor {
+    /// Returns what this candidate's clock shows at a true time.
     fn local(&self, time: u64) -> Instant {
         self.zero + Duration::from_micros(time * self.rate)
     }
@@ -68,9 +70,13 @@ impl Actor {
 
 /// An event of the simulation.
 enum SimulationEvent {
+    /// The candidate begins its next attempt.
     Begin,
+    /// The candidate reads the Lease, and decides.
     Read(Attempt),
+    /// A write arrives at the API server. `version` is the version that the candidate has read.
     Arrive { attempt: Attempt, record: Record, version: u64, sent: u64 },
+    /// The candidate learns that its write was accepted.
     Answered { sent: u64 },
 }
 
@@ -97,9 +103,10 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
     });
 
     let mut server = Server::default();
+    // Each pending event, with its true time and the index of its actor. The earliest runs next.
     let mut events: Vec<(u64, usize, SimulationEvent)> =
         vec![(0, 0, SimulationEvent::Begin), (0, 1, SimulationEvent::Begin)];
-    while let Some(next) = (0..events.len()).min_by_key(|index| events[*index].0) {
+    while let Some(next) = (0..events.len()).min_by_key(|position| events[*position].0) {
         let (now, index, event) = events.swap_remove(next);
         let actor = &mut actors[index];
         match event {
@@ -114,7 +121,7 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
             SimulationEvent::Read(attempt) => {
                 let local = actor.local(now);
                 if actor.candidate.acts_until().is_some_and(|until| until <= local) {
-                    actor.candidate.stopped();
+                    actor.candidate.step_down();
                 }
 
                 let wall = Timestamp::from_microsecond(i64::try_from(now).unwrap() * 1000).unwrap();
@@ -131,7 +138,7 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
                         ));
                     }
                     ElectionStep::Wait => {
-                        actor.candidate.stopped();
+                        actor.candidate.step_down();
                         events.push((now, index, SimulationEvent::Begin));
                     }
                 }
@@ -145,9 +152,10 @@ fn simulate(scripts: [Vec<Attempt>; 2], rates: [u64; 2]) -> [Vec<(u64, u64)>; 2]
                     events.push((now + attempt.answer, index, SimulationEvent::Answered { sent }));
                 }
             }
+            // The Lease has changed since the read, so the API server rejects the write.
             SimulationEvent::Arrive { .. } => {}
             SimulationEvent::Answered { sent } => {
-                actor.candidate.accepted(actor.local(sent));
+                actor.candidate.record_renewal(actor.local(sent));
                 let until = actor.true_time(actor.candidate.acts_until().unwrap());
                 if until > now {
                     actor.acted.push((now, until));
@@ -193,13 +201,13 @@ fn simulation_lets_both_candidates_lead() {
 #[derive(Clone, Default)]
 struct Memory {
     server: Arc<Mutex<Server>>,
-    away: Arc<AtomicBool>,
+    is_unreachable: Arc<AtomicBool>,
 }
 
 impl Memory {
     fn check(&self) -> Result<(), StoreError> {
-        let away = self.away.load(Ordering::SeqCst);
-        if away { Err(StoreError::Failed("cut off".to_owned())) } else { Ok(()) }
+        let is_unreachable = self.is_unreachable.load(Ordering::SeqCst);
+        if is_unreachable { Err(StoreError::Failed("cut off".to_owned())) } else { Ok(()) }
     }
 
     fn holder(&self) -> String {
@@ -293,13 +301,13 @@ async fn leader_that_can_not_renew_stops_its_work_and_retries() {
         (Memory::default(), Arc::new(AtomicUsize::new(0)), CancellationToken::new());
     let running = replica(&store, "a", &stop, &at_work);
     wait_until("a works", || at_work.load(Ordering::SeqCst) == 1).await;
-    store.away.store(true, Ordering::SeqCst);
+    store.is_unreachable.store(true, Ordering::SeqCst);
 
     let cut = Instant::now();
     wait_until("the work stops", || at_work.load(Ordering::SeqCst) == 0).await;
     assert!(cut.elapsed() <= Duration::from_millis(10_200), "{:?}", cut.elapsed());
 
-    store.away.store(false, Ordering::SeqCst);
+    store.is_unreachable.store(false, Ordering::SeqCst);
     wait_until("a works again", || at_work.load(Ordering::SeqCst) == 1).await;
     stop.cancel();
     assert_eq!(running.await.unwrap(), Ok(()));
@@ -312,7 +320,7 @@ async fn run_fails_if_the_work_does_not_stop() {
         Elector::new(store.clone(), "a".to_owned(), Timing::default(), Metrics::default());
     let running = tokio::spawn(elector.run(stop, |_| std::future::pending()));
     wait_until("a leads", || store.holder() == "a").await;
-    store.away.store(true, Ordering::SeqCst);
+    store.is_unreachable.store(true, Ordering::SeqCst);
     assert_eq!(running.await.unwrap(), Err(LeaseError::WorkGoesOn(Duration::from_secs(10))));
 }
 

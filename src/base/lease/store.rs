@@ -70,6 +70,8 @@ pub(crate) struct KubernetesLease {
     name: String,
     /// Metadata that other clients have set, as of the last read. A write preserves this metadata.
     kept: Arc<Mutex<ObjectMeta>>,
+    /// The key of an annotation that each write sets, and its value. Without a value, each write
+    /// removes the annotation.
     annotation: Option<(&'static str, Option<String>)>,
 }
 
@@ -141,7 +143,8 @@ impl Store for KubernetesLease {
         };
 
         match written {
-            // The namespace is missing: no other replica will create the Lease either.
+            // A 404 for a creation means that the namespace is missing. `From<CallError>` would
+            // take that for a conflict, but no other replica can create the Lease either.
             Err(error) if creates && error.is_not_found() => {
                 Err(StoreError::Failed(error.to_string()))
             }

@@ -21,7 +21,7 @@ pub struct BackupReport {
     /// When the backup was last verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified: Option<String>,
-    /// What keeps the backup from going on.
+    /// What is wrong with the backup. It stops the backup, unless `error_is_notice` is set.
     #[serde(rename = "fault", default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// Whether the backup goes on despite the error.
@@ -36,7 +36,8 @@ pub struct BackupReport {
     /// The result of the last snapshot that was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested: Option<TaskResult>,
-    /// What the store has, while the member has no data. Releases up to 0.7.0 don't list it.
+    /// The backups in the store, listed only while the member has no data, so that no cluster
+    /// starts empty next to its backup. Releases up to 0.7.0 don't list them.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub listing: Option<StoreListing>,
 }
@@ -45,6 +46,7 @@ impl BackupReport {
     /// Reads an annotation. The error explains what is wrong with the text.
     pub fn read(annotation: &str) -> Result<Self, String> {
         let mut report: Self = decode(annotation)?;
+        // Releases up to 0.7.0 don't write the flag, so their notice is recognised by its text.
         report.error_is_notice |=
             report.error.as_deref().is_some_and(stored_sentences::is_backup_notice);
         Ok(report)

@@ -4,31 +4,36 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::member::id::MemberId;
 
-/// The page that says what to do about a difference, as a command.
+/// The end of a message about a difference: the command that shows what to do.
 pub(crate) const SEE_PAGE: &str = "See etcd-warden explain docs/migrate.md#members-differ";
 
+/// The result of one comparison.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Comparison {
-    /// The id of the controller's request. A learner compares without a request.
+    /// The id of the controller's request. `None` if a learner compares before its promotion.
     #[serde(rename = "occasion", skip_serializing_if = "Option::is_none")]
     pub(crate) request_id: Option<String>,
     pub(crate) verdict: Verdict,
-    /// The members of a group have the same hash. A member without a hash is in no group.
+    /// The members, grouped by equal hash. A member without a hash is in no group.
     pub(crate) groups: Vec<Vec<MemberId>>,
     /// For a person: the members and their revisions.
     pub(crate) message: String,
-    /// Is set if the verdict holds for only a part of the data.
+    /// The part of the data that the verdict is about. `None` if it is about all data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) scope: Option<Scope>,
 }
 
+/// A part of the data. The present keys are compared by reading them. Old revisions are covered
+/// only by etcd's hash, which pauses a member with a large database, and then needs a person's
+/// consent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Scope {
-    /// Only a hash that needed a person's consent has found the difference.
+    /// Only etcd's hash of a large database has found the difference, so it may be in old revisions
+    /// alone.
     #[serde(rename = "history")]
     History,
-    /// No hash has covered the old revisions.
+    /// Only the present keys were compared.
     #[serde(rename = "presentKeys", other)]
     PresentKeys,
 }

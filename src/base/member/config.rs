@@ -24,12 +24,13 @@ pub struct Config {
     /// Whether the Etcd is being deleted. No member joins a cluster then.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ending: bool,
-    /// Number of members that remain when the others have left the cluster. `None` if all remain.
+    /// In a scale-in, the number of members that remain: those with the lowest ordinals. `None` if
+    /// all remain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining: Option<u32>,
-    /// The last id of each member that leaves or has left since fewer were wanted, by pod. If the
-    /// pod is wanted again and the cluster doesn't list that member, the data on the pod's volume
-    /// is of no use any more.
+    /// The id of each member that leaves or has left in a scale-in, by pod. If a later scale-out
+    /// brings the pod back and the cluster doesn't list that id, the data on the pod's volume is of
+    /// no use any more.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub departed: std::collections::BTreeMap<String, MemberId>,
 }
@@ -64,10 +65,11 @@ pub struct Endpoints {
     pub client_port: u16,
     /// Port of the agent's readiness probe, which uses plain HTTP.
     pub readiness_port: u16,
-    /// Further peer URLs, by member name.
+    /// The peer URLs that a member advertises in addition to its pod's own, by member name.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub additional_peer_urls: std::collections::BTreeMap<String, Vec<String>>,
-    /// Further client URLs, and which further URLs replace the pod's own, by member name.
+    /// By member name: the additional client URLs, and whether additional URLs replace the pod's
+    /// own.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub advertised: std::collections::BTreeMap<String, Advertised>,
     /// Whether members accept a peer's certificate without comparing the certificate's names with
@@ -76,15 +78,15 @@ pub struct Endpoints {
     pub skip_client_san_verification: bool,
 }
 
-/// What one member advertises, apart from its further peer URLs.
+/// What one member advertises, apart from [`Endpoints::additional_peer_urls`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Advertised {
-    /// Further client URLs.
+    /// Additional client URLs.
     pub client_urls: Vec<String>,
-    /// Whether the further client URLs replace the pod's own.
+    /// Whether the additional client URLs replace the pod's own.
     pub overrides_client_url: bool,
-    /// Whether the further peer URLs replace the pod's own.
+    /// Whether the additional peer URLs replace the pod's own.
     pub overrides_peer_url: bool,
 }
 
@@ -120,7 +122,7 @@ impl Scheme {
         )
     }
 
-    /// Returns a URL with this scheme.
+    /// Returns `url` with its scheme replaced by this scheme.
     pub(crate) fn applied_to(self, url: &str) -> String {
         match url.split_once("://") {
             Some((_, rest)) if Self::from_url(url) != self => format!("{}://{rest}", self.name()),
@@ -215,7 +217,7 @@ impl Config {
     /// Whether the member with this ordinal is wanted. Any other member has to leave its cluster,
     /// and never joins again. The pod may run for a while after the member has left.
     pub(crate) fn wants(&self, ordinal: u32) -> bool {
-        // The members of an Etcd that hibernates stay in their cluster.
+        // An Etcd that is scaled to 0 only stops its pods. Its members stay in their cluster.
         let hibernates = self.replicas == 0;
         !self.ending && (hibernates || ordinal < self.remaining())
     }
@@ -265,7 +267,8 @@ impl Config {
         urls
     }
 
-    /// Returns every client URL that a member advertises, in the same order as its peer URLs.
+    /// Returns every client URL that a member advertises: the pod's own URL first, unless the
+    /// additional URLs replace it.
     pub(crate) fn client_urls(&self, ordinal: u32) -> Vec<String> {
         let Endpoints { client_scheme, advertised, .. } = &self.endpoints;
         let advertised = advertised.get(&self.member(ordinal)).cloned().unwrap_or_default();
@@ -280,7 +283,8 @@ impl Config {
 
     /// Gives all peer URLs another scheme.
     pub(crate) fn set_peer_scheme(&mut self, scheme: Scheme) {
-        if std::mem::replace(&mut self.endpoints.peer_scheme, scheme) != scheme {
+        let previous = std::mem::replace(&mut self.endpoints.peer_scheme, scheme);
+        if previous != scheme {
             for url in self.endpoints.additional_peer_urls.values_mut().flatten() {
                 *url = scheme.applied_to(url);
             }

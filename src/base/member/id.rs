@@ -27,9 +27,9 @@ macro_rules! id {
             type Err = ParseIdError;
 
             fn from_str(text: &str) -> Result<Self, ParseIdError> {
-                // `from_str_radix` also accepts a sign.
-                let plain = text.bytes().all(|byte| byte.is_ascii_hexdigit());
-                let id = plain.then(|| u64::from_str_radix(text, 16).ok()).flatten();
+                // `from_str_radix` alone would also accept a sign.
+                let has_only_digits = text.bytes().all(|byte| byte.is_ascii_hexdigit());
+                let id = if has_only_digits { u64::from_str_radix(text, 16).ok() } else { None };
                 id.map(Self).ok_or_else(|| ParseIdError(text.to_owned()))
             }
         }
@@ -61,7 +61,8 @@ id! {
 /// A member's id together with its cluster's id, as a volume has them.
 ///
 /// A member id means something only in its own cluster: that another cluster doesn't list the id is
-/// no proof that the member has left. So the bare id is given out only for a named cluster.
+/// no proof that the member has left. So the fields are private, and [`Self::id_in`] makes the
+/// caller name the cluster that it means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Identity {
     member: MemberId,
@@ -82,7 +83,7 @@ impl Identity {
         (self.cluster == cluster).then_some(self.member)
     }
 
-    /// Puts both ids into a stored format.
+    /// Passes both ids to `format`, which builds a value to store from them.
     pub(crate) fn store<T>(self, format: impl FnOnce(MemberId, ClusterId) -> T) -> T {
         format(self.member, self.cluster)
     }

@@ -12,14 +12,14 @@
 //! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`TaskRequest`]: what to do once |
 //! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
-//! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
+//! | controller | agent | `users.json` in the members' ConfigMap | etcd's users, the key prefixes that they may access, and where their passwords are |
 //! | controller | agent | `drain-seconds` in the members' ConfigMap | how long a member serves after it has left the Service |
 //! | controller | agent | `claim-template` in the members' ConfigMap | how the PVCs are named |
 //! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`]: what the member is, and what it waits for |
 //!
-//! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't
-//! know, since the controller and the agents are of different releases while an upgrade is rolled
-//! out or rolled back.
+//! The members' ConfigMap is `<name>-config`. Everything is JSON with the version of its format
+//! (see `format`). Readers ignore what they don't know, since the controller and the agents are of
+//! different releases while an upgrade is rolled out or rolled back.
 //!
 //! RBAC can't restrict single annotations, so `manifests/standalone/policies.yaml` lets only the
 //! controller write permits and requests, and only a pod's own token write that pod's reports. The
@@ -103,10 +103,11 @@ pub(crate) const BACKUP_REPORT: &str = "etcd-warden.dev/backup-report";
 
 /// Key in the members' ConfigMap: how long a member keeps serving after leaving the Service.
 pub(crate) const DRAIN_KEY: &str = "drain-seconds";
-/// The default drain time. kube-proxy takes about a second to follow.
+/// The default for [`DRAIN_KEY`]. kube-proxy needs about a second to stop routing to a pod.
 pub(crate) const DRAIN_SECONDS: u64 = 5;
-/// Key in the members' ConfigMap that exists once the source has left. Agents then ignore the
-/// source's endpoints, which a pod keeps until it is replaced.
+/// Key in the members' ConfigMap that exists once the source's members have left the cluster.
+/// Agents then ignore the source's endpoints, which stay in a pod's configuration until the pod is
+/// replaced.
 pub(crate) const SOURCES_LEFT_KEY: &str = "sources-left";
 /// Key in the members' ConfigMap: the name of the volume claim template, with which the names of
 /// the PVCs begin.

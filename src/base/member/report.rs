@@ -49,7 +49,8 @@ pub struct Report {
     /// Alarms that are raised in the cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<Alarm>,
-    /// Token of the bootstrap permit that the pod used last. A permit is never used again.
+    /// Token of the last permit to bootstrap a cluster that the pod has used. A permit is never
+    /// used again.
     #[serde(default, rename = "took", skip_serializing_if = "Option::is_none")]
     pub used_permit: Option<String>,
     /// Whether a CA file has changed since etcd started. etcd reads these files only once, and must
@@ -205,7 +206,9 @@ pub enum Volume {
     Unreadable(String),
 }
 
-/// Whether a report proves that its member won't vote before the cluster has a quorum.
+/// Whether a report proves that its member can't help to form a quorum: it has left or was removed,
+/// or its data is missing, lost or rolled back. To vote, it must first join a cluster that has a
+/// quorum.
 pub(crate) fn has_no_vote(
     volume: Option<&Volume>,
     why: Option<WaitReason>,
@@ -266,7 +269,8 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// How the message begins if etcd was killed and its agent wasn't, as with cgroup v1.
+    /// How the message begins if only etcd was killed, and its agent wasn't. Under cgroup v1, the
+    /// OOM killer does that.
     pub(crate) const KILLED: &str = "etcd was killed (signal 9)";
 
     pub(crate) fn was_killed(&self) -> bool {
@@ -286,7 +290,7 @@ pub enum WaitReason {
     #[serde(rename = "ApiServer")]
     #[strum(serialize = "ApiServer")]
     ApiServer,
-    /// No endpoint answers of the cluster that the member belongs to or joins.
+    /// The cluster that the member belongs to or joins answers at none of its endpoints.
     #[serde(rename = "Unreachable")]
     #[strum(serialize = "Unreachable")]
     Unreachable,
@@ -357,7 +361,7 @@ pub enum WaitReason {
     #[serde(rename = "RolledBack")]
     #[strum(serialize = "RolledBack")]
     RolledBack,
-    /// The cluster is restored from a backup, which is being recovered.
+    /// The member is still recovering the backup that the cluster is restored from.
     #[serde(rename = "Restoring")]
     #[strum(serialize = "Restoring")]
     Restoring,
@@ -492,15 +496,15 @@ impl Report {
         }
     }
 
-    /// Returns what the report shows of the member's past, which later starts on the volume are
-    /// compared with. Another member's data shows nothing about this member. An id that was removed
-    /// never comes back, and must not replace the member's present id.
+    /// Returns the member's number of starts and its committed index, which later reveal a
+    /// rolled-back volume. Returns `None` if the volume is unreadable, or holds another member's
+    /// data. Also returns `None` for a removed id, which must not replace the member's present id.
     pub fn seen(&self) -> Option<SeenStarts> {
-        let is_out = !self.members.is_empty()
+        let is_unlisted = !self.members.is_empty()
             && self.members.iter().all(|listed| Some(listed.id) != self.id);
-        if is_out
-            || self.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::ForeignData)
-        {
+        let has_foreign_data =
+            self.waiting.as_ref().is_some_and(|waiting| waiting.why == WaitReason::ForeignData);
+        if is_unlisted || has_foreign_data {
             return None;
         }
 
@@ -514,13 +518,15 @@ impl Report {
         }
     }
 
-    /// Returns the id that the volume holds, which is another member's if the volumes of two pods
-    /// were exchanged. Next to another cluster's data, only the member list can show an id.
+    /// Returns the member id in the volume's data, or the reported id if there is no readable data.
+    /// If the volumes of two pods were exchanged, that is the other pod's id.
     pub(crate) fn held_id(&self) -> Option<MemberId> {
+        // The id in another cluster's data means nothing here, so the member list must show one.
+        if self.stamp.volume.is_foreign {
+            return self.members.iter().find(|listed| listed.name == self.name).map(|own| own.id);
+        }
+
         match self.volume {
-            _ if self.stamp.volume.is_foreign => {
-                self.members.iter().find(|listed| listed.name == self.name).map(|own| own.id)
-            }
             Volume::Data { member, .. } => Some(member),
             Volume::Empty | Volume::Unreadable(_) => self.id,
         }
@@ -538,15 +544,16 @@ impl Report {
         }
 
         let mut report: Self = decode(annotation)?;
+        // Releases up to 0.7.0 report the WAL's last entry only in the text of the message.
         for result in report.tasks.iter_mut().filter(|result| result.last_entry.is_none()) {
             result.last_entry = LastEntry::from_stored_message(&result.message);
         }
         Ok(report)
     }
 
-    /// Returns the annotation's text. If the text is too long, cuts the beginning of the message,
-    /// since the end of a program's output explains most. If that isn't enough, leaves out the
-    /// member list.
+    /// Returns the annotation's text. If the text is too long, cuts the beginning of
+    /// `waiting.message`, since the end of a program's output explains most. If that isn't enough,
+    /// leaves out the member list.
     pub fn annotation(&self) -> Result<String, ReportSizeError> {
         let mut report = self.clone();
         let mut written = encode(&report);
@@ -566,11 +573,12 @@ impl Report {
         }
     }
 
-    /// Cuts the beginning of the message, given that the report has `excess` bytes too many.
+    /// Cuts the beginning of `waiting.message`, given that the report has `excess` bytes too many.
     /// Returns whether there was anything to cut.
     fn cut_message(&mut self, excess: usize) -> bool {
         const MARK: char = '…';
-        // One byte becomes at most six in JSON.
+        // One byte becomes at most six in JSON. So a sixth of the excess is the least that must go,
+        // and the caller repeats the cut until the report fits.
         const ESCAPED_BYTES_MAX: usize = 6;
 
         let Some(waiting) = &mut self.waiting else { return false };

@@ -1,5 +1,5 @@
 //! Defines what the controller requests from a member's pod: to bootstrap a cluster, to leave one,
-//! to remove another member, and to back up at once.
+//! to remove another member, to carry out a task, and to back up at once.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -103,8 +103,8 @@ pub struct RemovalRequest {
 pub struct EvictionRequest {
     /// The member to remove.
     pub member: MemberId,
-    /// The member's name in the spec. A member of another name isn't removed, unless a spec can't
-    /// have that name.
+    /// The member's name in the spec. A member that etcd lists under another name isn't removed,
+    /// unless the spec needs an alias for that name, as for `default`.
     pub name: String,
     /// The peer URLs that the controller knows. A member that has none of these URLs isn't removed.
     pub peer_urls: Vec<String>,
@@ -140,24 +140,24 @@ pub enum Task {
         /// The oldest revision that stays. `None` for the current revision.
         revision: Option<NonZeroU64>,
     },
-    /// Check that the voters have the same keys.
+    /// Check once that the voters have the same keys, before a member is taken away.
     #[serde(rename = "compare")]
     Compare {
         /// The member that isn't compared.
         without: MemberId,
     },
-    /// Compare the keys of all voters while clients write, and report the result for as long as the
-    /// request stands.
+    /// Compare the keys of all voters while clients write. The report has the result for as long as
+    /// the pod has the request.
     #[serde(rename = "compareMembers")]
     CompareMembers,
-    /// Like `CompareMembers`, but also by etcd's hash, even if the hash stops each member for a
+    /// Like `CompareMembers`, but also by etcd's `HashKV`, even if that pauses each member for a
     /// while.
     #[serde(rename = "hashMembers")]
     HashMembers,
     /// Clear the alarm `CORRUPT`, if all voters have the same keys.
     #[serde(rename = "clearCorruption")]
     ClearCorruption,
-    /// Say where the WAL of a cluster ends in the volume.
+    /// Report the last entry of a cluster's WAL on this member's volume.
     #[serde(rename = "inspect")]
     Inspect {
         /// The present cluster, or a former one.
@@ -184,7 +184,8 @@ pub enum Task {
     /// that are no longer declared.
     #[serde(rename = "syncUsers")]
     SyncUsers {
-        /// The revision that the ConfigMap must have.
+        /// The `revision` that `users.json` in the ConfigMap must have. It isn't a revision of
+        /// etcd.
         revision: String,
     },
     /// Disable authentication. The users stay.
@@ -203,7 +204,8 @@ pub enum Task {
 }
 
 impl Task {
-    /// Whether the result is in the report's stamp, for as long as the request stands.
+    /// Whether the task reports a `Comparison` in the report's `stamp`, for as long as the pod has
+    /// the request. `Compare` doesn't: it has a `TaskResult`.
     pub(crate) const fn is_comparison(&self) -> bool {
         matches!(self, Self::CompareMembers | Self::HashMembers)
     }
@@ -247,14 +249,14 @@ pub struct SnapshotRequest {
     pub full: bool,
 }
 
-/// Asks a member to create the data of a new cluster, next to the present data. The member runs on
-/// the new data once that cluster is recorded.
+/// Asks a member to create the data of a new cluster next to the present data, for a succession.
+/// The member runs on the new data once the controller has recorded that cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Preparation {
     /// The new cluster, which has this member alone. The keys come from the permit's backup, if the
     /// permit has one.
     pub permit: BootstrapPermit,
-    /// Without a backup, the keys come from the volume's data of this cluster.
+    /// The cluster whose data on the volume supplies the keys, if the permit has no backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<ClusterId>,
 }

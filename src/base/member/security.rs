@@ -8,13 +8,13 @@ use crate::base::text::key_names::reads_like_password_key;
 
 /// etcd's user and role with all permissions.
 pub(crate) const ROOT: &str = "root";
-/// The user and the role of the Secret for applications.
+/// The name of etcd's user for applications, and of its role.
 pub(crate) const APPLICATION: &str = "etcd-warden-app";
 /// Key of a password in a Secret, unless the spec names another.
 pub(crate) const PASSWORD: &str = "password";
-/// Directory in a pod's memory with the certificates that the agent has checked.
+/// In-memory directory with copies of the mounted certificates that have passed the agent's check.
 pub(crate) const CHECKED: &str = "/var/etcd/ssl-checked";
-/// Directory of the Secret with the key that signs tokens.
+/// Directory of the Secret with the key that signs etcd's authentication tokens.
 pub(crate) const TOKEN_DIRECTORY: &str = "/var/etcd/token";
 /// Name of the signing key in that Secret.
 pub(crate) const TOKEN_KEY: &str = "key";
@@ -29,7 +29,8 @@ pub struct PasswordRef {
 }
 
 impl PasswordRef {
-    /// Returns the key for a message, which outlives a correction of the spec.
+    /// Returns the key as a message may show it. People mistake that field for the password itself,
+    /// so the key is shown only if it reads like `root-password`.
     fn shown_key(&self) -> &str {
         if reads_like_password_key(&self.key) { &self.key } else { "that the spec names" }
     }
@@ -85,36 +86,39 @@ pub struct SecurityReport {
     /// Why the member keeps the former certificates instead of the mounted certificates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rejected: Option<String>,
-    /// Whether the cluster demands a user. `None` if the agent doesn't know, or needs none.
+    /// Whether the cluster has authentication enabled. `None` if the agent doesn't know, or needs
+    /// no login.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub authentication: Option<Authentication>,
-    /// Whether the cluster demands a user, and accepts the certificate of an agent that has no key
-    /// for tokens. `authentication` is `None` then, since `Enabled` also says that there is a key.
+    /// Whether authentication is enabled, and the agent has access only because its certificate
+    /// names a user. `authentication` is `None` then, since `Enabled` would imply that the pod has
+    /// the key that signs tokens.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_user_by_certificate: bool,
-    /// With which voter a peer handshake has yet to succeed in both directions, since etcd has
-    /// started with TLS for peers.
+    /// Why a TLS handshake with another voter hasn't succeeded in both directions since etcd
+    /// started. `None` once all have, and without TLS for peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) handshake: Option<String>,
     /// The fingerprints of the peer CAs that etcd has read at its start. Releases before 0.3.0
     /// report none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) peer_cas: Vec<String>,
-    /// `None` without the key that signs tokens, and from a release without declared users.
+    /// Whether the users' passwords work. `None` without the key that signs tokens, and from a
+    /// release that can't declare users in the spec.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) logins: Option<Logins>,
 }
 
-/// Whether a cluster demands a user.
+/// Whether a cluster has authentication enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Authentication {
-    /// The cluster demands no user.
+    /// Authentication is disabled.
     #[serde(rename = "disabled")]
     Disabled,
-    /// The cluster demands a user, and the agent is root.
+    /// Authentication is enabled, and the agent is root.
     #[serde(rename = "enabled")]
     Enabled,
-    /// The cluster demands a user, and rejects the agent.
+    /// Authentication is enabled, and the cluster rejects the agent.
     #[serde(rename = "denied")]
     Denied,
 }
@@ -129,7 +133,7 @@ impl SecurityReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Logins {
-    /// The revision of the wanted users. Empty before the first check.
+    /// The `revision` of the `users.json` that was checked. Empty before the first check.
     pub(crate) revision: String,
     /// etcd's count of the changes to users and roles.
     pub(crate) auth_revision: u64,
@@ -139,10 +143,10 @@ pub(crate) struct Logins {
     /// Whether root was created without a password. That doesn't count as a rejection.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_root_passwordless: bool,
-    /// The declared users that etcd doesn't have. Releases up to 0.7.0 don't check that.
+    /// The users that the spec declares, and etcd doesn't have. `None` from releases up to 0.7.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) absent_users: Option<Vec<String>>,
-    /// The declared names whose users a person has created.
+    /// The users that the spec declares, but that a person has created in etcd, not an agent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) foreign_users: Vec<String>,
     /// Whether a user has lost read access since etcd started. etcd checks permissions only when a
@@ -152,13 +156,16 @@ pub(crate) struct Logins {
 }
 
 impl Logins {
-    /// Whether a declared user is one that an agent has created. `None` if that is unknown.
+    /// Whether a user that the spec declares was created by an agent. `None` if etcd doesn't have
+    /// the user, or if the agent's release doesn't report that.
     pub(crate) fn is_own(&self, user: &str) -> Option<bool> {
         let is_in = |names: &[String]| names.iter().any(|name| name == user);
         if is_in(&self.foreign_users) {
             return Some(false);
         }
-        (!is_in(self.absent_users.as_ref()?)).then_some(true)
+
+        let absent_users = self.absent_users.as_ref()?;
+        if is_in(absent_users) { None } else { Some(true) }
     }
 }
 

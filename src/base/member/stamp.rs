@@ -1,5 +1,8 @@
 //! Defines the part `stamp` of a member's report: when the agent has written the report, and what
 //! it has found on the volume, in the keys and in the cluster.
+//!
+//! A member *of another owner* is in the same cluster, but doesn't belong to this Etcd, such as a
+//! source's member during a migration.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +16,8 @@ use crate::base::member::restored_data::RestoredData;
 
 /// An agent writes its report at least this often.
 pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
-/// An older report doesn't count. An agent whose etcd keeps crashing may renew the report a minute
-/// late.
+/// The age at which a report no longer counts. It exceeds [`RENEWED`], since an agent whose etcd
+/// keeps crashing may renew the report a minute late.
 pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
 
 /// The part `stamp` of a report. Its JSON is one flat object. Agents of 0.2.0 and earlier write no
@@ -38,8 +41,8 @@ pub struct Stamp {
 #[serde(default, rename_all = "camelCase")]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct VolumeObservations {
-    /// How many pods the voters in the member's data need, if the member waits and the Etcd has
-    /// another number.
+    /// The replica count that the stored member list implies. Set only while no cluster answers,
+    /// and if it differs from the Etcd's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stored_replicas: Option<u32>,
     /// The namespace from which the member's volume was copied.
@@ -54,20 +57,23 @@ pub(crate) struct VolumeObservations {
     /// Whether the volume shows that the source in the configuration was joined, and has left.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) source_left: bool,
-    /// The member's volume, if the volume was restored and etcd hasn't started since.
+    /// How far the volume's WAL goes, if the volume itself was restored and etcd hasn't started
+    /// since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) restored: Option<RestoredVolume>,
-    /// The UIDs of the restored PVCs whose data was older than this member's when this member
-    /// started.
+    /// The UIDs of the other members' restored PVCs that had older data than this member when it
+    /// started. This start lets those members start too.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) older_claims: Vec<String>,
     /// Whether the member's storage is read-only or returns I/O errors.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) disk_fails: bool,
-    /// What the data has begun with, if a restore, recovery or revert on this volume has made it.
+    /// Where the data came from, if a `restore`, `recover` or `revert` has created it on this
+    /// volume.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub(crate) origin: Option<RestoredData>,
-    /// How far the member is with the backup from which it prepares a new cluster, for a person.
+    /// For a person: the progress of restoring the backup from which the member prepares a new
+    /// cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) preparing: Option<String>,
 }
@@ -86,8 +92,8 @@ pub(crate) struct KeyObservations {
     /// If this member is one of them, it serves no clients.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) outvoted: Vec<MemberId>,
-    /// Whether etcd runs without the corruption check only because it started in a shared cluster,
-    /// which now has only this Etcd's members.
+    /// Whether etcd's corruption check is still off although it could be on: etcd started without
+    /// it in a shared cluster, which now has only this Etcd's members.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_hash_check: bool,
 }
@@ -102,10 +108,12 @@ pub(crate) struct ClusterObservations {
     /// The raft term in which the member leads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) term: Option<u64>,
-    /// Why this pod's learner was withdrawn. No other member of the Etcd tries to join meanwhile.
+    /// Set if this pod's learner was removed again because copying the database to it would have
+    /// filled the leader's quota. No other member of the Etcd tries to join meanwhile.
     #[serde(rename = "shortage", skip_serializing_if = "Option::is_none")]
     pub(crate) quota_blocker: Option<QuotaBlocker>,
-    /// The listed members whose names a spec can't have, each with the checksums of its peer URLs.
+    /// The checksums of the peer URLs of each member that the spec must list under an alias, such
+    /// as one named `default`. The controller recognises the member by them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) peer_checksums: BTreeMap<MemberId, Vec<u64>>,
     /// Since when the agent has found each voter unhealthy, in UTC (RFC 3339).
@@ -123,7 +131,8 @@ pub(crate) struct ClusterObservations {
     /// Whether the member that the agent is to remove isn't the one that the request describes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rejects_eviction: bool,
-    /// Whether the member is yet to join, and the spec doesn't describe the cluster that answers.
+    /// Whether the member is yet to join, and the source in the spec differs from the cluster that
+    /// answers.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) misnames_source: bool,
     /// Which voters of other owners answer, while this member doesn't serve.
@@ -131,8 +140,8 @@ pub(crate) struct ClusterObservations {
     pub(crate) probe: Option<VoterProbe>,
 }
 
-/// The result of asking each voter of another owner that the member's data lists. It needs no
-/// quorum. Agents of 0.7.0 and earlier don't probe.
+/// The result of contacting each voter of another owner in the stored member list. The probe needs
+/// no quorum. Agents of 0.7.0 and earlier don't probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct VoterProbe {
@@ -143,25 +152,27 @@ pub(crate) struct VoterProbe {
     /// The names of the voters that answer, or may do so behind a failed TLS handshake.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) answering: Vec<String>,
-    /// The names of the other voters.
+    /// The names of the voters that don't answer.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) silent: Vec<String>,
 }
 
 impl VoterProbe {
-    /// An agent reports an unchanged silence again after this time.
+    /// How often an agent reports the probe again while all voters stay silent.
     const RENEWED: SignedDuration = SignedDuration::from_secs(20);
-    /// An older silence proves nothing. The rest is for a slow report, and for the node's clock.
+    /// For how long a probe proves that the voters are silent. The margin over `RENEWED` is for a
+    /// slow report, and for the node's clock.
     const VALID: SignedDuration = SignedDuration::from_mins(1);
 
     /// Whether this result has to be reported in place of an earlier one.
     pub(crate) fn supersedes(&self, earlier: &Self, now: Timestamp) -> bool {
-        let has_changed = Self { at: self.at.clone(), ..earlier.clone() } != *self;
+        let differs_apart_from_time = Self { at: self.at.clone(), ..earlier.clone() } != *self;
         let is_silence = self.answering.is_empty() && !self.silent.is_empty();
-        has_changed || (is_silence && !earlier.is_younger(Self::RENEWED, now))
+        differs_apart_from_time || (is_silence && !earlier.is_younger(Self::RENEWED, now))
     }
 
-    /// Whether no voter of another owner has answered a moment ago.
+    /// Whether the probe proves that no voter of another owner answers: all were silent a moment
+    /// ago, or there is no such voter.
     pub(crate) fn proves_silence(&self, now: Timestamp) -> bool {
         self.answering.is_empty() && (self.silent.is_empty() || self.is_younger(Self::VALID, now))
     }
@@ -184,20 +195,22 @@ pub(crate) struct OtherMember {
     pub(crate) watches: Option<u64>,
 }
 
-/// How much of the leader's quota a copy of the database would have needed.
+/// How much of the leader's quota would have been needed while a learner copies the database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct QuotaBlocker {
+    /// By how much the leader's database would have grown until the copy was complete.
     pub(crate) needed_bytes: u64,
-    /// How much the clients wrote meanwhile.
+    /// The clients' rate of writes during the copy.
     pub(crate) revisions_per_minute: u64,
-    /// The free pages of the file that the writes couldn't use.
+    /// The size of the free pages in the leader's database, if its file grew despite them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fragmented_bytes: Option<u64>,
 }
 
-/// A restored volume, with the last entry of the WAL. By raft's rule, the greater value is the
-/// newer volume.
+/// A restored volume, with the term and the index of its WAL's last entry. The derived order
+/// compares the term first and then the index, as raft does, so the greater value is the newer
+/// volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RestoredVolume {
@@ -205,7 +218,7 @@ pub(crate) struct RestoredVolume {
     pub(crate) index: u64,
     /// The UID of the volume's PVC.
     pub(crate) claim: String,
-    /// Whether the data doesn't show a vote of the volume's member.
+    /// Whether the volume's data doesn't show its member as a voter.
     pub(crate) learner: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Defines what the controller has observed of each volume. A volume that holds less was rolled
-//! back to an older state.
+//! Defines the controller's record of each member's number of starts and committed index. A volume
+//! that shows lower numbers was rolled back to an older state, and its member must not vote.
 
 use std::collections::BTreeMap;
 

@@ -17,6 +17,9 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use super::proofs::{PROVIDER, prove_once};
 use super::{inspect, validity};
 
+/// The host for [`classify_error`] after a check that compares no host name.
+const NO_HOST: &str = "";
+
 /// What is wrong with a certificate, in words that follow the certificate's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CertificateFinding {
@@ -58,7 +61,7 @@ impl KeyMaterial<'_> {
             &intermediates,
             unix_time(now),
         );
-        classify_error(checked.err(), "clientAuth", "")
+        classify_error(checked.err(), "clientAuth", NO_HOST)
     }
 
     /// Checks the certificate for a server at one of these hosts.
@@ -70,7 +73,7 @@ impl KeyMaterial<'_> {
         self.check_servers(&[hosts.to_vec()], now)
     }
 
-    /// Checks the certificate for several servers, each at one of its hosts.
+    /// Checks the certificate for several servers. It must name at least one host of each server.
     pub(crate) fn check_servers(
         self,
         servers: &[Vec<String>],
@@ -96,7 +99,7 @@ impl KeyMaterial<'_> {
         });
         match verified {
             Ok(leaf) => servers.iter().try_for_each(|hosts| check_hosts(&leaf, hosts)),
-            Err(error) => classify_error(Some(error), "serverAuth", ""),
+            Err(error) => classify_error(Some(error), "serverAuth", NO_HOST),
         }
     }
 
@@ -116,10 +119,13 @@ impl KeyMaterial<'_> {
         let mut chain = CertificateDer::pem_slice_iter(self.certificate).flatten();
         let leaf = chain.next().ok_or(CertificateFinding::NoCertificate)?;
         let key = PrivateKeyDer::from_pem_slice(self.key).map_err(|_| CertificateFinding::NoKey)?;
+        // Only a definite mismatch counts: Go may accept a certificate or key that rustls can't
+        // load.
         let may_be_its_key = || {
             let certified = CertifiedKey::from_der(vec![leaf.clone()], key, &PROVIDER);
             !matches!(certified, Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)))
         };
+        // `prove_once` caches a success, under the kind of check and its inputs.
         if !prove_once(&[b"key", &leaf, self.key], may_be_its_key) {
             return Err(CertificateFinding::OtherKey);
         }
@@ -142,19 +148,22 @@ impl KeyMaterial<'_> {
     }
 }
 
-/// Checks that a certificate names one of a server's hosts.
+/// Checks that a certificate names one of a server's hosts. If it names none, the finding is about
+/// the first host. Skips a host that is neither a DNS name nor an address.
 fn check_hosts(leaf: &ParsedCertificate<'_>, hosts: &[String]) -> Result<(), CertificateFinding> {
     let checked = hosts.iter().filter_map(|host| {
         let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok()?;
         Some(classify_error(verify_server_name(leaf, &name).err(), "serverAuth", host))
     });
-    checked.reduce(|first, other| if other.is_ok() { other } else { first }).unwrap_or(Ok(()))
+    checked.reduce(|so_far, next| if next.is_ok() { next } else { so_far }).unwrap_or(Ok(()))
 }
 
 fn unix_time(time: Timestamp) -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(time.as_second().unsigned_abs()))
 }
 
+/// Converts an error of rustls to a finding, which may name the `usage` or the `host` that was
+/// checked. Returns `Ok` without an error, and for every error that Go might not share.
 fn classify_error(
     error: Option<Error>,
     usage: &'static str,
@@ -162,7 +171,7 @@ fn classify_error(
 ) -> Result<(), CertificateFinding> {
     let Some(Error::InvalidCertificate(error)) = error else { return Ok(()) };
     match error {
-        // The certificate itself is valid now, so the expired certificate is an intermediate.
+        // `parse_chain` has found the leaf valid now, so an expired certificate is an intermediate.
         CertificateError::UnknownIssuer
         | CertificateError::BadSignature
         | CertificateError::ExpiredContext { .. } => Err(CertificateFinding::Untrusted),

@@ -1,8 +1,8 @@
 //! The CA of an etcd cluster's peers or clients, and the certificates that the CA issues.
 //!
-//! A CA cross-signs the next CA. Certificates carry that link in the chain, so a client that only
-//! trusts the former CA accepts the new certificates, and no order has to be kept between members
-//! and clients.
+//! When a CA is rotated, the former CA cross-signs the new CA. That cross-signed certificate is
+//! called a *link*, and is part of each issued chain. So a client that trusts only the former CA
+//! accepts the new certificates, and members and clients can be updated in any order.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -43,8 +43,8 @@ pub(crate) struct CertSubject {
 }
 
 impl ClusterCa {
-    /// Creates a CA that also trusts `former`. A predecessor that hasn't expired cross-signs the
-    /// new CA.
+    /// Creates a CA whose bundle also has the CAs in the PEM text `former`. A predecessor that
+    /// hasn't expired cross-signs the new CA.
     pub(crate) fn create(
         title: &str,
         former: &str,
@@ -53,7 +53,7 @@ impl ClusterCa {
         life: Duration,
     ) -> Result<Self, rcgen::Error> {
         let key = Zeroizing::new(issue::generate_key()?);
-        // Chains are built by names, so each CA has a unique name.
+        // A verifier finds an issuer by its name, so each CA's name ends in a hash of its key.
         let name = format!("{title} {:.8}", sha256(key.public_key_raw()));
         let mut params = issue::certificate_params(&name, Vec::new(), now.into(), life)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -64,6 +64,7 @@ impl ClusterCa {
         if let Some(predecessor) =
             predecessor.filter(|predecessor| !predecessor.remaining_life(now).is_zero())
         {
+            // The link has the new CA's name and key, and expires with the predecessor.
             params.not_after = (SystemTime::from(now) + predecessor.remaining_life(now)).into();
             params.use_authority_key_identifier_extension = true;
             links = predecessor.sign(&params, &key)?;
@@ -100,7 +101,8 @@ impl ClusterCa {
         }
     }
 
-    /// Whether the CA was created at this time or later, and not by a clock that was ahead.
+    /// Whether the CA was created at `time` or later. A CA that isn't valid yet doesn't count: a
+    /// clock that was ahead has dated it.
     pub(crate) fn is_newer_than(&self, time: Timestamp, now: Timestamp) -> bool {
         self.future_start(now).is_none()
             && read_period(&self.certificate)
@@ -122,6 +124,7 @@ impl ClusterCa {
 
     /// Whether a certificate names this CA as the issuer.
     pub(crate) fn has_signed(&self, certificate: &str) -> bool {
+        // The CA is self-signed, so its issuer is its own name.
         issuer(self.certificate.as_bytes()) == issuer(certificate.as_bytes())
     }
 
@@ -169,8 +172,9 @@ impl ClusterCa {
 }
 
 impl CertSubject {
-    /// Whether a certificate is valid for exactly this subject, and is in the first half of both
-    /// the actual and the wanted lifetime.
+    /// Whether an existing certificate can stay: it has exactly this subject's names, passes the
+    /// check for clients, and is in the first half of both its actual lifetime and the wanted
+    /// `life`.
     pub(crate) fn is_served_by(
         &self,
         pair: KeyMaterial<'_>,
@@ -194,8 +198,9 @@ impl CertSubject {
     }
 }
 
-/// Lists the seconds since 1970 at which a certificate of a bundle becomes valid, is due with one
-/// of the wanted lives, has only `margin_seconds` left, or expires.
+/// Lists the times at which a certificate of a bundle may need attention, in seconds since 1970:
+/// when it becomes valid, is due for renewal under one of the wanted lifetimes in `lives`, has only
+/// `margin_seconds` left, or expires.
 pub(crate) fn milestones(bundle: &[u8], lives: &[Duration], margin_seconds: i64) -> Vec<i64> {
     let mut all = Vec::new();
     for valid in CertificateDer::pem_slice_iter(bundle)
@@ -206,10 +211,11 @@ pub(crate) fn milestones(bundle: &[u8], lives: &[Duration], margin_seconds: i64)
         let created = valid.not_before.saturating_add_unsigned(BACKDATED.as_secs());
         for wanted in lives.iter().filter_map(|life| i64::try_from(life.as_secs()).ok()) {
             let life = wanted.min(valid.not_after - created);
-            // A certificate, a CA, and a CA whose maintenance window hasn't opened.
-            all.extend(
-                [life / 2, 2 * life / 3, 2 * life / 3 + wanted / 6 + 1].map(|age| created + age),
-            );
+            let leaf_due = life / 2;
+            let ca_due = 2 * life / 3;
+            // A due CA waits for a maintenance window, for at most a sixth of the wanted lifetime.
+            let ca_overdue = ca_due + wanted / 6 + 1;
+            all.extend([leaf_due, ca_due, ca_overdue].map(|age| created + age));
         }
     }
 

@@ -1,4 +1,5 @@
-//! Reads and writes the four certificate files of a directory.
+//! Reads and writes the four files in `--certs-dir`: the admission server's certificate and a local
+//! CA, each with its key.
 
 use std::fs::Permissions;
 use std::io::{self, Write};
@@ -99,7 +100,7 @@ pub(super) fn write(path: &Path, content: &str, mode: u32) -> Result<(), CertsEr
     let directory = path.parent().unwrap_or_else(|| Path::new("."));
     let new =
         tempfile::Builder::new().permissions(Permissions::from_mode(mode)).tempfile_in(directory);
-    // The error would name the temporary file.
+    // Only the kind of this error is kept, since its text would name the temporary file.
     let written = new.map_err(|error| error.kind().into()).and_then(|new| {
         new.as_file().write_all(content.as_bytes())?;
         new.as_file().sync_all()?;

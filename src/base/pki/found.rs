@@ -1,5 +1,5 @@
-//! Checks existing files: whether etcd-warden made the files, and whether to renew the
-//! certificates.
+//! Checks the existing certificates and keys in `--certs-dir`: whether etcd-warden made them, and
+//! whether to renew the certificates.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -40,9 +40,9 @@ impl ExistingFiles {
         Ok(Self { ca_pem, ca_key, ca_validity, key, validity, hosts: hosts.unwrap_or_default() })
     }
 
-    /// Renews expired certificates, and adds missing hosts. Keeps the keys, so that each renewal
-    /// changes one file: a crash in between leaves a valid set. Keeps the former hosts too, since
-    /// another server may use the same directory.
+    /// Renews expired certificates, and adds missing hosts. Keeps the keys, so that old and new
+    /// certificates fit together, and a crash between two writes leaves a valid set. Keeps the
+    /// former hosts too, since another server may use the same directory.
     pub(super) fn renew(
         self,
         files: &Files,
@@ -91,11 +91,11 @@ fn parse_certificate(
 fn read_key(
     path: &Path,
     certificate: &CertificateDer<'_>,
-    message: &'static str,
+    mismatch_message: &'static str,
 ) -> Result<KeyPair, CertsError> {
     let key = KeyPair::from_pem(&read(path)?)
         .map_err(|_| foreign(path, "holds no readable private key"))?;
-    if inspect::has_key(certificate, &key) { Ok(key) } else { Err(foreign(path, message)) }
+    if inspect::has_key(certificate, &key) { Ok(key) } else { Err(foreign(path, mismatch_message)) }
 }
 
 /// Returns the validity of `leaf` after checking the signature by `ca`. Both certificates may have
@@ -114,6 +114,8 @@ fn check_chain(
 
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
+    // The verifier demands a host. Every serving certificate that etcd-warden makes here has this
+    // one.
     let name = ServerName::try_from("localhost").map_err(|_| not_signed())?;
     let signed = verifier.map_err(|_| not_signed())?.verify_server_cert(
         leaf,

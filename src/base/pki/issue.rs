@@ -41,12 +41,12 @@ pub(super) fn local_ca(key: &KeyPair, now: SystemTime) -> Result<String, rcgen::
 
 /// Creates the certificate of a CA, as PEM.
 pub(super) fn ca_certificate(
-    name: &str,
+    common_name: &str,
     key: &KeyPair,
     now: SystemTime,
     life: Duration,
 ) -> Result<String, rcgen::Error> {
-    let mut params = certificate_params(name, Vec::new(), now, life)?;
+    let mut params = certificate_params(common_name, Vec::new(), now, life)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params.self_signed(key)?.pem())
@@ -68,14 +68,14 @@ pub(super) fn local_server_certificate(
 
 /// Creates a serving certificate, as PEM.
 pub(super) fn serving_certificate(
-    name: &str,
-    names: Vec<String>,
+    common_name: &str,
+    hosts: Vec<String>,
     key: &KeyPair,
     ca: &Issuer<'_, impl SigningKey>,
     now: SystemTime,
     life: Duration,
 ) -> Result<String, rcgen::Error> {
-    let mut params = certificate_params(name, names, now, life)?;
+    let mut params = certificate_params(common_name, hosts, now, life)?;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -83,17 +83,18 @@ pub(super) fn serving_certificate(
 }
 
 pub(super) fn certificate_params(
-    name: &str,
-    names: Vec<String>,
+    common_name: &str,
+    hosts: Vec<String>,
     now: SystemTime,
     life: Duration,
 ) -> Result<CertificateParams, rcgen::Error> {
-    let mut params = CertificateParams::new(names)?;
+    let mut params = CertificateParams::new(hosts)?;
     params.distinguished_name.push(DnType::OrganizationName, "etcd-warden");
-    if name.is_empty() {
+    if common_name.is_empty() {
+        // rcgen has set a default common name.
         params.distinguished_name.remove(DnType::CommonName);
     } else {
-        params.distinguished_name.push(DnType::CommonName, name);
+        params.distinguished_name.push(DnType::CommonName, common_name);
     }
 
     params.not_before = (now - BACKDATED).into();
@@ -107,7 +108,7 @@ fn local_names() -> Vec<String> {
     names
 }
 
-// A certificate can't contain a host name that isn't a DNS name.
+/// Returns this machine's name, if it is a DNS name: a certificate can't contain any other.
 fn host_name() -> Option<String> {
     let name = rustix::system::uname().nodename().to_str().ok()?.to_owned();
     let is_dns = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.';

@@ -1,6 +1,7 @@
-//! Remembers which signatures were valid, and which keys belong to which certificates. Each
-//! reconciliation checks the same certificates several times, and the arithmetic is slow. Neither
-//! result depends on the time, and validity periods are still checked each time.
+//! Caches successful cryptographic checks, called *proofs*: that a signature is valid, or that a
+//! key belongs to a certificate. Each reconciliation checks the same certificates several times,
+//! and the arithmetic is slow. Neither result depends on the time, and validity periods are still
+//! checked each time.
 
 use std::collections::HashSet;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -10,26 +11,30 @@ use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls_pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm};
 
-/// An Etcd needs about ten proofs. At this limit, they take 8 MiB, and all are forgotten.
+/// The cache is cleared at this many proofs, which take 8 MiB. An Etcd needs about ten.
 const PROOFS_MAX: usize = 200_000;
 
+/// The SHA-256 of each claim that was proved.
 static PROVED: LazyLock<Mutex<HashSet<[u8; SHA256_OUTPUT_LEN]>>> = LazyLock::new(Mutex::default);
 
 /// rustls' provider, with algorithms that verify each signature only once.
 pub(super) static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     let mut provider = default_provider();
     let algorithms = &mut provider.signature_verification_algorithms;
-    let all: &[Remembering] =
+    // rustls needs static references to trait objects. So the wrappers and the list of references
+    // are leaked, once in a process.
+    let wrapped: &[Remembering] =
         Vec::from_iter(algorithms.all.iter().copied().map(Remembering)).leak();
-    algorithms.all = Vec::from_iter(all.iter().map(|algorithm| algorithm as _)).leak();
+    algorithms.all = Vec::from_iter(wrapped.iter().map(|algorithm| algorithm as _)).leak();
     Arc::new(provider)
 });
 
 /// Returns whether a claim holds. Calls `prove` unless it has succeeded for the same claim before.
-/// The claim must name the kind of proof, and all its inputs.
+/// `claim` is the cache's key: it must have a name for the kind of check, and all its inputs.
 pub(super) fn prove_once(claim: &[&[u8]], prove: impl FnOnce() -> bool) -> bool {
     let mut context = Context::new(&SHA256);
     for part in claim {
+        // The length keeps `["ab", "c"]` apart from `["a", "bc"]`.
         context.update(&part.len().to_le_bytes());
         context.update(part);
     }
@@ -52,6 +57,7 @@ pub(super) fn prove_once(claim: &[&[u8]], prove: impl FnOnce() -> bool) -> bool 
     true
 }
 
+/// A signature algorithm that verifies through [`prove_once`].
 #[derive(Debug)]
 struct Remembering(&'static dyn SignatureVerificationAlgorithm);
 

@@ -1,5 +1,6 @@
-//! Makes sure that a directory has four valid files. Overwrites only certificates made by
-//! etcd-warden, if they have expired or lack a host.
+//! Makes sure that a directory has a CA and a serving certificate for the admission server, each
+//! with its key. Overwrites only certificates made by etcd-warden, if they have expired or lack a
+//! host.
 
 use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;

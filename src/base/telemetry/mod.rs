@@ -1,5 +1,5 @@
-//! Logs to standard error: as text on a terminal, otherwise as JSON. Standard output may be the
-//! audit log.
+//! Logs to standard error: as text on a terminal, otherwise as JSON. Standard output stays free,
+//! since the audit log may be written there.
 
 mod queue;
 mod shared;
@@ -21,7 +21,8 @@ pub(crate) use shared::{is_standard_error, write_blocking, write_undivided};
 /// How long the process waits for unwritten lines before exiting.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The queue for standard error in a server process. Empty in a process that only runs a command.
+/// The queue from which a thread writes to standard error, so that logging never blocks. Unset in a
+/// process that only runs a command.
 static STANDARD_ERROR: OnceLock<Queue> = OnceLock::new();
 
 /// How log lines look.
@@ -40,9 +41,10 @@ pub(crate) enum Format {
 #[error("not a filter for the log")]
 pub(crate) struct LogFilterError;
 
-/// Whether each part of a filter is a level, or names a target or a span. The library takes any
-/// other word for the name of a module, so that `loud` would log nothing.
-fn names_levels(filter: &str) -> bool {
+/// Whether each comma-separated part of a filter is a level such as `info`, or has the syntax of a
+/// target or a span. `EnvFilter` takes any other word for the name of a module, so that a mistaken
+/// level such as `loud` would log nothing.
+fn has_only_known_syntax(filter: &str) -> bool {
     let mut parts = filter.split(',').map(str::trim).filter(|part| !part.is_empty());
     parts.all(|part| part.contains(['=', '[', ':']) || part.parse::<LevelFilter>().is_ok())
 }
@@ -50,12 +52,13 @@ fn names_levels(filter: &str) -> bool {
 /// Installs the process's logger, which also logs panics. `level` is an env filter such as `info`
 /// or `info,etcd_warden::webhook::server=debug`. A second call changes nothing.
 pub(crate) fn init(format: Format, level: &str) -> Result<(), LogFilterError> {
-    if !names_levels(level) {
+    if !has_only_known_syntax(level) {
         return Err(LogFilterError);
     }
 
     let mut filter = EnvFilter::try_new(level).map_err(|_| LogFilterError)?;
-    // kube warns of a forbidden watch at every attempt. Our watches report that error once.
+    // kube's watcher is silenced unless the filter mentions kube. It warns of a forbidden watch at
+    // every attempt, and our watches report that error once.
     if !level.contains("kube")
         && let Ok(quiet) = "kube_runtime::watcher=off".parse()
     {
@@ -174,7 +177,7 @@ mod tests {
             ("loud", false),
             ("info, loud", false),
         ] {
-            assert_eq!(names_levels(filter), is_valid, "{filter}");
+            assert_eq!(has_only_known_syntax(filter), is_valid, "{filter}");
         }
     }
 }

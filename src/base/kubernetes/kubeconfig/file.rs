@@ -71,14 +71,15 @@ impl File {
     /// Finds the `cluster`, `context` or `user` with a name.
     pub(super) fn find(&self, kind: &str, name: &str) -> Option<Entry<'_>> {
         let list = self.fields.get(&format!("{kind}s"))?.as_array()?;
+        // An entry without a name has the empty name.
         let has_name =
             |named: &Value| named.get("name").map_or(Some(""), Value::as_str) == Some(name);
         let (index, named) = list.iter().enumerate().find(|(_, named)| has_name(named))?;
 
         let mut fields = named.get(kind).and_then(Value::as_object).cloned().unwrap_or_default();
-        // kube requires both fields of an extension, and kubectl neither.
+        // Incomplete extensions are dropped: kube requires both fields, and kubectl neither.
         if let Some(Value::Array(extensions)) = fields.get_mut("extensions") {
-            extensions.retain(|one| one.get("name").is_some() && one.get("extension").is_some());
+            extensions.retain(|item| item.get("name").is_some() && item.get("extension").is_some());
         }
         Some(Entry {
             file: self,
@@ -116,6 +117,8 @@ impl Entry<'_> {
     /// Converts the entry to a type whose fields are all optional.
     pub(super) fn parse<T: DeserializeOwned>(&self) -> Result<T, ConnectError> {
         serde_json::from_value(Value::Object(self.fields.clone())).map_err(|_| {
+            // serde's error may quote a value. So each field is parsed alone to find the invalid
+            // one, which works because all others are optional.
             let is_invalid = |(field, value): &(&String, &Value)| {
                 serde_json::from_value::<T>(json!({ field.as_str(): value })).is_err()
             };
@@ -129,17 +132,18 @@ impl Entry<'_> {
         self.file.path.parent().unwrap_or_else(|| Path::new("")).join(path)
     }
 
-    /// Parses the PEM in `FIELD-data`, or else in the file that `FIELD` names.
+    /// Parses the PEM of a field such as `client-key`: the Base64 in `client-key-data`, or else the
+    /// file that `client-key` names.
     pub(super) fn read_pem<T, E: Display>(
         &self,
         field: &str,
         parse: impl Fn(&[u8]) -> Result<T, E>,
     ) -> Result<Option<T>, ConnectError> {
-        let inline = format!("{field}-data");
-        let (field, pem) = if let Some(data) = self.text(&inline)? {
+        let data_field = format!("{field}-data");
+        let (used_field, pem) = if let Some(data) = self.text(&data_field)? {
             let bytes = STANDARD.decode(data.replace(['\r', '\n'], "")).map(Zeroizing::new);
-            let bytes = bytes.map_err(|_| self.error(&inline, "isn't Base64"))?;
-            (inline.as_str(), FileText::decode(&bytes).into_pem())
+            let bytes = bytes.map_err(|_| self.error(&data_field, "isn't Base64"))?;
+            (data_field.as_str(), FileText::decode(&bytes).into_pem())
         } else if let Some(path) = self.text(field)? {
             let pem = FileText::read_pem(&self.resolve(path));
             (
@@ -150,6 +154,6 @@ impl Entry<'_> {
             return Ok(None);
         };
 
-        parse(&Zeroizing::new(pem)).map(Some).map_err(|error| self.error(field, error))
+        parse(&Zeroizing::new(pem)).map(Some).map_err(|error| self.error(used_field, error))
     }
 }

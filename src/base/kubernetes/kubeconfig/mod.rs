@@ -78,6 +78,7 @@ pub(super) struct Settings {
 pub(super) fn load(paths: &[PathBuf], context: Option<&str>) -> Result<Settings, ConnectError> {
     let files: Vec<File> = paths.iter().map(|path| File::read(path)).collect::<Result<_, _>>()?;
     let first = files.first().ok_or(ConnectError::NoCluster)?;
+    // A missing name counts as the empty name, as in Go.
     let find = |kind, name: Option<&str>| {
         files.iter().find_map(|file| file.find(kind, name.unwrap_or_default()))
     };
@@ -106,15 +107,16 @@ pub(super) fn load(paths: &[PathBuf], context: Option<&str>) -> Result<Settings,
 
     // Like kubectl, never send credentials without TLS.
     if settings.config.cluster_url.scheme_str() == Some("https") {
-        let for_plugin = settings.trust(&cluster)?;
+        let cluster_info = settings.set_server_verification(&cluster)?;
         if let Some(user) = &user {
-            settings.log_in(user, for_plugin)?;
+            settings.set_credentials(user, cluster_info)?;
         }
     }
     Ok(settings)
 }
 
-/// Returns the API server's URL, without a login. As for kubectl, the default scheme is `http`.
+/// Returns the API server's URL, without user and password. As for kubectl, the default scheme is
+/// `http`.
 fn read_server(cluster: &Entry<'_>) -> Result<Uri, ConnectError> {
     let parse = |text: &str| {
         let scheme = if text.contains("://") { "" } else { "http://" };
@@ -141,7 +143,7 @@ fn choose_proxy(cluster: &Entry<'_>, server: &Uri) -> Result<Option<Uri>, Connec
     })
 }
 
-/// Returns only whom a user impersonates.
+/// Returns only a user's impersonation fields, such as `as` and `as-groups`, and no credentials.
 fn read_impersonation(user: &Entry<'_>) -> Result<AuthInfo, ConnectError> {
     let all: AuthInfo = user.parse()?;
     if all.impersonate.as_deref().is_some_and(|name| HeaderValue::from_str(name).is_err()) {
@@ -157,7 +159,8 @@ fn read_impersonation(user: &Entry<'_>) -> Result<AuthInfo, ConnectError> {
     })
 }
 
-/// Returns the CAs in PEM. Like Go, skips those that can't be used, and needs one that can.
+/// Parses CAs in PEM, and returns them in DER. Like Go, skips those that can't be used, and needs
+/// at least one that can.
 fn read_authorities(text: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     let usable: Vec<Vec<u8>> = CertificateDer::pem_slice_iter(text)
         .flatten()
@@ -165,13 +168,15 @@ fn read_authorities(text: &[u8]) -> Result<Vec<Vec<u8>>, String> {
         .map(|certificate| certificate.to_vec())
         .collect();
     if usable.is_empty() {
+        // The strict parser runs only for its more exact error.
         pem::certificates(text).map_err(|error| error.to_string())?;
         return Err("the certificate is damaged".to_owned());
     }
     Ok(usable)
 }
 
-/// Returns the value of a `…-data` field with only these sections: kube fails on some others.
+/// Encodes DER as the value of a `…-data` field: PEM with this label, in Base64. The user's own PEM
+/// isn't passed on, since kube fails on some other sections that it may have.
 fn encode_data(label: &str, sections: &[impl AsRef<[u8]>]) -> String {
     let mut text = Zeroizing::new(String::new());
     for section in sections {
@@ -183,7 +188,10 @@ fn encode_data(label: &str, sections: &[impl AsRef<[u8]>]) -> String {
 
 impl Settings {
     /// Sets how the API server is verified. Returns what a credential plugin may learn about it.
-    fn trust(&mut self, entry: &Entry<'_>) -> Result<ExecAuthCluster, ConnectError> {
+    fn set_server_verification(
+        &mut self,
+        entry: &Entry<'_>,
+    ) -> Result<ExecAuthCluster, ConnectError> {
         let cluster: Cluster = entry.parse()?;
         let authorities = entry.read_pem("certificate-authority", read_authorities)?;
         self.config.root_cert.clone_from(&authorities);
@@ -199,8 +207,12 @@ impl Settings {
             .map_err(|error| entry.error("certificate-authority", error))
     }
 
-    /// Sets the user's credentials.
-    fn log_in(&mut self, entry: &Entry<'_>, cluster: ExecAuthCluster) -> Result<(), ConnectError> {
+    /// Sets the user's credentials. `cluster_info` is for a credential plugin that asks for it.
+    fn set_credentials(
+        &mut self,
+        entry: &Entry<'_>,
+        cluster_info: ExecAuthCluster,
+    ) -> Result<(), ConnectError> {
         let AuthInfo { username, password, auth_provider, mut exec, .. } = entry.parse()?;
         let user = &mut self.config.auth_info;
 
@@ -216,7 +228,7 @@ impl Settings {
             user.client_key_data = Some(encode_data(label, &[key.secret_der()]).into());
         }
 
-        // As in client-go, the file wins as long as it can be read.
+        // As in client-go, `tokenFile` takes precedence over `token` if the file can be read.
         let token = entry.text("token")?;
         match entry.text("tokenFile")?.map(|path| TokenFile::open(entry.resolve(path))) {
             Some(Ok(file)) => {
@@ -227,6 +239,7 @@ impl Settings {
             _ => {}
         }
         if let Some(token) = token {
+            // This only checks the token. kube builds the header itself.
             bearer_header(token).map_err(|error| entry.error("token", error))?;
             user.token = Some(token.trim().into());
         }
@@ -241,9 +254,10 @@ impl Settings {
             if command.contains('/') {
                 *command = entry.resolve(command).to_string_lossy().into_owned();
             }
-            plugin.cluster = plugin.provide_cluster_info.then_some(cluster);
+            plugin.cluster = plugin.provide_cluster_info.then_some(cluster_info);
         }
 
+        // kube sends basic authentication only if there is a password, so the default is empty.
         user.password = password.or_else(|| username.is_some().then(|| "".into()));
         user.username = username;
         user.auth_provider = auth_provider;

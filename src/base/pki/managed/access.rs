@@ -1,4 +1,5 @@
-//! Requests to the API server, by the leader and by every replica.
+//! Reads and writes the objects behind the webhook's self-managed certificates: the Secret with the
+//! CAs, and the two webhook configurations that must trust them.
 
 use std::time::SystemTime;
 
@@ -76,6 +77,7 @@ impl Access {
         api_server_time(&self.client).await
     }
 
+    /// Reads the CAs. A missing Secret counts as one without CAs and without metadata.
     pub(super) async fn read_secret(&self) -> Result<CaSecret, CaError> {
         let Settings { namespace, secret: name, .. } = &self.settings;
         let target = Target::in_namespace("get", "secrets", namespace, name);
@@ -102,11 +104,12 @@ impl Access {
         } else {
             target("update").call(api.replace(name, &params, &secret)).await
         };
+        // Both the request and the response have the CAs' private keys.
         wipe(secret);
         written.map(wipe)
     }
 
-    /// Returns both webhook configurations, with `None` for a missing one.
+    /// Returns the validating and the mutating configuration, with `None` for a missing one.
     pub(super) async fn read_configurations(
         &self,
     ) -> Result<[Option<WebhookConfiguration>; 2], CallError> {
@@ -139,11 +142,11 @@ impl Access {
     pub(super) async fn apply_bundle(
         &self,
         kind: ConfigurationKind,
-        hooks: &WebhookConfiguration,
+        configuration: &WebhookConfiguration,
         bundle: &str,
     ) -> Result<WebhookConfiguration, CallError> {
         let name = &self.settings.configuration;
-        let patch = Patch::Apply(hooks.bundle_patch(kind, name, bundle));
+        let patch = Patch::Apply(configuration.bundle_patch(kind, name, bundle));
         let params = PatchParams::apply(FIELD_MANAGER).force();
         let target = Target::of_cluster("patch", kind.resource, name);
         Ok(WebhookConfiguration::from_object(
@@ -173,8 +176,8 @@ impl Access {
         })
     }
 
-    /// Writes an event about a configuration to the namespace `default`, where events about
-    /// cluster-scoped objects belong.
+    /// Writes the event `CABundleOverwritten` about a configuration to the namespace `default`,
+    /// where events about cluster-scoped objects belong.
     pub(super) async fn publish_event(&self, kind: ConfigurationKind, uid: &str, note: String) {
         let about = ObjectReference {
             api_version: Some(ConfigurationKind::api_version()),
@@ -203,7 +206,7 @@ impl Access {
         // same object and drops the notes, which may name another field manager.
         let recorder = Recorder::new(self.client.clone(), self.reporter.clone());
 
-        // The caller has logged the note, too.
+        // A failure is only logged: the caller has already logged the note itself.
         if let Err(error) = target.call(recorder.publish(&event, &about)).await {
             tracing::warn!(error = %causes(&error), "event not written");
         }

@@ -102,7 +102,8 @@ impl WebhookCa {
         Ok(Self { pem: certificate.pem(), certificate, key })
     }
 
-    /// Signs a leaf certificate with a new key. The leaf expires no later than this CA.
+    /// Issues a leaf certificate for the host `name`, with a new key. The leaf expires no later
+    /// than this CA.
     pub(super) fn sign(
         &self,
         name: &str,
@@ -147,9 +148,9 @@ impl CaPairError {
     }
 }
 
-/// Returns when two thirds of a certificate's lifetime are over. The lifetime counts from an hour
-/// after `not_before`, when the certificate was created.
-pub(super) fn two_thirds(validity: Validity) -> SystemTime {
+/// Returns when two thirds of a certificate's lifetime are over. The lifetime counts from the
+/// creation, which is [`BACKDATED`] after `not_before`.
+pub(super) fn renewal_time(validity: Validity) -> SystemTime {
     let made = from_unix_seconds(validity.not_before) + BACKDATED;
     let end = from_unix_seconds(validity.not_after);
     made + end.duration_since(made).unwrap_or_default() * 2 / 3
@@ -202,7 +203,7 @@ mod tests {
     fn two_thirds_counts_from_creation() {
         let now = from_unix_seconds(1_000_000);
         let ca = WebhookCa::make(now, Duration::from_secs(90)).unwrap();
-        assert_eq!(two_thirds(ca.certificate.validity), now + Duration::from_mins(1));
+        assert_eq!(renewal_time(ca.certificate.validity), now + Duration::from_mins(1));
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Reads the CA bundles of the webhook configurations, and applies only that field.
 //!
-//! Server-side apply makes this field manager an owner of each webhook's entry. `kubectl apply` can
-//! still remove an entry. But the API server rejects `kubectl apply --server-side` of a
-//! configuration with one webhook less, because the entry would remain with nothing but the bundle.
-//! For such an upgrade, delete the entry with `kubectl apply` or `kubectl edit`.
+//! Server-side apply makes [`FIELD_MANAGER`] a co-owner of each entry in `webhooks`. That matters
+//! for an upgrade that removes a webhook: the API server rejects it under `kubectl apply
+//! --server-side`, because the entry would remain with nothing but the bundle. A client-side
+//! `kubectl apply` or `kubectl edit` can still delete the entry.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -94,7 +94,8 @@ impl WebhookConfiguration {
         self.bundles.iter().all(|(_, found)| found == bundle.as_bytes())
     }
 
-    /// Returns the webhooks' names and bundles as bytes, for a comparison with what was applied.
+    /// Returns the webhooks' names and bundles as bytes. If they differ from the bytes after the
+    /// last patch, another client has changed the configuration.
     pub(super) fn fingerprint(&self) -> Vec<u8> {
         self.bundles
             .iter()
@@ -111,7 +112,7 @@ impl WebhookConfiguration {
         let hooks: Vec<Value> = self
             .bundles
             .iter()
-            .map(|(name, _)| json!({"name": name, "clientConfig": {"caBundle": bundle}}))
+            .map(|(webhook, _)| json!({"name": webhook, "clientConfig": {"caBundle": bundle}}))
             .collect();
 
         json!({

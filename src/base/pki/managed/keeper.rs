@@ -1,4 +1,5 @@
-//! The leader's task: keeps the Secret and the CA bundles up to date.
+//! The task of the replica that holds the Lease: rotates the webhook's CA in its Secret, and keeps
+//! `caBundle` up to date in both webhook configurations. It checks both in *rounds*.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -30,16 +31,26 @@ pub struct Keeper {
     status: Arc<Status>,
 }
 
-/// State that is kept between rounds. A new leader starts with the default.
+/// State that is kept between rounds. A new leader starts with the default. The arrays have an
+/// element for each configuration, in the order of [`KINDS`].
 #[derive(Default)]
 struct LeaderTerm {
     /// The next CA, and since when both configurations have been seen to trust it.
     trusted_next: Option<(Certificate, Instant)>,
+    /// When a bundle was restored after another client had overwritten it.
     repairs: [RecentRepairs; 2],
     /// The fingerprints of the last applied bundles.
     applied: [Option<Vec<u8>>; 2],
-    /// When a delayed repair is due.
+    /// When the next delayed repair is due. Repairs are delayed if a client keeps overwriting a
+    /// bundle.
     due: Option<Instant>,
+}
+
+/// When the next round follows a successful round.
+enum NextRound {
+    /// The Secret was written, which may allow a further step.
+    AtOnce,
+    AfterPause,
 }
 
 impl Keeper {
@@ -88,51 +99,59 @@ impl Keeper {
 
     fn wait_after(
         &self,
-        round: &Result<bool, CaError>,
+        round: &Result<NextRound, CaError>,
         term: &LeaderTerm,
         backoff: &mut Backoff,
     ) -> Duration {
-        let Ok(has_more) = round else {
-            // A delayed repair isn't a failure, so the back-off must not delay the repair further.
+        let Ok(next) = round else {
+            // A round that delays a repair returns an error too. The next round then waits for the
+            // repair, and not for the backoff.
             return term
                 .until_due()
                 .map_or_else(|| backoff.failed(), |due| due.min(ROUND_INTERVAL));
         };
         backoff.succeeded();
-        if *has_more { Duration::ZERO } else { self.pause(term) }
+        match next {
+            NextRound::AtOnce => Duration::ZERO,
+            NextRound::AfterPause => self.pause(term),
+        }
     }
 
     fn pause(&self, term: &LeaderTerm) -> Duration {
-        // Tests use lifetimes of seconds, which must be kept, too.
+        // Rounds must be frequent compared with the settle time and the CA's lifetime. That
+        // shortens the pause in tests, where both are seconds.
         let settings = &self.access.settings;
-        let settle = if settings.settle.is_zero() { ROUND_INTERVAL } else { settings.settle / 4 };
-        let usual =
-            ROUND_INTERVAL.min(settle).min(settings.ca_life / 60).max(Duration::from_millis(100));
+        let for_settling =
+            if settings.settle.is_zero() { ROUND_INTERVAL } else { settings.settle / 4 };
+        let usual = ROUND_INTERVAL
+            .min(for_settling)
+            .min(settings.ca_life / 60)
+            .max(Duration::from_millis(100));
         term.until_due().map_or(usual, |due| due.min(usual))
     }
 
-    /// Checks everything, and takes at most one step. Returns whether to check again at once,
-    /// because there may be a next step.
-    async fn round(&self, term: &mut LeaderTerm) -> Result<bool, CaError> {
-        let mut hooks = self.access.read_configurations().await?;
+    /// Takes the next step of a rotation if one is due, and otherwise updates the CA bundles.
+    async fn round(&self, term: &mut LeaderTerm) -> Result<NextRound, CaError> {
+        let mut configurations = self.access.read_configurations().await?;
         let CaSecret { authorities, metadata } = self.access.read_secret().await?;
         if let Some(current) = &authorities.current {
             self.status.signers().note(&current.certificate, Instant::now());
         }
 
         let now = self.access.read_clock().await?;
-        let step = self.plan_step(&authorities, &hooks, term, now);
+        let step = self.plan_step(&authorities, &configurations, term, now);
         if self.take_step(step, &authorities, metadata, now).await? {
-            return Ok(true);
+            return Ok(NextRound::AtOnce);
         }
 
         let bundle = authorities.bundle(&self.cas_in_use());
-        let kept = self.keep_bundles(&bundle, &mut hooks, term).await;
-        term.update(authorities.next.as_ref(), &hooks);
+        // The term is updated even if a repair has failed.
+        let kept = self.keep_bundles(&bundle, &mut configurations, term).await;
+        term.update(authorities.next.as_ref(), &configurations);
         kept?;
 
-        match KINDS.iter().zip(&hooks).find(|(_, hooks)| hooks.is_none()) {
-            None => Ok(false),
+        match KINDS.iter().zip(&configurations).find(|(_, found)| found.is_none()) {
+            None => Ok(NextRound::AfterPause),
             Some((kind, _)) => Err(CaError::NoConfiguration {
                 kind: kind.name,
                 name: self.access.settings.configuration.clone(),
@@ -140,6 +159,8 @@ impl Keeper {
         }
     }
 
+    /// Returns the CAs whose leaf certificates a replica may still serve, even if the Secret no
+    /// longer has them.
     fn cas_in_use(&self) -> Vec<Certificate> {
         self.status.signers().in_use(Instant::now(), switch_time(&self.access.settings))
     }
@@ -147,12 +168,12 @@ impl Keeper {
     fn plan_step(
         &self,
         authorities: &StoredCas,
-        hooks: &[Option<WebhookConfiguration>; 2],
+        configurations: &[Option<WebhookConfiguration>; 2],
         term: &LeaderTerm,
         now: SystemTime,
     ) -> RotationStep {
         let trusted: Vec<_> =
-            hooks.iter().flatten().flat_map(WebhookConfiguration::trusted).collect();
+            configurations.iter().flatten().flat_map(WebhookConfiguration::trusted).collect();
         let since = authorities.next.as_ref().and_then(|next| term.trusted_since(next));
         let settled = since.is_some_and(|since| since.elapsed() >= self.access.settings.settle);
         CaObservation { authorities, trusted: &trusted, settled, now }.step()
@@ -167,7 +188,7 @@ impl Keeper {
         now: SystemTime,
     ) -> Result<bool, CaError> {
         let life = self.access.settings.ca_life;
-        let event = match &step {
+        let message = match &step {
             RotationStep::Keep => return Ok(false),
             RotationStep::Begin => "a CA was made, and signs",
             RotationStep::Announce(_) => {
@@ -184,7 +205,7 @@ impl Keeper {
 
         self.access.write_secret(&written, metadata).await?;
         self.status.metrics.rotations.inc_by(u64::from(promotes));
-        tracing::info!(secret = %self.access.settings.secret, "{event}");
+        tracing::info!(secret = %self.access.settings.secret, "{message}");
         Ok(true)
     }
 
@@ -193,13 +214,15 @@ impl Keeper {
     async fn keep_bundles(
         &self,
         bundle: &str,
-        hooks: &mut [Option<WebhookConfiguration>; 2],
+        configurations: &mut [Option<WebhookConfiguration>; 2],
         term: &mut LeaderTerm,
     ) -> Result<(), CaError> {
         term.due = None;
         let mut kept = Ok(());
         for (index, kind) in KINDS.into_iter().enumerate() {
-            let Some(found) = hooks.get_mut(index).and_then(Option::as_mut) else { continue };
+            let Some(found) = configurations.get_mut(index).and_then(Option::as_mut) else {
+                continue;
+            };
             if !found.all_have_bundle(bundle) {
                 let repaired = self.repair(index, kind, bundle, found, term).await;
                 kept = kept.and(repaired);
@@ -209,6 +232,8 @@ impl Keeper {
         kept
     }
 
+    /// Applies the bundle to one configuration, and replaces `found` by the result. `index` is the
+    /// position of `kind` in [`KINDS`].
     async fn repair(
         &self,
         index: usize,
@@ -221,6 +246,7 @@ impl Keeper {
         let Some(applied) = term.applied.get_mut(index) else { return Ok(()) };
 
         let now = Instant::now();
+        // If the configuration is as this leader left it, only the wanted bundle has changed.
         let overwritten = applied.as_ref().is_some_and(|applied| *applied != found.fingerprint());
         if overwritten && repairs.due(now) > now {
             let due = repairs.due(now);
@@ -235,8 +261,8 @@ impl Keeper {
         let after = self.access.apply_bundle(kind, found, bundle).await?;
         if overwritten {
             self.status.metrics.repairs.inc();
-            let repeat = repairs.repaired(now);
-            let note = self.describe_overwrite(kind, found, repeat);
+            let is_repeated = repairs.repaired(now);
+            let note = self.describe_overwrite(kind, found, is_repeated);
             tracing::warn!("{note}");
             self.access.publish_event(kind, &found.uid, note).await;
         } else {
@@ -252,9 +278,9 @@ impl Keeper {
         &self,
         kind: ConfigurationKind,
         found: &WebhookConfiguration,
-        repeat: bool,
+        is_repeated: bool,
     ) -> String {
-        let often = if repeat {
+        let often = if is_repeated {
             ", again and again: the next repairs are made later and later"
         } else {
             ""
@@ -270,8 +296,8 @@ impl Keeper {
 }
 
 /// Names the client that has overwritten a CA bundle.
-fn describe_writer(hooks: &WebhookConfiguration) -> String {
-    hooks.writer().unwrap_or_else(|| "a client that removed it".to_owned())
+fn describe_writer(found: &WebhookConfiguration) -> String {
+    found.writer().unwrap_or_else(|| "a client that removed it".to_owned())
 }
 
 impl LeaderTerm {
@@ -288,17 +314,22 @@ impl LeaderTerm {
     }
 
     /// Updates since when the next CA has been trusted. Ignores configurations that don't exist.
-    fn update(&mut self, next: Option<&WebhookCa>, hooks: &[Option<WebhookConfiguration>; 2]) {
-        let trusted = next
-            .filter(|next| hooks.iter().flatten().all(|hooks| hooks.all_trust(&next.certificate)));
+    fn update(
+        &mut self,
+        next: Option<&WebhookCa>,
+        configurations: &[Option<WebhookConfiguration>; 2],
+    ) {
+        let trusted = next.filter(|next| {
+            configurations.iter().flatten().all(|found| found.all_trust(&next.certificate))
+        });
         self.trusted_next = trusted.map(|next| {
             (next.certificate.clone(), self.trusted_since(next).unwrap_or_else(Instant::now))
         });
 
         // If the configuration is created again, the missing bundle must not be reported as
         // overwritten.
-        for (applied, hooks) in self.applied.iter_mut().zip(hooks) {
-            if hooks.is_none() {
+        for (applied, found) in self.applied.iter_mut().zip(configurations) {
+            if found.is_none() {
                 *applied = None;
             }
         }

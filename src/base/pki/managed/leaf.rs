@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Settings;
 use super::access::{Access, CaError};
-use super::authority::{Certificate, Leaf, WebhookCa, two_thirds};
+use super::authority::{Certificate, Leaf, WebhookCa, renewal_time};
 use super::hooks::{KINDS, WebhookConfiguration};
 use super::status::{CaTask, Status};
 use crate::base::kubernetes::Backoff;
@@ -37,7 +37,7 @@ pub struct Leaves<F> {
     serve: F,
     /// Validity of the served certificate, and the CA that signed the certificate.
     served: Option<(Validity, Certificate)>,
-    /// Whether the configurations have been seen to trust the signing CA.
+    /// Whether the webhook configurations have ever been seen to trust this replica's CA.
     trusted: bool,
 }
 
@@ -61,9 +61,11 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         let mut backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
         while let Some(result) = stop.run_until_cancelled(Box::pin(self.reconcile())).await {
             let wait = match &result {
+                // The replica isn't ready before it is trusted, so it retries quickly until then.
                 Err(_) if !self.trusted => backoff.failed(),
                 _ => check_interval(&self.access.settings),
             };
+            // The status shows a warning of a successful reconciliation as it shows an error.
             let error = result.unwrap_or_else(|error| Some(error.to_string()));
             self.status.set_error(CaTask::Leaf, error);
             stop.run_until_cancelled(sleep(wait)).await;
@@ -73,7 +75,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
     }
 
     /// Checks the clock, the Secret and the configurations, and serves a new leaf certificate if
-    /// one is due. Returns a problem that needs attention although the reconciliation succeeded.
+    /// one is due. `Ok(Some(_))` is a warning that this machine's clock is behind.
     async fn reconcile(&mut self) -> Result<Option<String>, CaError> {
         let authorities = self.access.read_secret().await?.authorities;
         let Some(current) = authorities.current else {
@@ -89,15 +91,17 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
             return Err(CaError::CaNotValidYet);
         }
 
+        // The leaf must be valid by both clocks, so it begins by the earlier one.
         let now = api_server_now.min(SystemTime::now());
-        let hooks = self.access.read_configurations().await;
+        // An error is returned only after signing, so that it can't keep a leaf from being renewed.
+        let configurations = self.access.read_configurations().await;
         let action = decide_action(self.served.as_ref(), &current.certificate, now);
         if action != LeafAction::Keep {
-            self.sign(&current, action, hooks.as_ref().ok(), now)?;
+            self.sign(&current, action, configurations.as_ref().ok(), now)?;
         }
 
-        let hooks = hooks?;
-        self.check_trust(&current.certificate, &hooks)?;
+        let configurations = configurations?;
+        self.check_trust(&current.certificate, &configurations)?;
         self.trusted = true;
         self.status.mark_trusted();
         Ok(current.certificate.validity.has_not_begun(now).then(|| {
@@ -106,21 +110,25 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         }))
     }
 
+    /// Signs and serves a new leaf certificate. `configurations` is `None` if they couldn't be
+    /// read.
     fn sign(
         &mut self,
         current: &WebhookCa,
         action: LeafAction,
-        hooks: Option<&[Option<WebhookConfiguration>; 2]>,
+        configurations: Option<&[Option<WebhookConfiguration>; 2]>,
         now: SystemTime,
     ) -> Result<(), CaError> {
         if current.certificate.validity.has_expired(now) {
             return Err(CaError::CaExpired);
         }
 
+        // A valid leaf isn't given up for one from a new CA that API servers may not trust yet.
         let serves_valid =
             self.served.as_ref().is_some_and(|(validity, _)| !validity.has_expired(now));
-        let distrusted =
-            hooks.is_none_or(|hooks| find_distrusting(hooks, &current.certificate).is_some());
+        let distrusted = configurations.is_none_or(|configurations| {
+            find_distrusting(configurations, &current.certificate).is_some()
+        });
         if action == LeafAction::Replace && serves_valid && distrusted {
             return Err(CaError::NewCaUntrusted);
         }
@@ -137,13 +145,14 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
         Ok(())
     }
 
+    /// Checks that the configurations trust the CA of the served leaf, or `current` without a leaf.
     fn check_trust(
         &self,
         current: &Certificate,
-        hooks: &[Option<WebhookConfiguration>; 2],
+        configurations: &[Option<WebhookConfiguration>; 2],
     ) -> Result<(), CaError> {
         let signer = self.served.as_ref().map_or(current, |(_, signer)| signer);
-        match find_distrusting(hooks, signer) {
+        match find_distrusting(configurations, signer) {
             None => Ok(()),
             Some(kind) => Err(CaError::ReplicaUntrusted {
                 kind,
@@ -155,13 +164,12 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
 
 /// Returns the kind of the first existing configuration that doesn't trust a CA.
 fn find_distrusting(
-    hooks: &[Option<WebhookConfiguration>; 2],
+    configurations: &[Option<WebhookConfiguration>; 2],
     authority: &Certificate,
 ) -> Option<&'static str> {
-    let found = KINDS
-        .iter()
-        .zip(hooks)
-        .find(|(_, hooks)| hooks.as_ref().is_some_and(|hooks| !hooks.all_trust(authority)));
+    let found = KINDS.iter().zip(configurations).find(|(_, configuration)| {
+        configuration.as_ref().is_some_and(|it| !it.all_trust(authority))
+    });
     found.map(|(kind, _)| kind.name)
 }
 
@@ -174,7 +182,7 @@ fn decide_action(
         None => LeafAction::Renew,
         Some((_, signer)) if signer != current => LeafAction::Replace,
         // After the clock was set back, the leaf certificate may not be valid yet.
-        Some((validity, _)) if now >= two_thirds(*validity) || validity.has_not_begun(now) => {
+        Some((validity, _)) if now >= renewal_time(*validity) || validity.has_not_begun(now) => {
             LeafAction::Renew
         }
         Some(_) => LeafAction::Keep,

@@ -5,9 +5,9 @@
 //!
 //! An ECDSA P-256 key and a certificate (`ca.key`, `ca.crt`) in one Secret. Only the leader (see
 //! [`crate::base::lease`]) writes the Secret, always with a resource version. The leader never
-//! overwrites a Secret with other content: the error explains what is wrong and how to empty it. An
-//! empty Secret counts as missing. So the Secret can be installed beforehand, and the server
-//! doesn't need permission to create Secrets, which RBAC can't restrict by name.
+//! overwrites content that etcd-warden didn't write: the error explains what is wrong and how to
+//! empty the Secret. An empty Secret counts as missing. So the Secret can be installed beforehand,
+//! and the server doesn't need permission to create Secrets, which RBAC can't restrict by name.
 //!
 //! # Rotation
 //!
@@ -35,8 +35,10 @@
 //! certificates: the CAs that the configurations trust are kept as previous, and the new CA begins
 //! as next.
 //!
-//! *Overwritten Secret*, as by a restore: the leader keeps the CAs that it has seen signing in the
-//! bundle, until every replica has had the time to leave them. It never writes them to the Secret.
+//! *Overwritten Secret*, as by a restore: replicas may still serve leaves of a CA that the Secret
+//! no longer has. The leader keeps each CA that it has seen signing in the bundle, until every
+//! replica has had the time to switch to the current CA. It never writes those CAs back to the
+//! Secret.
 //!
 //! # Leaves
 //!

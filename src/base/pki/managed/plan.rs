@@ -1,8 +1,10 @@
-//! Decides the next step of a rotation from what was observed.
+//! Decides the next step in rotating the webhook's CA. A new CA is first *next*, and only added to
+//! the configurations' bundles. Then it is *current*, and signs. At last it is *previous*, and
+//! stays trusted until it expires.
 
 use std::time::SystemTime;
 
-use super::authority::{Certificate, WebhookCa, two_thirds};
+use super::authority::{Certificate, WebhookCa, renewal_time};
 use super::secret::StoredCas;
 
 /// What the leader observed.
@@ -12,7 +14,8 @@ pub(super) struct CaObservation<'a> {
     pub(super) authorities: &'a StoredCas,
     /// Every CA that a webhook configuration trusts.
     pub(super) trusted: &'a [Certificate],
-    /// Whether both configurations have contained the next CA for the settle time.
+    /// Whether both configurations have contained the next CA for long enough that all API servers
+    /// know it.
     pub(super) settled: bool,
     /// The time by the API server's clock.
     pub(super) now: SystemTime,
@@ -23,14 +26,14 @@ pub(super) struct CaObservation<'a> {
 pub(super) enum RotationStep {
     /// Change nothing.
     Keep,
-    /// Create a CA that signs at once: no certificate that is served now is trusted anyway.
+    /// Create a CA that signs at once. No valid CA is trusted yet, so the switch can break nothing.
     Begin,
-    /// Create a CA that signs later, once the configurations trust the new CA. These certificates
-    /// stay trusted.
+    /// Create a CA that signs later, once the configurations trust the new CA. The given
+    /// certificates become the previous CAs.
     Announce(Vec<Certificate>),
     /// Let the next CA sign from now on.
     Promote,
-    /// Keep only these previous CAs; the other CAs aren't valid.
+    /// Keep only these previous CAs: the others have expired, or aren't valid yet.
     Forget(Vec<Certificate>),
 }
 
@@ -49,6 +52,7 @@ impl CaObservation<'_> {
             (Some(_), None) if self.only_valid(previous).len() < previous.len() => {
                 RotationStep::Forget(self.only_valid(previous))
             }
+            // The next CA hasn't settled yet, or the current CA needs nothing.
             (_, Some(_)) | (Some(_), None) => RotationStep::Keep,
         }
     }
@@ -70,7 +74,7 @@ impl CaObservation<'_> {
     }
 
     fn is_due(&self, current: &WebhookCa) -> bool {
-        self.now >= two_thirds(current.certificate.validity)
+        self.now >= renewal_time(current.certificate.validity)
     }
 
     fn is_valid(&self, certificate: &Certificate) -> bool {

@@ -1,4 +1,4 @@
-//! The Secret's content: current, next and previous CAs.
+//! Reads and writes the Secret with the webhook's current, next and previous CAs.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +10,7 @@ use zeroize::{Zeroize, Zeroizing};
 
 use super::authority::{CaPairError, Certificate, WebhookCa};
 
-/// The keys of the Secret for one CA.
+/// The names under which the Secret's `data` has one CA's certificate and private key.
 #[derive(Clone, Copy)]
 struct CaKeys {
     certificate: &'static str,
@@ -30,12 +30,12 @@ pub(super) struct StoredCas {
     pub(super) next: Option<WebhookCa>,
     /// Still trusted, because leaf certificates that these CAs signed may still be served.
     pub(super) previous: Vec<Certificate>,
-    /// Keys that a later release has added.
+    /// Entries of the Secret's `data` that a later release has added.
     pub(super) unknown_keys: UnknownKeys,
 }
 
-/// Keys of the Secret that this release doesn't know. These keys are written back unchanged, so
-/// that a rollback to this release loses nothing.
+/// Entries of the Secret's `data` that this release doesn't know. They are written back unchanged,
+/// so that a rollback to this release loses nothing.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct UnknownKeys(BTreeMap<String, Zeroizing<Vec<u8>>>);
 
@@ -119,6 +119,8 @@ type CaSecretData = BTreeMap<String, ByteString>;
 fn read_authorities(data: &CaSecretData) -> Result<StoredCas, FieldError> {
     let known = [CURRENT.certificate, CURRENT.key, NEXT.certificate, NEXT.key, PREVIOUS];
     let mut others = data.iter().filter(|(field, _)| !known.contains(&field.as_str())).peekable();
+    // Next to `ca.crt`, unknown entries are taken for those of a later release. Without it, they
+    // show that the Secret belongs to another program.
     if !data.contains_key(CURRENT.certificate)
         && let Some((field, _)) = others.peek()
     {
@@ -143,7 +145,7 @@ fn read_authority(
         (None, None) => Ok(None),
         (Some(_), None) => Err(FieldError::new(key, FieldErrorKind::Missing)),
         (None, Some(_)) => Err(FieldError::new(certificate, FieldErrorKind::Missing)),
-        (Some(pem), Some(text)) => WebhookCa::read(&pem, text).map(Some).map_err(|error| {
+        (Some(pem), Some(key_pem)) => WebhookCa::read(&pem, key_pem).map(Some).map_err(|error| {
             let field = if error.is_of_key() { key } else { certificate };
             FieldError::new(field, FieldErrorKind::InvalidCa(error))
         }),
@@ -155,7 +157,8 @@ fn read_text(data: &CaSecretData, field: &str) -> Option<Zeroizing<String>> {
 }
 
 impl StoredCas {
-    /// Returns the CA bundle for clients, as PEM. It also has the CAs in `in_use`.
+    /// Returns the CA bundle for clients, as PEM: the Secret's CAs, and those in `in_use`, whose
+    /// leaf certificates a replica may still serve.
     pub(super) fn bundle(&self, in_use: &[Certificate]) -> String {
         let signing = self.current.iter().chain(&self.next).map(|authority| &authority.certificate);
         let all = signing.chain(&self.previous).chain(in_use);
@@ -167,7 +170,7 @@ impl StoredCas {
     }
 
     /// Returns the Secret with these CAs. `metadata` is the metadata of the existing Secret, if
-    /// any. Pass what was sent to [`wipe`].
+    /// any. The result has private keys, so pass it to [`wipe`] after use.
     pub(super) fn secret(
         &self,
         namespace: &str,
@@ -206,7 +209,7 @@ impl StoredCas {
     }
 }
 
-/// Overwrites the keys of a Secret that is no longer needed.
+/// Zeroizes the data of a Secret that is no longer needed.
 pub(super) fn wipe(secret: Secret) {
     for (_, mut value) in secret.data.unwrap_or_default() {
         value.0.zeroize();

@@ -1,4 +1,5 @@
-//! Current errors, for the log, readiness and metrics.
+//! Collects the current errors of the tasks that manage the webhook's certificates, for the log,
+//! readiness and metrics.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -54,8 +55,11 @@ impl Metrics {
 /// The task that reports an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CaTask {
+    /// Every replica's renewal of its leaf certificate.
     Leaf,
+    /// The leader's upkeep of the CA and the CA bundles.
     Keeper,
+    /// The leader's watch of the webhook configurations.
     Watch,
 }
 
@@ -100,23 +104,22 @@ impl Status {
         self.lock().trusted = true;
     }
 
-    /// Sets or clears the error of a task, and logs a change.
-    pub(super) fn set_error(&self, part: CaTask, error: Option<String>) {
+    /// Sets or clears the error of a task. Counts every error, but logs only a change.
+    pub(super) fn set_error(&self, task: CaTask, error: Option<String>) {
         let mut health = self.lock();
-        let position = health.errors.iter().position(|(reporter, _)| *reporter == part);
-        let known = position.map(|index| health.errors.remove(index)).map(|(_, error)| error);
+        let position = health.errors.iter().position(|(reporter, _)| *reporter == task);
+        let previous = position.map(|index| health.errors.remove(index)).map(|(_, error)| error);
 
-        match &error {
-            Some(error) if known.as_ref() != Some(error) => {
-                self.metrics.errors.inc();
-                tracing::warn!(?part, fault = %error, "certificates need attention");
+        if let Some(error) = &error {
+            self.metrics.errors.inc();
+            if previous.as_ref() != Some(error) {
+                tracing::warn!(part = ?task, fault = %error, "certificates need attention");
             }
-            Some(_) => drop(self.metrics.errors.inc()),
-            None if known.is_some() => tracing::info!(?part, "certificates are valid again"),
-            None => {}
+        } else if previous.is_some() {
+            tracing::info!(part = ?task, "certificates are valid again");
         }
 
-        health.errors.extend(error.map(|error| (part, error)));
+        health.errors.extend(error.map(|error| (task, error)));
     }
 
     pub(super) fn signers(&self) -> MutexGuard<'_, Signers> {
