@@ -19,6 +19,7 @@ const BACKOFF_RESET_TIME: Duration = Duration::from_mins(2);
 
 pub(super) struct Watcher {
     pub(super) resource: Resource,
+    /// The namespace that is watched, or all namespaces.
     pub(super) extent: WatchScope,
     events: WatchStream<DynamicObject>,
     backoff: Backoff,
@@ -40,6 +41,7 @@ impl Watcher {
         Self::new::<true>(client, resource, extent, Config::default())
     }
 
+    /// With `ONLY_METADATA`, the API server sends only the metadata of each object.
     fn new<const ONLY_METADATA: bool>(
         client: &Client,
         resource: Resource,
@@ -63,14 +65,15 @@ impl Watcher {
             Err(error) => error,
         };
 
-        if self.events.resumes_at().elapsed() > BACKOFF_RESET_TIME {
+        let time_without_failure = self.events.resumes_at().elapsed();
+        if time_without_failure > BACKOFF_RESET_TIME {
             self.backoff.succeeded();
         }
         self.events.pause(self.backoff.failed());
         Err(watch_failed(error, self.resource.name(), self.extent.namespace()))
     }
 
-    /// Begins with a list again.
+    /// Restarts the watch with a full list, instead of resuming from the last resource version.
     pub(super) fn relist(&mut self) {
         self.events.relist();
     }

@@ -1,4 +1,6 @@
 //! What is watched: Etcds, and every object with the controller's label.
+//!
+//! An *extent* is what one watch covers: one namespace, or all namespaces.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
@@ -36,7 +38,8 @@ use crate::controller::typed::PodLike as _;
 use crate::controller::typed::{MetadataExt as _, parse};
 use crate::etcd::namespaces::{Namespaces, WatchScope};
 
-/// How often the first lists are checked for their end. `render` waits for that, too.
+/// How often to check whether the first lists are complete. It is short, since the command `render`
+/// waits for them too.
 const LISTING_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Each StatefulSet whose pods mount a directory of their node.
@@ -54,6 +57,7 @@ pub(super) struct Watches {
     /// The members' PVCs, which bear the labels of their StatefulSet's selector.
     pub(super) claims: Arc<Cache>,
     pub(super) last_reports: LastReports,
+    /// The settled Etcds, for which a report that is merely renewed causes no reconciliation.
     pub(super) rests: Rests,
     pub(super) ops_tasks: Arc<Cache>,
     pub(super) related: RelatedEtcds,
@@ -62,8 +66,9 @@ pub(super) struct Watches {
     ready: OnceCell<()>,
 }
 
-/// The related Etcds of each Etcd, as of its last reconciliation. When an Etcd's budget changes,
-/// its related Etcds are reconciled too: each waits for the others to hold evictions back.
+/// For each Etcd, the other Etcds in the same etcd cluster, as of its last reconciliation. When an
+/// Etcd's `PodDisruptionBudget` changes, these are reconciled too: an Etcd takes a voter away only
+/// once the budgets of all of them forbid evictions.
 #[derive(Clone, Default)]
 pub(super) struct RelatedEtcds(Arc<Mutex<HashMap<EtcdRef, Vec<EtcdRef>>>>);
 
@@ -84,7 +89,7 @@ impl RelatedEtcds {
     }
 
     /// Adds the related Etcds to each Etcd that is to be reconciled.
-    fn follow(&self, changes: ReconcileRequests) -> ReconcileRequests {
+    fn add_related(&self, changes: ReconcileRequests) -> ReconcileRequests {
         let all = Arc::clone(&self.0);
         let requests = changes.flat_map(
             move |Ok(change): Result<ReconcileRequest<DynamicObject>, Infallible>| {
@@ -101,9 +106,9 @@ impl RelatedEtcds {
     }
 }
 
-/// The last reports of members' pods before they were deleted, which show how far their volumes had
-/// come. An agent writes that report as its last act, and the pod may be gone before its Etcd is
-/// reconciled.
+/// From the last report of each deleted pod: how often its member had started, and what it had
+/// committed. An agent writes that report as its last act, and the pod may be gone before its Etcd
+/// is reconciled.
 #[derive(Clone, Default)]
 pub(super) struct LastReports(Arc<Mutex<StartsByEtcd>>);
 
@@ -166,6 +171,8 @@ impl Watches {
         self.ops_tasks.listing(&self.namespaces.extent_of(namespace)) == FirstList::Complete
     }
 
+    /// Whether the first lists are complete. That of the tasks may have failed instead, since their
+    /// CRD is optional.
     fn is_listed(&self, extent: &WatchScope) -> bool {
         self.required_caches().all(|cache| cache.listing(extent) == FirstList::Complete)
             && matches!(self.ops_tasks.listing(extent), FirstList::Complete | FirstList::Failed)
@@ -177,6 +184,8 @@ impl Watches {
             .any(|cache| cache.listing(extent) == FirstList::Denied)
     }
 
+    /// Lists the caches that must be complete. A PVC that its cache lacks is read from the API
+    /// server.
     fn required_caches(&self) -> impl Iterator<Item = &Arc<Cache>> {
         self.objects.values().chain([&self.etcds, &self.pods])
     }
@@ -196,20 +205,21 @@ pub(super) fn start(
     health: &Arc<Health>,
     namespaces: &Namespaces,
 ) -> (Watches, ReconcileRequests) {
-    let all = WatchFactory { client, health, namespaces, config: Config::default() };
-    let ours = WatchFactory {
+    let unfiltered = WatchFactory { client, health, namespaces, config: Config::default() };
+    let labelled = WatchFactory {
         config: Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")),
-        ..all
+        ..unfiltered
     };
     let (lookups, woken) = Lookups::start(client.clone(), namespaces.clone());
     let mut streams: Vec<ReconcileRequests> =
         vec![woken.map(|etcd| Ok(etcd_ref(&etcd).into())).boxed()];
 
     let mut names = Writer::new(etcds());
-    // Each namespace has its own list, so the store only follows single changes.
+    // Mark the store as ready at once. Each namespace has a list of its own, and kube would replace
+    // the whole store with each list, so the store only gets `Apply` and `Delete`.
     names.apply_watcher_event(&Event::InitDone);
-    let reader = names.as_reader();
-    let (etcds, changes) = watch_etcds(&all, names, Arc::clone(&lookups));
+    let name_store = names.as_reader();
+    let (etcds, changes) = watch_etcds(&unfiltered, names, Arc::clone(&lookups));
     streams.push(changes);
 
     let mut objects = BTreeMap::new();
@@ -220,10 +230,11 @@ pub(super) fn start(
             Kind::StatefulSet => host_path_keys,
             _ => |_| Vec::new(),
         };
-        let (cache, changes) = ours.watch(Resource::Object(kind), keys, belongs_to, always_wake);
+        let (cache, changes) =
+            labelled.watch(Resource::Object(kind), keys, belongs_to, always_wake);
         objects.insert(kind, cache);
         streams.push(if kind == Kind::PodDisruptionBudget {
-            related.follow(changes)
+            related.add_related(changes)
         } else {
             changes
         });
@@ -231,16 +242,18 @@ pub(super) fn start(
 
     let last_reports = LastReports::default();
     let rests = Rests::default();
-    let (pods, changes) = watch_pods(&ours, last_reports.clone(), rests.clone());
+    let (pods, changes) = watch_pods(&labelled, last_reports.clone(), rests.clone());
     streams.push(changes);
-    let (claims, changes) = ours.watch(Resource::Claim, |_| Vec::new(), belongs_to, always_wake);
+    let (claims, changes) =
+        labelled.watch(Resource::Claim, |_| Vec::new(), belongs_to, always_wake);
     streams.push(changes);
-    let (ops_tasks, changes) = all.watch(Resource::Task, task_keys, etcd_of_task, always_wake);
+    let (ops_tasks, changes) =
+        unfiltered.watch(Resource::Task, task_keys, etcd_of_task, always_wake);
     streams.push(changes);
 
     let watches = Watches {
         etcds,
-        names: reader,
+        names: name_store,
         objects,
         pods,
         claims,
@@ -297,7 +310,8 @@ fn watch_pods(
 
         let Some(etcd) = belongs_to(pod) else { return true };
         let version = if change == CacheChange::Stored { ReportingPod::read(pod) } else { None };
-        !rests.note_pod(&etcd, pod.metadata.name(), version, Timestamp::now())
+        let is_only_renewed = rests.note_pod(&etcd, pod.metadata.name(), version, Timestamp::now());
+        !is_only_renewed
     })
 }
 
@@ -368,12 +382,13 @@ impl WatchFactory<'_> {
             health: Arc::clone(self.health),
         });
 
-        let touched =
+        let requests =
             select_all(feeds.map(Feed::into_changes)).filter_map(move |(change, object)| {
-                let is_news = on_change(change, &object);
-                ready(etcd_of(&object).filter(|_| is_news).map(|etcd| Ok(etcd_ref(&etcd).into())))
+                let needs_reconcile = on_change(change, &object);
+                let etcd = if needs_reconcile { etcd_of(&object) } else { None };
+                ready(etcd.map(|etcd| Ok(etcd_ref(&etcd).into())))
             });
-        (cache, touched.boxed())
+        (cache, requests.boxed())
     }
 }
 

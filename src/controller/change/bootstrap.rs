@@ -1,11 +1,12 @@
-//! Grants bootstrap permits. A new permit is granted only while no earlier permit can have led to a
+//! Grants bootstrap permits. A permit is an annotation of a pod that lets its agent start etcd as a
+//! member of a new cluster. A new permit is granted only while no earlier permit can have led to a
 //! cluster. A member that missed the permit gets it later, unless the member may have started
 //! already.
 //!
-//! An attempt is for certain volumes, which the status names by their PVCs' UIDs before any permit
-//! is granted. An agent records a permit on its volume before it uses the permit. So no member was
-//! ever started on an empty volume of such a PVC, whatever became of pods, writes and controllers
-//! in between.
+//! An *attempt* is one numbered permit for certain volumes, which the status names by their PVCs'
+//! UIDs before the permit is granted. The members on these volumes are the *founders*. An agent
+//! records a permit on its volume before it uses the permit. So no member was ever started on an
+//! empty volume of such a PVC, whatever became of pods, writes and controllers in between.
 
 use jiff::SignedDuration;
 
@@ -33,7 +34,7 @@ enum BootstrapPlan<'a> {
     /// The bootstrap needs a person.
     Stalled(Stall),
     /// The status must record an attempt and its volumes before the permit is granted.
-    RecordAttempt(u32, Vec<String>),
+    RecordAttempt { attempt: u32, volumes: Vec<String> },
     /// Permits of earlier attempts are to be revoked.
     Revoke(Vec<&'a Pod>),
     /// The permit is to be granted.
@@ -81,8 +82,8 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> Progress {
     let not_formed = || Progress::Working(NOT_FORMED.to_owned());
 
     let Some(config) = observed.next_config() else { return not_formed() };
-    // The first start of a member changes the ConfigMap. That change must not delay the other
-    // members' permits.
+    // Permits wait until all objects are applied. Once a member has started, the ConfigMap is
+    // exempt: that start changes it, which must not delay the other members' permits.
     let needs =
         Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
     if plan.unmet(&needs.collect::<Vec<_>>()).is_some() {
@@ -97,7 +98,7 @@ fn advance_permits(observed: &Observed, plan: &mut Plan) -> Progress {
             waits.insert(0, NOT_FORMED.to_owned());
             return Progress::Working(waits.join("; "));
         }
-        BootstrapPlan::RecordAttempt(attempt, volumes) => {
+        BootstrapPlan::RecordAttempt { attempt, volumes } => {
             plan.status.bootstrap_attempt = Some(attempt);
             plan.status.bootstrap_volumes = volumes;
         }
@@ -124,8 +125,9 @@ fn describe_start(inputs: &Inputs) -> String {
         .unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned())
 }
 
-/// Whether a member is about to start by its permit. Once the cluster is recorded, the member would
-/// have to be replaced instead.
+/// Whether recording the cluster has to wait for a founder that hasn't started yet. Once the
+/// cluster is recorded, that member would have to be replaced instead. The wait ends when the
+/// status has shown any member for [`FOLLOWS_WITHIN`].
 fn awaits_founder(observed: &Observed) -> bool {
     let inputs = &observed.inputs;
     let mut members = inputs.etcd.status.members.iter();
@@ -135,8 +137,7 @@ fn awaits_founder(observed: &Observed) -> bool {
         && !members.any(|member| inputs.is_older(&member.last_transition_time, FOLLOWS_WITHIN))
 }
 
-/// Decides the next step. Nothing here depends on the order of anything but the attempts, which
-/// only rise.
+/// Decides the next step of the bootstrap.
 fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
     let etcd = &observed.inputs.etcd;
     if !may_bootstrap(observed) {
@@ -178,8 +179,9 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         restore,
     };
 
-    let is_for_others = etcd.status.bootstrap_volumes != volumes;
-    if recorded == 0 || is_for_others || pods.iter().any(|pod| is_spent(pod, &permit)) {
+    let is_first_attempt = recorded == 0;
+    let have_volumes_changed = etcd.status.bootstrap_volumes != volumes;
+    if is_first_attempt || have_volumes_changed || pods.iter().any(|pod| is_spent(pod, &permit)) {
         // A member that used an earlier permit now would be alone: no other member could follow.
         let held: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_some()).collect();
         if !held.is_empty() {
@@ -187,18 +189,20 @@ fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
         }
 
         let seen = pods.iter().filter_map(|pod| last_attempt(pod, uid)).max().unwrap_or_default();
-        return BootstrapPlan::RecordAttempt(recorded.max(seen).saturating_add(1), volumes);
+        let attempt = recorded.max(seen).saturating_add(1);
+        return BootstrapPlan::RecordAttempt { attempt, volumes };
     }
 
     let present = HeldPermit::Valid(permit.clone());
     let holds_another = |pod: &&Pod| pod.permit.as_ref().is_some_and(|held| *held != present);
-    let others: Vec<&'a Pod> = pods.iter().copied().filter(holds_another).collect();
-    let without: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_none()).collect();
+    let with_other_permit: Vec<&'a Pod> = pods.iter().copied().filter(holds_another).collect();
+    let without_permit: Vec<&'a Pod> =
+        pods.iter().copied().filter(|pod| pod.permit.is_none()).collect();
 
-    if !others.is_empty() {
-        BootstrapPlan::Revoke(others)
-    } else if !without.is_empty() {
-        BootstrapPlan::Grant(permit, without)
+    if !with_other_permit.is_empty() {
+        BootstrapPlan::Revoke(with_other_permit)
+    } else if !without_permit.is_empty() {
+        BootstrapPlan::Grant(permit, without_permit)
     } else {
         BootstrapPlan::Granted
     }
@@ -211,7 +215,8 @@ fn needs_new_pod_to_restore(observed: &Observed, pod: &Pod) -> bool {
     !observed.inputs.is_current(pod) && !is_restoring
 }
 
-/// Waits, and first revokes the permits that were granted for another spec or another listing.
+/// Waits, and first revokes all permits: they were granted before the spec or the content of the
+/// backup store changed.
 fn withhold_permits(inputs: &Inputs, wait: Progress) -> BootstrapPlan<'_> {
     let held: Vec<&Pod> = inputs.pods.iter().filter(|pod| pod.permit.is_some()).collect();
     match wait {
@@ -231,11 +236,12 @@ const fn initial_members(config: &Config, restore: Option<&RestoreRequest>) -> u
 /// further members join instead.
 fn may_bootstrap(observed: &Observed) -> bool {
     let etcd = &observed.inputs.etcd;
-    let alone = etcd.spec.source().is_none() && !observed.inputs.is_joined();
-    alone && observed.record.is_none() && observed.target.pods > 0 && !etcd.is_terminating
+    let has_own_cluster = etcd.spec.source().is_none() && !observed.inputs.is_joined();
+    has_own_cluster && observed.record.is_none() && observed.target.pods > 0 && !etcd.is_terminating
 }
 
-/// Whether any report, the status or the noted starts show a member.
+/// Whether a member has started, according to a report, the status, or the start counts in the
+/// ConfigMap.
 fn has_begun(observed: &Observed) -> bool {
     let is_reported = observed.inputs.reports().any(|report| clusters(report).next().is_some());
     is_reported
@@ -275,16 +281,18 @@ fn permit_in_use(observed: &Observed, config: &Config) -> Option<BootstrapPermit
     let permit = if let Some(permit) = held {
         permit.clone()
     } else {
-        // Only an empty cluster begins with several members. While one of them is left, the others
-        // complete that cluster, whatever it has uploaded since.
-        let is_completed = etcd.status.bootstrap_volumes.len() > 1
+        // Only an empty cluster begins with several members. While one of them still reports that
+        // cluster, the others start empty too, even if the cluster has uploaded backups since.
+        let continues_empty_cluster = etcd.status.bootstrap_volumes.len() > 1
             && observed.inputs.reports().flat_map(clusters).next().is_some();
-        let restore = if is_completed { None } else { first_data::choose(observed).ok()? };
+        let restore =
+            if continues_empty_cluster { None } else { first_data::choose(observed).ok()? };
         let initial_cluster = config.initial_cluster_of(initial_members(config, restore.as_ref()));
         BootstrapPermit { token, initial_cluster, restore }
     };
     let mut reported = observed.inputs.reports().flat_map(clusters);
-    reported.all(|cluster| Some(cluster) == permit.cluster()).then_some(permit)
+    let yields_reported_id = reported.all(|cluster| Some(cluster) == permit.cluster());
+    yields_reported_id.then_some(permit)
 }
 
 /// Whether a member has no permit, and was never started on one of the volumes that the attempt is
@@ -356,19 +364,20 @@ fn explain_lost_cluster(observed: &Observed) -> Option<Stall> {
     Some(Stall::new(cause, recreate))
 }
 
-/// Explains why members with empty volumes form no cluster: further PVCs may have an earlier one.
+/// Explains why members with empty volumes form no cluster: PVCs with higher ordinals than the pods
+/// exist, and may have the data of an earlier cluster.
 fn explain_earlier_claims(observed: &Observed) -> Option<Stall> {
-    let (last, _) = earlier_claims(observed).last()?;
-    let is_next = may_bootstrap(observed)
+    let (last_ordinal, _) = earlier_claims(observed).last()?;
+    let is_ready_to_bootstrap = may_bootstrap(observed)
         && !has_begun(observed)
         && explain_unready_members(observed).is_empty();
-    if !is_next {
+    if !is_ready_to_bootstrap {
         return None;
     }
 
     let etcd = &observed.inputs.etcd;
     let kept = KeptVolumes::from_claims(earlier_claims(observed).map(|(_, claim)| claim));
-    let keep = WayOut::edit(etcd, Edit::Scale(last + 1)).saying("To keep that data");
+    let keep = WayOut::edit(etcd, Edit::Scale(last_ordinal + 1)).saying("To keep that data");
     let start_empty = WayOut::change(etcd, ObjectChange::SetClaimsAside(kept))
         .saying("To start empty instead, retain their volumes, and delete the PVCs");
 
@@ -384,16 +393,16 @@ pub(crate) fn incomplete_bootstrap(observed: &Observed) -> Option<Stall> {
     let volumes = etcd.status.bootstrap_volumes.len();
 
     // Members beyond the recorded volumes join the cluster later.
-    let wanted = if volumes == 0 {
+    let founders = if volumes == 0 {
         usize::try_from(observed.target.pods).unwrap_or(usize::MAX)
     } else {
         volumes
     };
 
     let replaced =
-        observed.inputs.pods.iter().filter(|pod| has_replaced_volume(observed, pod, wanted));
+        observed.inputs.pods.iter().filter(|pod| has_replaced_volume(observed, pod, founders));
     let missing: Vec<&str> = replaced.map(|pod| pod.name.as_str()).collect();
-    let lacks_quorum = wanted.saturating_sub(missing.len()) < quorum(wanted);
+    let lacks_quorum = founders.saturating_sub(missing.len()) < quorum(founders);
     let is_under_way = may_bootstrap(observed) && has_begun(observed);
     if !is_under_way || !lacks_quorum || has_earlier_data(&observed.inputs) {
         return None;

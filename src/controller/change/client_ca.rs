@@ -1,6 +1,11 @@
-//! Changes the client port over to the CA of another source of certificates. The members first
-//! trust both CAs, and keep their certificates until the clients have had time to trust both CAs
-//! too.
+//! Changes the client port over to the CA of another source of certificates, in the stages of
+//! [`ChangeoverStage`]:
+//!
+//! 1. `Trust`: the members restart to trust both CAs, and keep their certificates.
+//! 2. `Clients`: the clients have time to load both CAs, and their new certificates.
+//! 3. `Members`: the members restart with their new certificates. Then the former CA is dropped.
+//!
+//! The time in which both CAs are trusted is the *overlap*.
 
 use jiff::Timestamp;
 use serde_json::Value;
@@ -22,8 +27,8 @@ use crate::etcd::desired::{Certificates, Issuer, Port, SecretNames};
 /// The default overlap. Many clients read their CAs only when they start.
 const OVERLAP_SECONDS: u64 = 3600;
 
-/// Moves the client port one step towards the wanted Secrets. Returns `None` if the port can use
-/// those Secrets at once.
+/// Moves `side`, the settings of the client port, one step towards the wanted Secrets. Returns
+/// `None` if the port can use those Secrets at once, or the changeover is complete.
 pub(super) fn advance(
     observed: &Observed,
     secrets: Secrets<'_>,
@@ -48,29 +53,27 @@ pub(super) fn advance(
         issuer.is_some_and(|issuer| live.is_some_and(|live| !is_from_issuer(live, issuer)));
     let trust_each_other =
         || can_use(secrets, config, &present, wanted) && can_use(secrets, config, wanted, &present);
-    let differs = has_former_issuer || (present != *wanted && !trust_each_other());
+    let changes_ca = has_former_issuer || (present != *wanted && !trust_each_other());
 
-    let place = overlapping_cas(etcd);
-    // The record stays during the last rollout, which drops the former CA.
-    let overlap = if present.ca == place.secret { side.overlap.clone() } else { None };
-    let needs_overlap =
-        overlap.is_some() || (differs && can_use(secrets, config, &present, &present));
+    let bundle = overlapping_cas(etcd);
+    // A stored overlap counts only while the port mounts the bundle with both CAs. It stays stored
+    // during the last rollout, which drops the former CA.
+    let overlap = if present.ca == bundle.secret { side.overlap.clone() } else { None };
+    let present_works = || can_use(secrets, config, &present, &present);
+    let needs_overlap = overlap.is_some() || (changes_ca && present_works());
     if !needs_overlap {
         return None;
     }
 
     let cas = |names: &SecretNames| read_cas(secrets, names);
-    // cert-manager overwrites Secrets, so the members' Certificates keep their issuer for now. The
-    // applications' Certificate shows the new CA.
-    let mut target = wanted.clone();
+    // cert-manager overwrites a Secret when its issuer changes, so the members' Certificates keep
+    // their issuer for now. The new CA is read from the Secret of the first application instead.
+    let mut with_new_ca = wanted.clone();
     if let Some(issuer) = issuer {
-        target.ca = Issuer::CertManager(issuer)
+        with_new_ca.ca = Issuer::CertManager(issuer)
             .secret(&etcd.name, etcd.desired().bindings().next()?.holder());
-        if !inputs
-            .certificates
-            .get(&target.ca)
-            .is_some_and(|live| is_from_issuer(live, issuer) && is_issued(live))
-        {
+        let application = inputs.certificates.get(&with_new_ca.ca);
+        if !application.is_some_and(|live| is_from_issuer(live, issuer) && is_issued(live)) {
             let trusted = format!("{}\n", cas(&present));
             return Some(Changeover {
                 stage: ChangeoverStage::Trust,
@@ -81,11 +84,12 @@ pub(super) fn advance(
     }
 
     let former = cas(&present);
-    let new = cas(&target);
+    let new = cas(&with_new_ca);
     let trusted =
         if former.contains(new) { format!("{former}\n") } else { format!("{former}\n{new}\n") };
-    let both = SecretNames { ca: place.secret, ca_key: place.key, ..present.clone() };
-    if cas(&both) != trusted.trim() {
+    let with_both_cas = SecretNames { ca: bundle.secret, ca_key: bundle.key, ..present.clone() };
+    // The port stays as it is until `change::secrets` has written `trusted` into the bundle.
+    if cas(&with_both_cas) != trusted.trim() {
         return Some(Changeover {
             stage: ChangeoverStage::Trust,
             keeps_certificates: true,
@@ -93,41 +97,43 @@ pub(super) fn advance(
         });
     }
 
-    let hash = short_hash(new);
+    let new_hash = short_hash(new);
     let origin = match &overlap {
         Some(overlap) => overlap.origin.clone(),
         None => short_hash(former),
     };
-    let is_settled =
-        was_rolled_out && secrets.revision_of_authorities(&both).as_ref() == Some(&side.revision);
-    let recorded = overlap.filter(|overlap| overlap.target == hash);
+    let members_trust_both = was_rolled_out
+        && secrets.revision_of_authorities(&with_both_cas).as_ref() == Some(&side.revision);
+    let recorded = overlap.filter(|overlap| overlap.target == new_hash);
+    // The clients' time begins once all members trust both CAs, and again if the new CA changes.
     let since = match recorded {
         Some(Overlap { since: Some(since), .. }) => Some(since),
-        Some(_) if is_settled => Some(inputs.now.as_second()),
+        Some(_) if members_trust_both => Some(inputs.now.as_second()),
         _ => None,
     };
 
     let has_new_certificates = || {
-        present == trusting(wanted, &both)
+        present == trusting(wanted, &with_both_cas)
             && !has_former_issuer
-            && can_use(secrets, config, wanted, &target)
+            && can_use(secrets, config, wanted, &with_new_ca)
     };
     let stage = match since.map(|since| end_of_overlap(etcd, since)) {
         // The former certificates have expired, or were deleted.
-        _ if !can_use(secrets, config, &both, &both) => ChangeoverStage::Members,
+        _ if !can_use(secrets, config, &with_both_cas, &with_both_cas) => ChangeoverStage::Members,
         None => ChangeoverStage::Trust,
         Some(end) if inputs.now < end => ChangeoverStage::Clients(end),
-        Some(_) if is_settled && has_new_certificates() => return None,
+        Some(_) if members_trust_both && has_new_certificates() => return None,
         Some(_) => ChangeoverStage::Members,
     };
 
-    // If the change is reverted, all clients still trust the wanted certificates, and some clients
-    // may trust no others.
-    let keeps_certificates = stage != ChangeoverStage::Members && origin != hash;
-    let next = if keeps_certificates { both } else { trusting(wanted, &both) };
+    // If the spec returns to the original CA, the members change their certificates at once: all
+    // clients still trust that CA, and some clients may trust no other.
+    let is_reverted = origin == new_hash;
+    let keeps_certificates = stage != ChangeoverStage::Members && !is_reverted;
+    let next = if keeps_certificates { with_both_cas } else { trusting(wanted, &with_both_cas) };
     side.revision = secrets.revision_of_authorities(&next).unwrap_or_default();
     side.certificates = Some(Certificates::Secrets(next));
-    side.overlap = Some(Overlap { origin, target: hash, since });
+    side.overlap = Some(Overlap { origin, target: new_hash, since });
     Some(Changeover { stage, trusted, keeps_certificates })
 }
 

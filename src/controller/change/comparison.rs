@@ -1,5 +1,8 @@
 //! Asks an agent to compare the members' keys before source members leave, and says what the source
 //! members wait for.
+//!
+//! A source member that the spec no longer lists is *held*: it stays in the cluster until its data
+//! is known to be on the other members, or a person allows its removal.
 
 use crate::base::member::Task;
 use crate::base::member::comparison::{Comparison, SEE_PAGE, Verdict};
@@ -13,12 +16,13 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let held = observed.held_sources();
     let difference = observed.difference();
 
-    // Source members that are down leave first, and can't be compared.
-    let is_leaving =
+    // While a member is being stopped or removed, the gate may refuse a comparison. That mechanism
+    // then explains the wait.
+    let is_removal_under_way =
         draft.plan.is_open(Mechanism::SourceStop) || draft.plan.is_open(Mechanism::Departure);
-    let is_wished =
+    let is_requested_by_person =
         observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
-    let is_needed = !held.is_empty() || difference.is_some() || is_wished;
+    let is_needed = !held.is_empty() || difference.is_some() || is_requested_by_person;
     if observed.target.pods == 0 || !is_needed {
         return Progress::Done;
     }
@@ -31,6 +35,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         return Progress::Waits("no member can compare the keys now".to_owned());
     };
 
+    // `HashMembers` may use etcd's hash, even if that pauses each member.
     let allows_pause = observed.wished_comparison() == Some(ALLOW_PAUSE);
     let task = if allows_pause { Task::HashMembers } else { Task::CompareMembers };
     let request =
@@ -40,10 +45,11 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         None => "the keys are compared again once all members are healthy: ".to_owned(),
     };
 
-    // A comparison takes no voter away, but needs an answer from each voter.
+    // A comparison takes no voter away, but needs an answer from each voter. So ask the gate as if
+    // it cost a voter, which demands that all are healthy.
     if let Err(why) = draft.plan.check(observed, &Proposal { cost: Cost::Voter, ..request.clone() })
     {
-        return if is_leaving { Progress::Done } else { why.after(&preface) };
+        return if is_removal_under_way { Progress::Done } else { why.after(&preface) };
     }
 
     let percent = pod.stamp().keys.comparing.map_or_default(|percent| format!(" ({percent}%)"));
@@ -64,6 +70,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
             draft.plan.stalling_verdict = Some(Verdict::Different);
             Stall::from_difference(difference).into()
         }
+        // The last comparison has approved no removal, and the agent repeats it.
         Some(Comparison { message, .. }) => Progress::Waits(format!(
             "{comparing} again: {message}. {SEE_PAGE}, also for {ALLOW_SOURCE_REMOVAL}"
         )),
@@ -74,6 +81,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     }
 }
 
+/// Says what the held source members that are `down` wait for.
 fn await_down(observed: &Observed, down: &[&str], has_difference: bool) -> Progress {
     let names = down.join(", ");
     let allow = WayOut::allow_source_removal(observed, down);
@@ -91,7 +99,8 @@ fn await_down(observed: &Observed, down: &[&str], has_difference: bool) -> Progr
     ))
 }
 
-/// Chooses the last free pod, since the first pod gets most other requests.
+/// Chooses a serving pod without a task, if possible an up-to-date pod. Among those it takes the
+/// highest ordinal, since the first pod gets most other requests.
 fn choose_pod(observed: &Observed) -> Option<&Pod> {
     let is_free = |pod: &&Pod| {
         pod.proves_quorum() && pod.task_requested.is_none() && !observed.is_to_leave(pod)

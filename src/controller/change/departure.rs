@@ -1,6 +1,9 @@
 //! Removes members from a cluster that goes on: own members that aren't wanted any more, and source
 //! members that the spec no longer lists. They go one at a time: members that are down first, and
 //! the leader last.
+//!
+//! A member removes itself if it can. An *eviction* is the removal of a member by another member's
+//! agent, and has nothing to do with Kubernetes' eviction of pods.
 
 use std::cmp::Reverse;
 
@@ -50,7 +53,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         return stall.into();
     }
     let Some(evictions) = evictions(observed) else { return Progress::Done };
-    if draft.plan.is_open(Mechanism::SourceStop) {
+    let is_source_stopping = draft.plan.is_open(Mechanism::SourceStop);
+    if is_source_stopping {
         return Progress::Done;
     }
 
@@ -62,24 +66,25 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         return evict(observed, draft, &evictions);
     }
 
-    // An agent on a lost node may still add a member, and will never report otherwise.
+    // An unwanted pod must stay until its agent reports that it won't add a member. An agent on a
+    // lost node never reports that.
     let mut unwanted = inputs.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.may_join());
     if let Some(node) = unwanted.find_map(|pod| inputs.lost_node(pod)) {
         let lost = LostNodes { nodes: [node.to_owned()].into() };
         return Stall::from_lost_nodes(observed, &lost).into();
     }
 
-    let staying: Vec<&Pod> = inputs
+    let yet_to_leave: Vec<&Pod> = inputs
         .pods
         .iter()
         .filter(|pod| observed.is_to_leave(pod) && !inputs.membership(pod).is_departed())
         .collect();
-    if staying.is_empty() {
+    if yet_to_leave.is_empty() {
         let is_done = observed.target.members == observed.target.pods;
         return if is_done { Progress::Done } else { Progress::Waits(why_pods_stay(observed)) };
     }
 
-    match next_to_leave(&staying) {
+    match next_to_leave(&yet_to_leave) {
         Ok((pod, request)) => {
             let (proposal, message) = propose_removal(pod, request, OtherVoters::MustBeHealthy);
             draft.propose(Mechanism::Departure, proposal, message)
@@ -139,7 +144,7 @@ pub(super) fn evictions(observed: &Observed) -> Option<Vec<DueEviction>> {
         .filter_map(|ordinal| evict_if_unready(&observed.inputs, config, ordinal));
     let mut all: Vec<DueEviction> = own.chain(retired_sources(observed)).collect();
 
-    // A StatefulSet stops its last pod first.
+    // Source members go from the highest ordinal, since their StatefulSet stops its last pod first.
     let ordinal =
         |eviction: &DueEviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
     all.sort_by_key(|eviction| (!eviction.is_down, Reverse(ordinal(eviction))));
@@ -168,29 +173,31 @@ pub(super) fn evict_if_unready(
 fn retired_sources(observed: &Observed) -> Vec<DueEviction> {
     let listed = listed(observed).unwrap_or_default();
     let held = observed.held_sources();
-    let cleared = leaving(&observed.inputs.etcd)
+    let approved = leaving(&observed.inputs.etcd)
         .into_iter()
         .filter(|source| !held.contains(&source.name.as_str()));
-    let retired = cleared.filter_map(|source| {
-        let entry =
-            listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
+    let retired = approved.filter_map(|source| {
+        let member =
+            listed.iter().find(|other| other.name == source.name && !is_own(observed, other))?;
         let request = EvictionRequest {
-            member: entry.id,
+            member: member.id,
             name: source.name.clone(),
             peer_urls: source.peer_urls.clone(),
         };
-        Some(DueEviction { request, is_down: is_down(observed, entry.id) || entry.learner })
+        Some(DueEviction { request, is_down: is_down(observed, member.id) || member.learner })
     });
     retired.collect()
 }
 
-/// Asks a remaining member to carry out the first eviction.
+/// Waits for an eviction that is under way, or asks a remaining member to carry out the first
+/// eviction: the leader, if possible.
 fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> Progress {
     let inputs = &observed.inputs;
-    let able =
+    let removers =
         || inputs.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
     for DueEviction { request, .. } in evictions {
-        let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else {
+        let Some(pod) = removers().find(|pod| pod.eviction_requested == Some(request.member))
+        else {
             continue;
         };
         let why = explain_eviction_wait(pod, request.member)
@@ -206,15 +213,18 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[DueEviction]) -> P
     }
 
     let Some(DueEviction { request, .. }) = evictions.first() else { return Progress::Done };
-    let Some(pod) = able().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal)) else {
+    let Some(pod) = removers().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal))
+    else {
         return Progress::Waits(format!("no member that remains can remove {}", request.name));
     };
 
-    // Members that are down come first, and their removal needs no vote from each other.
+    // The gate doesn't wait for the members that are down and due for eviction to become healthy.
+    // They are first in the list.
     let down = evictions.iter().take_while(|eviction| eviction.is_down);
     let mut excused: Vec<String> = down.map(|eviction| eviction.request.name.clone()).collect();
 
-    // etcd may refuse a member's return until the source member is removed.
+    // Nor does it wait for absent members of this Etcd: etcd may refuse to add them again while a
+    // source member is down.
     if observed.is_retired_and_down(&request.name) && has_quorum(observed) {
         let is_absent = |ordinal: &u32| !inputs.pod(*ordinal).is_some_and(Pod::proves_quorum);
         let absent = (0..observed.target.pods).filter(is_absent);
@@ -249,13 +259,13 @@ pub(super) struct DepartureBlocker<'a> {
     pub(super) pod: Option<&'a Pod>,
 }
 
-/// Chooses the member that is asked to leave next: removed members and learners first, the leader
-/// last.
+/// Chooses the member that is asked to leave next, among those that are still in the cluster:
+/// removed members and learners first, the leader last.
 pub(super) fn next_to_leave<'a>(
     staying: &[&'a Pod],
 ) -> Result<(&'a Pod, RemovalRequest), DepartureBlocker<'a>> {
     if let Some(leaving) = staying.iter().find(|pod| pod.is_leaving()) {
-        // A member that leaves stops its etcd.
+        // A member that leaves stops its etcd, so these reasons are no trouble worth showing.
         let is_expected = matches!(
             leaving.wait_reason(),
             Some(WaitReason::EtcdCrashLooping | WaitReason::Removed)

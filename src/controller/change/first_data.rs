@@ -1,8 +1,9 @@
 //! Decides whether a new cluster starts empty or from a backup. No cluster starts empty or outdated
 //! next to a backup: the members' backup containers list the store first.
 //!
-//! A manifest is applied again after a disaster, long after it was written. So no annotation lets a
-//! cluster start empty next to a backup. Such a cluster needs another prefix.
+//! No annotation lets a cluster start empty next to a backup, since it would still be in the
+//! manifest when that is applied again after a disaster. Such a cluster needs another prefix in the
+//! store.
 
 use jiff::Timestamp;
 
@@ -29,20 +30,27 @@ pub(super) fn choose(observed: &Observed) -> Result<Option<RestoreRequest>, Prog
     let Some(request) = request else {
         return match find_backups(observed)? {
             None => Ok(None),
-            Some(found) => Err(note_revert(observed, explain_empty_start(etcd, store, &found))),
+            Some(found) => {
+                Err(prepend_changed_choice(observed, explain_empty_start(etcd, store, &found)))
+            }
         };
     };
 
     let is_own_prefix = |prefix: &String| clean_prefix(prefix) == clean_prefix(&store.prefix);
-    if !etcd.annotations.get(RESTORE_PREFIX).is_none_or(is_own_prefix) {
+    let restores_own_backup = etcd.annotations.get(RESTORE_PREFIX).is_none_or(is_own_prefix);
+    if !restores_own_backup {
+        // Backups under the Etcd's own prefix may be newer than those under the other prefix.
         return match find_backups(observed)? {
             None => Ok(Some(request)),
-            Some(found) => Err(note_revert(observed, explain_copy(etcd, store, &found))),
+            Some(found) => {
+                Err(prepend_changed_choice(observed, explain_other_prefix(etcd, store, &found)))
+            }
         };
     }
 
-    // A named cluster is a person's choice. The member that restores the newest state reads the
-    // store itself, unless each node has its own.
+    // The listing is needed only if the request names no cluster, and either is for a time, which
+    // may be outdated, or may end in an empty cluster, or reads a `Local` store, which differs
+    // between nodes. Any other request is restored as it is.
     let may_be_empty = etcd.annotations.get(RESTORE).is_some_and(|value| value == LATEST_OR_EMPTY);
     let time = match request.moment.parse::<Moment>() {
         Ok(Moment { target: Target::Time(time), cluster: None }) => Some(time),
@@ -51,21 +59,21 @@ pub(super) fn choose(observed: &Observed) -> Result<Option<RestoreRequest>, Prog
     };
 
     let Some(found) = find_backups(observed)? else {
-        return Ok((!may_be_empty).then_some(request));
+        return Ok(if may_be_empty { None } else { Some(request) });
     };
-    let replaced = time.and_then(|time| explain_replaced_time(etcd, time, found.backups));
+    let outdated_time = time.and_then(|time| explain_outdated_time(etcd, time, found.backups));
     if let Some(stall) = explain_other_node(observed, &found) {
         return Err(stall.into());
     }
-    match replaced {
-        Some(stall) => Err(note_revert(observed, stall)),
+    match outdated_time {
+        Some(stall) => Err(prepend_changed_choice(observed, stall)),
         None => Ok(Some(request)),
     }
 }
 
-/// Says what has changed, if the Etcd was allowed to start before: GitOps may have reverted the
-/// edit that allowed it.
-fn note_revert(observed: &Observed, stall: Stall) -> Progress {
+/// Says before a stall what has changed, if the Etcd was allowed to start earlier: GitOps may have
+/// undone the edit that allowed it.
+fn prepend_changed_choice(observed: &Observed, stall: Stall) -> Progress {
     let etcd = &observed.inputs.etcd;
     let was_requested = etcd.status.restore_requested == Some(true);
     let change = if was_requested && !etcd.annotations.contains_key(RESTORE) {
@@ -145,7 +153,8 @@ fn find_backups(observed: &Observed) -> Result<Option<Found<'_>>, Progress> {
     Err(Progress::Waits(format!("{name} has yet to list the backup store{because}")))
 }
 
-/// A pod of an earlier template may have listed another store.
+/// Returns what a pod has found in the store, unless the pod is of an earlier template, and so may
+/// have listed another store.
 fn current_listing<'p>(observed: &Observed, pod: &'p Pod) -> Option<&'p StoreListing> {
     if !observed.inputs.is_current(pod) {
         return None;
@@ -164,7 +173,7 @@ fn explain_empty_start(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> St
     Stall::new(cause, restore_latest(etcd)).or(start_empty)
 }
 
-fn explain_copy(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> Stall {
+fn explain_other_prefix(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> Stall {
     let cause = format!(
         "the backup in {RESTORE_PREFIX} may be outdated, since {}",
         describe_found(store, found)
@@ -176,7 +185,7 @@ fn explain_copy(etcd: &Etcd, store: &OwnedStore, found: &Found<'_>) -> Stall {
 
 /// Explains why a time before the newest timeline isn't restored: the annotation may be left from
 /// the restore that began this timeline.
-fn explain_replaced_time(etcd: &Etcd, time: Timestamp, backups: &FoundBackups) -> Option<Stall> {
+fn explain_outdated_time(etcd: &Etcd, time: Timestamp, backups: &FoundBackups) -> Option<Stall> {
     let (newest, earlier) = backups.timelines.split_last()?;
     if time >= newest.from {
         return None;
@@ -222,7 +231,8 @@ fn restore_latest(etcd: &Etcd) -> WayOut {
     WayOut::edit(etcd, Edit::Restore("latest".to_owned())).saying("To restore the newest backup")
 }
 
-/// Advises a prefix next to the present one, which only this Etcd has.
+/// Advises to back up to a new prefix: the present prefix, followed by the beginning of the Etcd's
+/// UID.
 fn move_backups(etcd: &Etcd, store: &OwnedStore) -> WayOut {
     let present = clean_prefix(&store.prefix);
     let stem = if present.is_empty() { &etcd.name } else { &present };

@@ -3,19 +3,18 @@
 //! StatefulSet is created again, and then each PVC that was never bound.
 //!
 //! Bound PVCs may take the room that another member's PVC needs, as in a `ResourceQuota`. So while
-//! a member lacks a volume, those that are too large or of another class are created again too, on
-//! the proof that they never had data. Other bound PVCs stay. Once the cluster is complete, they
+//! a member lacks a volume, bound PVCs that are too large or of another class are created again
+//! too, if they provably never had data. Other bound PVCs stay. Once the cluster is complete, they
 //! grow, or `replaceVolumes` replaces them.
 //!
-//! For an unbound PVC that a person has created, the status only shows the command. The same holds
-//! for a PVC of an earlier Etcd, unless `replaceVolumes` is set.
+//! An unbound PVC that a person has created isn't deleted: the status shows the command for that.
+//! The same holds for a PVC of an earlier Etcd, unless `replaceVolumes` is set.
 
 use super::objects::renewed_set;
 use crate::controller::observe::{Claim, Inputs, LiveObject, Observed, Pod};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::{ObjectChange, Stall, WayOut};
-use crate::etcd::checks::Quantity;
 
 /// A pod with a PVC which the spec wouldn't create.
 struct Misfit<'a> {
@@ -32,7 +31,10 @@ pub(super) fn next(observed: &Observed, unused: &[&Pod], plan: &mut Plan) -> Opt
     }
     let set = inputs.stateful_set().filter(|set| !set.is_terminating)?;
 
-    if set.as_set().is_some_and(|set| observed.creates_other_claims(set, Quantity::ne)) {
+    let has_outdated_claim_template = set
+        .as_set()
+        .is_some_and(|set| observed.creates_other_claims(set, |size, wanted| size != wanted));
+    if has_outdated_claim_template {
         return lacks_volume(observed).then(|| renew_stateful_set(observed, set, plan));
     }
 
@@ -40,18 +42,18 @@ pub(super) fn next(observed: &Observed, unused: &[&Pod], plan: &mut Plan) -> Opt
         let claim = unbound_claim(pod).filter(|claim| !fits(observed, set, claim))?;
         Some(Misfit { pod, claim })
     });
-    let (mut own, others): (Vec<_>, Vec<_>) =
+    let (mut to_delete, protected): (Vec<_>, Vec<_>) =
         misfits.partition(|misfit| may_delete(observed, misfit.claim));
-    own.extend(unused.iter().filter_map(|pod| {
+    to_delete.extend(unused.iter().filter_map(|pod| {
         let claim = bound_claim_to_replace(observed, pod)?;
         Some(Misfit { pod, claim })
     }));
-    if own.is_empty() {
-        return explain_misfits(inputs, &others).map(Progress::Stalled);
+    if to_delete.is_empty() {
+        return explain_misfits(inputs, &protected).map(Progress::Stalled);
     }
 
     // The deletion fails if the PVC has been bound since it was read.
-    plan.write(own.iter().map(|misfit| Write::DeleteClaim {
+    plan.write(to_delete.iter().map(|misfit| Write::DeleteClaim {
         claim: misfit.claim.into(),
         pod: Some(misfit.pod.into()),
         by_force: false,
@@ -83,14 +85,15 @@ fn unbound_claim(pod: &Pod) -> Option<&Claim> {
     (!pod.is_running && !claim.is_deleted && !claim.may_have_data()).then_some(claim)
 }
 
-/// Returns an unused pod's bound PVC if it is to be created again. Once the PVC is deleted, the pod
-/// must follow, even if all members have volumes by then.
+/// Returns an unused pod's bound PVC if it is to be created again. A PVC that is terminating
+/// already is returned even if all members have volumes by now, since its pod has yet to be
+/// deleted.
 pub(super) fn bound_claim_to_replace<'p>(observed: &Observed, pod: &'p Pod) -> Option<&'p Claim> {
     let claim = pod.claim.as_ref()?;
     let is_larger = observed.demanded_size().is_some_and(|size| claim.requested() > Some(size));
-    let is_elsewhere =
+    let has_other_class =
         observed.wanted_class().is_some_and(|class| claim.class.as_deref() != Some(class));
-    let is_due = (is_larger || is_elsewhere) && (claim.is_deleted || lacks_volume(observed));
+    let is_due = (is_larger || has_other_class) && (claim.is_deleted || lacks_volume(observed));
 
     (is_due && claim.began_empty && is_own(observed, claim)).then_some(claim)
 }
@@ -99,7 +102,8 @@ pub(super) fn bound_claim_to_replace<'p>(observed: &Observed, pod: &'p Pod) -> O
 fn fits(observed: &Observed, set: &LiveObject, claim: &Claim) -> bool {
     let has_class = match observed.wanted_class() {
         Some(wanted) => claim.class.as_deref() == Some(wanted),
-        // Only the API server knows the default class, and gives it to each PVC of this template.
+        // The spec wants the default class, which only the API server knows. A PVC that is no older
+        // than the StatefulSet came from its template, and so has that class.
         None => claim.class.is_none() || claim.created >= set.metadata().created(),
     };
     has_class && claim.requested() == observed.wanted_size()
@@ -111,6 +115,8 @@ fn may_delete(observed: &Observed, claim: &Claim) -> bool {
     is_own(observed, claim) || (!claim.is_unlabelled && observed.inputs.etcd.spec.replace_volumes)
 }
 
+/// Whether this Etcd's StatefulSet has created a PVC: it has the controller's label, and is no
+/// older than the Etcd.
 fn is_own(observed: &Observed, claim: &Claim) -> bool {
     let created = observed.inputs.etcd.created;
     !claim.is_unlabelled && created.is_some() && claim.created >= created

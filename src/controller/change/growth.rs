@@ -39,8 +39,9 @@ pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
             (claim.capacity()? < wanted).then_some((pod, claim))
         });
 
-    // A request that was too large for the storage is corrected, too.
-    let (requested, wrong): (Vec<_>, Vec<_>) =
+    // A PVC that requests more than is wanted is patched too: its request may have been too large
+    // for the storage, and the spec corrected since.
+    let (requested, to_request): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));
 
     let waits = requested
@@ -53,14 +54,18 @@ pub(crate) fn growth(observed: &Observed) -> GrowthPlan<'_> {
 
     let rejection =
         |pod: &Pod| observed.inputs.write_error(SyncErrorCode::GrowVolume(pod.ordinal)).cloned();
+    // The lowest rank is next: a PVC with such an unfinished request, then followers, then the
+    // leader.
     let rank = |pod: &Pod, claim: &Claim| {
         (!claim.is_growing(), pod.role() == Some(Role::Leader), pod.ordinal)
     };
-    let untried = wrong.iter().copied().filter(|(pod, _)| rejection(pod).is_none());
+    let untried = to_request.iter().copied().filter(|(pod, _)| rejection(pod).is_none());
     let next =
         if waits.is_none() { untried.min_by_key(|(pod, claim)| rank(pod, claim)) } else { None };
-    let rejected =
-        wrong.iter().filter_map(|(pod, claim)| Some((*pod, *claim, rejection(pod)?))).collect();
+    let rejected = to_request
+        .iter()
+        .filter_map(|(pod, claim)| Some((*pod, *claim, rejection(pod)?)))
+        .collect();
     GrowthPlan { waits, next, rejected }
 }
 
@@ -69,6 +74,7 @@ fn holds_up_others(inputs: &Inputs, pod: &Pod, claim: &Claim) -> bool {
     if inputs.has_lost_volume(pod) {
         return false;
     }
+    // The timeout only runs once the expansion waits for the node.
     let since = claim.awaits_node.unwrap_or(inputs.now);
     claim.error.is_some() || inputs.now.duration_since(since) < NODE_EXPANSION_TIMEOUT
 }

@@ -1,8 +1,12 @@
-//! Keeps the present image although the spec names another. etcd 3.7 exits at once on a WAL with
-//! entries of 3.5, and the image can't be changed back, so a cluster of one would be lost. Any
-//! other minor version waits for a full snapshot, and an earlier version also waits for etcd's
-//! downgrade. A minor must fit the voters of other owners too, and stays while a source votes.
-//! An image that the kubelet can't parse never takes the present one's place.
+//! Keeps the present image although the spec names another:
+//!
+//! - An image that the kubelet can't parse never replaces the present image.
+//! - Another minor version must fit all voters, also those of other owners. It doesn't rise while
+//!   a source member votes.
+//! - etcd 3.7 waits until no WAL has entries of 3.5. It would exit at once, and the image can't be
+//!   changed back, so a cluster of one member would be lost.
+//! - An earlier minor version waits for etcd's downgrade.
+//! - Each change of the minor version waits for a full snapshot.
 
 use super::minor::{MinorStays, downgrade_target, why_minor_stays, write_image_of};
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
@@ -19,17 +23,17 @@ pub(crate) const DOWNGRADE: &str = "downgrade";
 pub(super) fn shape(observed: &mut Observed) {
     let stays = why_image_stays(observed).is_some();
     let image = if stays { observed.inputs.present_image() } else { observed.wanted_image() };
-    let kept = image
-        .filter(|image| Some(*image) != observed.inputs.installation.image(&observed.inputs.etcd));
-    observed.target.image = kept.map(str::to_owned);
+    // The target only has an image that overrides the spec's, or the administrator's default.
+    let configured = observed.inputs.installation.image(&observed.inputs.etcd);
+    let overriding = image.filter(|image| Some(*image) != configured);
+    observed.target.image = overriding.map(str::to_owned);
 }
 
 pub(super) fn next(observed: &Observed) -> Progress {
     why_image_stays(observed).unwrap_or(Progress::Done)
 }
 
-/// Says why the present image stays: until every member reports that the wanted etcd can read its
-/// WAL, and a full snapshot is taken.
+/// Says why the present image stays. Returns `None` if the wanted image may be used.
 fn why_image_stays(observed: &Observed) -> Option<Progress> {
     let current = observed.inputs.present_image()?;
     if let Some(error) = observed.refused_image() {
@@ -37,7 +41,11 @@ fn why_image_stays(observed: &Observed) -> Option<Progress> {
     }
 
     let before = Minor::of_image(current)?;
-    let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;
+    let after = Minor::of_image(observed.wanted_image()?)?;
+    if after == before {
+        return None;
+    }
+
     let explain = |why: String| format!("{why}; until then {current} stays");
     let stays = |why: String| Some(Progress::Waits(explain(why)));
 
@@ -57,6 +65,7 @@ fn why_image_stays(observed: &Observed) -> Option<Progress> {
     if observed.has_members && downgrade_target(observed).is_some() {
         let title = format!("the downgrade to etcd {after}");
         match observed.inputs.etcd.status.latest_operation(DOWNGRADE) {
+            // The members have converted their data, and the downgrade waits for the earlier image.
             Some(last) if last.is_active() && last.is_at(&[OpStage::Replace]) => {}
             Some(last) if last.is_active() => {
                 return stays(format!("{title}: {}", last.message));
@@ -72,7 +81,7 @@ fn why_image_stays(observed: &Observed) -> Option<Progress> {
         }
     }
 
-    stays(awaited_snapshot(observed)?)
+    awaited_snapshot(observed).and_then(stays)
 }
 
 /// Returns the stall for an image that the kubelet can't parse. It doesn't quote the image, which

@@ -15,18 +15,20 @@ pub(super) enum MinorStays {
     Misfit { why: String, fitting: Minor },
 }
 
-/// Returns the earlier minor version that the spec wants, while the pod template has the later
-/// version.
+/// Returns the earlier minor version that the spec wants, if etcd's downgrade is needed to get
+/// there, and the spec allows it.
 pub(crate) fn downgrade_target(observed: &Observed) -> Option<Minor> {
     let before = Minor::of_image(observed.inputs.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // While a voter has the earlier version, so has the cluster: the spec only reverts an update.
-    let is_own_there =
+    let own_voter_has_it =
         observed.inputs.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
-    let is_other_there = !other_voters(observed).is_empty()
+    let other_voter_has_it = !other_voters(observed).is_empty()
         && cluster_version(observed).is_some_and(|version| version <= after);
-    let is_there = is_own_there || is_other_there;
-    (observed.inputs.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there)
+    let only_reverts_update = own_voter_has_it || other_voter_has_it;
+    (observed.inputs.etcd.spec.etcd.allow_downgrade
+        && before.can_go_back_to(after)
+        && !only_reverts_update)
         .then_some(after)
 }
 
@@ -41,22 +43,24 @@ pub(super) fn why_minor_stays(
         return None;
     }
 
-    let version = cluster_version(observed);
+    let cluster_minor = cluster_version(observed);
     let has_source = etcd.sources() > 0 && !observed.target.has_source_left;
-    // Members that the cluster has left behind may catch up.
-    let rises = after > before && version.is_none_or(|version| after > version);
+    // An update only to the minor that the cluster has already doesn't raise the cluster's version.
+    let rises = after > before && cluster_minor.is_none_or(|cluster_minor| after > cluster_minor);
     if rises && has_source {
         let why = "the minor of etcd stays until the source has left".to_owned();
+        // Once the spec no longer names the source, its members leave without further action.
         return Some(match etcd.spec.source() {
             Some(_) => MinorStays::Misfit { why, fitting: before },
             None => MinorStays::Waits(why),
         });
     }
 
-    let version = version?;
-    if after < version && downgrade_target(observed).is_none() {
-        let why = format!("the cluster has version {version}, whose data etcd {after} can't read");
-        return Some(MinorStays::Misfit { why, fitting: version });
+    let cluster_minor = cluster_minor?;
+    if after < cluster_minor && downgrade_target(observed).is_none() {
+        let why =
+            format!("the cluster has version {cluster_minor}, whose data etcd {after} can't read");
+        return Some(MinorStays::Misfit { why, fitting: cluster_minor });
     }
 
     if after < before
@@ -67,11 +71,12 @@ pub(super) fn why_minor_stays(
         return Some(MinorStays::Waits(why));
     }
 
-    let next = version.next();
+    let next = cluster_minor.next();
     if !rises || after <= next {
         return None;
     }
-    let why = format!("a voter runs etcd {version}, and {after} is more than one minor away");
+    let why = format!("a voter runs etcd {cluster_minor}, and {after} is more than one minor away");
+    // The rollout of `before` is under way, and raises the cluster's version when it ends.
     let is_rolling_out =
         before == next && before.may_become(after) && other_voters(observed).is_empty();
     Some(if is_rolling_out {

@@ -35,8 +35,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if let Err(error) = &observed.rendered {
         plan.lack(Need::Configuration, Some(explain_sync_error(observed, error)));
     }
-    let held = inputs.check_set_stays().err().map(|why| Stall::from_pod_blocker(observed, &why));
-    if held.is_some() {
+    let terminating_set =
+        inputs.check_set_stays().err().map(|why| Stall::from_pod_blocker(observed, &why));
+    if terminating_set.is_some() {
         plan.lack(Need::Template, None);
     }
 
@@ -45,7 +46,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let error = hindering.map(|error| explain_sync_error(observed, error));
     plan.is_applied = writes.is_empty()
         && error.is_none()
-        && held.is_none()
+        && terminating_set.is_none()
         && observed.template_blocker.is_none();
 
     for write in writes {
@@ -63,18 +64,21 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         plan.write([Write::ClearQuorumLossPermission]);
     }
 
-    // The ConfigMap also changes by itself, with the members' progress.
-    let is_new = etcd.status.observed_generation != Some(etcd.generation);
-    match error.or(held) {
+    // Only a changed spec shows as work. Without one, the ConfigMap is still applied often, since
+    // it stores the members' start counts and committed indexes.
+    let has_spec_changed = etcd.status.observed_generation != Some(etcd.generation);
+    match error.or(terminating_set) {
         Some(error) => Progress::Stalled(error),
-        None if is_new && !plan.is_applied => {
+        None if has_spec_changed && !plan.is_applied => {
             Progress::Working("the objects are being applied".to_owned())
         }
         None => Progress::Done,
     }
 }
 
-/// Returns what an apply provides. No disruption needs labels, annotations or the optional Service.
+/// Returns the need that an apply meets, or `None` if no disruption has to wait for it: for a
+/// change of labels or annotations, for the optional Service, and for an update of an existing
+/// `PodDisruptionBudget`.
 fn need_of(inputs: &Inputs, write: &Write) -> Option<Need> {
     let Write::Apply { kind, name, object, .. } = write else { return None };
     let need = match kind {
@@ -94,11 +98,13 @@ fn need_of(inputs: &Inputs, write: &Write) -> Option<Need> {
     (!is_cosmetic || !Safeguard::NeededWritesOnly.is_on()).then_some(need)
 }
 
-/// Renders the StatefulSet with the spec's PVC template. The error says what the renewal waits for.
+/// Renders the StatefulSet with the spec's PVC template, to replace the present StatefulSet. The
+/// error says why that has to wait.
 pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, Progress> {
     if let Some(why) = &observed.template_blocker {
         return Err(Progress::Waits(Stall::from_pod_blocker(observed, why).into()));
     }
+    // These two fields would keep the size and the class of the existing PVC template.
     let all =
         render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
     all.map(take_set).map_err(|error| Progress::Waits(error.message))
@@ -109,6 +115,7 @@ pub(super) fn stopped_set(observed: &Observed) -> Option<Value> {
     let mut all =
         render(observed, &Target { members: 0, pods: 0, ..observed.target.clone() }).ok()?;
     if observed.template_blocker.is_some() {
+        // No pod could be created from the new pod template, so keep the present one unchanged.
         keep_template(observed, &mut all, |_, _| {});
     }
     take_set(all)
@@ -118,7 +125,8 @@ fn take_set(all: Vec<Rendered>) -> Option<Value> {
     all.into_iter().find(|object| object.kind == Kind::StatefulSet).map(|set| with_hash(set.object))
 }
 
-/// Nothing can be rendered while the members' present configuration can't be read.
+/// Renders the objects of a target. Fails while the members' present configuration can't be read,
+/// or their `ServiceAccount` is missing.
 pub(super) fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendered>, SyncError> {
     let inputs = &observed.inputs;
     if let Some(error) = &observed.unreadable_config {
@@ -137,10 +145,10 @@ pub(super) fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendere
     };
     let Some(live) = inputs.last_template() else { return rendered(target) };
 
-    // Access to the restored backup, and to a source whose members have left, is of no use any
-    // more. Removing the access is no reason to restart the members, so the pods keep it until they
-    // change for another reason.
-    let present = Target {
+    // After a restore, the pods needn't read the restored backup any more, and after a migration
+    // they needn't know the source's endpoints. Removing these settings is no reason to restart the
+    // members. So render with them first, and use that result if the pods then stay as they are.
+    let with_leftovers = Target {
         restores: target.restores || (can_restore(live.pod_spec()) && all_can_restore(observed)),
         source_endpoints: if target.source_endpoints.is_some() {
             source_endpoints(live.pod_spec())
@@ -150,8 +158,10 @@ pub(super) fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendere
         ..target.clone()
     };
 
-    if present.restores != target.restores || present.source_endpoints != target.source_endpoints {
-        let as_before = rendered(&present)?;
+    if with_leftovers.restores != target.restores
+        || with_leftovers.source_endpoints != target.source_endpoints
+    {
+        let as_before = rendered(&with_leftovers)?;
         let mut sets = as_before.iter().filter(|wanted| wanted.kind == Kind::StatefulSet);
         if sets.all(|set| has_same_pods(&set.object, live)) {
             return Ok(as_before);
@@ -160,13 +170,15 @@ pub(super) fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendere
     rendered(target)
 }
 
-/// Whether pods are wanted, and no pod would have to restart for access to the backup.
+/// Whether pods are wanted, and all outdated pods have access to the restored backup too, so that
+/// keeping it in the template restarts none of them.
 fn all_can_restore(observed: &Observed) -> bool {
     let mut outdated = observed.inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
     observed.target.pods > 0 && outdated.all(|pod| can_restore(pod.pod_spec()))
 }
 
-/// Whether the members needn't restart.
+/// Whether a rendered StatefulSet differs from the live pod template in nothing that needs a
+/// restart.
 fn has_same_pods(wanted: &Value, live: &dyn PodLike) -> bool {
     annotation(template_of(wanted), POD_HASH) == live.pod_annotation(POD_HASH)
 }
@@ -193,7 +205,8 @@ pub(super) fn apply(
                 };
                 errors.push(SyncError::new(code, explain_foreign_object(observed, live)));
             }
-            // The PodDisruptionBudget keeps its hold on evictions, which only the gate changes.
+            // If the live PodDisruptionBudget forbids all evictions, that stays: only the gate
+            // changes it.
             Some(live) if let Some(live) = live.as_budget() => {
                 let mut budget = wanted.clone();
                 Hold::from_budget(live).apply(&mut budget, observed.target.pods);
@@ -204,9 +217,10 @@ pub(super) fn apply(
     }
 
     if observed.security.is_pending || errors.iter().any(|error| error.code.hinders_others()) {
-        writes.retain(|step| {
-            !matches!(step, Write::Apply { kind: Kind::StatefulSet, uid: None, .. })
-        });
+        let creates_set = |write: &Write| {
+            matches!(write, Write::Apply { kind: Kind::StatefulSet, uid: None, .. })
+        };
+        writes.retain(|write| !creates_set(write));
     }
     writes
 }
@@ -245,8 +259,8 @@ fn is_optional(observed: &Observed, live: &LiveObject) -> bool {
     live.kind == Kind::Service && live.name == members_service(&observed.inputs.etcd.name)
 }
 
-/// The policies in `data-deletion.yaml` recognize a foreign `StatefulSet` by this message: by its
-/// beginning, and by the words `rename it`.
+/// Returns the stall for an object of another owner. The policies in `data-deletion.yaml` recognize
+/// a foreign `StatefulSet` by this message: by its beginning, and by the words `rename it`.
 fn explain_foreign_object(observed: &Observed, live: &LiveObject) -> Stall {
     let etcd = &observed.inputs.etcd;
     let kind = live.kind.name();

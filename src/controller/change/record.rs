@@ -1,4 +1,6 @@
 //! Decides which cluster is recorded as the Etcd's, and when the record is created or replaced.
+//!
+//! The *record* is the immutable ConfigMap `<name>-cluster`, which has the cluster's id.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +21,8 @@ use crate::etcd::{FormerCluster, OwnedStatus};
 /// mounted may still have such data.
 const DISCARDED_MAX: usize = 20;
 
-/// Returns the next write of the record. The record is immutable, so a replacement takes two steps.
+/// Returns the next write of the record. A succession replaces the record in two steps: it is
+/// deleted, and then created for the new cluster.
 pub(super) fn record_write(observed: &Observed) -> Option<Write> {
     let etcd = &observed.inputs.etcd;
     let Some(new) = observed.inputs.succession().and_then(Succession::cluster_to_record) else {
@@ -32,11 +35,12 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
         return Some(Write::Apply { kind, name, uid: None, object: record_object(etcd, new) });
     };
 
-    // After the deletion, only the status knows the former cluster.
+    // Delete the record only once `status.formerClusters` has its cluster, which nothing else knows
+    // afterwards.
     is_former(etcd, observed.cluster()?).then(|| Write::delete(object))
 }
 
-/// Returns the write that brings the record of the status up to date.
+/// Returns the write that updates the copy of the status in the members' ConfigMap.
 pub(crate) fn record_status(observed: &Observed, status: &OwnedStatus) -> Option<Write> {
     let text = observed.inputs.next_status_record(status, observed.cluster())?;
     Some(Write::RecordStatus { uid: observed.inputs.config_map()?.uid.clone(), text })
@@ -69,10 +73,11 @@ pub(crate) fn former_clusters(observed: &Observed, next: &OwnedStatus) -> Vec<Fo
     let status = &inputs.etcd.status;
     let mut all = status.former_clusters.clone();
     if let Some(cluster) = observed.cluster() {
-        let ends = !observed.is_new_cluster
+        let is_being_replaced = !observed.is_new_cluster
             && inputs.succession().and_then(Succession::cluster_to_record).is_some();
-        if !ends {
-            // An operation that fails between the two writes leaves this cluster in place.
+        if !is_being_replaced {
+            // The recorded cluster is no former cluster. It may be listed as one if a succession
+            // has failed before it deleted the record.
             all.retain(|former| former.id != cluster.to_string());
         } else if !is_former(&inputs.etcd, cluster) {
             let members = u32::try_from(status.members.len()).unwrap_or(u32::MAX);
@@ -119,7 +124,9 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     }
     match observed.join() {
         Some(Join::Unrecorded(cluster)) => return Some(cluster),
-        // A recovery replaces the record, which tells the members whose data to set aside.
+        // `recover` gives up a shared cluster that has no record, as during a join. Record it
+        // anyway: it then becomes a former cluster, by which the members know which data to set
+        // aside.
         Some(Join::Waits { .. }) | None
             if is_giving_source_up(observed)
                 && let Some(shared) = observed.unrecorded_shared_cluster() =>
@@ -130,6 +137,8 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
         Some(Join::Done) | None => {}
     }
 
+    // A deleted Etcd has left its data on too few volumes for a quorum. Only a succession adopts
+    // that cluster.
     if inputs.succession().is_some()
         && let Some(inherited) = observed.inherited_cluster()
     {
@@ -146,7 +155,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
         return Some(last);
     }
 
-    // Only a cluster with quorum returns a linearizable list.
+    // A voter's report has a member list only after a linearizable read, which needs a quorum.
     let has_quorum = inputs.pods.iter().any(|pod| {
         pod.is_voter()
             && pod
@@ -154,8 +163,8 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
                 .is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
     });
 
-    // A copied cluster never runs. With a record, the copy can be recovered as a cluster of its
-    // own.
+    // Volumes that were copied from another namespace never start etcd, and so prove no quorum.
+    // With a record, `recover` can make them a cluster of their own.
     let is_copy = inputs.pods.iter().any(|pod| pod.stamp().volume.copied_from.is_some());
     let is_proved = has_quorum || is_copy;
     if is_proved && ids.len() == 1 { ids.first().copied() } else { None }

@@ -45,7 +45,7 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
 /// Chooses the pod that restarts next. A pod that is down comes first, since a restart may repair
 /// it. The leader comes last.
 pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
-    // An earlier release may have written such an image into the template.
+    // An earlier release may have written an image that the kubelet can't parse into the template.
     if let Some(Err(error)) = observed.inputs.present_image().map(check_image) {
         return Err(explain_invalid(observed, error, "no pod is replaced").into());
     }
@@ -53,13 +53,15 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     // A pod on a lost node would never end.
     let pods = || pods.iter().copied().filter(|pod| observed.inputs.lost_node(pod).is_none());
     if let Some(pod) =
-        pods().find(|pod| is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod))
+        pods().find(|pod| has_no_member(observed, pod) || can_restart_at_no_cost(observed, pod))
     {
         return Ok(pod);
     }
     if let Some(pod) = pods().rfind(|pod| needs_repair(observed, pod)) {
         return Ok(pod);
     }
+
+    // The checks below only protect members that work.
     if let Some(why) = awaited_snapshot(observed) {
         return Err(Progress::Waits(why));
     }
@@ -83,14 +85,15 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     })
 }
 
-/// Proposes to restart or resize a pod. `priority` applies if the pod's member is healthy.
+/// Proposes to restart or resize a pod. `priority` applies if the pod's member is healthy. If the
+/// member is down or cut off, it is `excused`: the gate only demands that the others are healthy.
 pub(super) fn propose(
     observed: &Observed,
     pod: &Pod,
     write: Write,
     priority: Priority,
 ) -> Proposal {
-    if is_no_member(observed, pod) || can_restart_at_no_cost(observed, pod) {
+    if has_no_member(observed, pod) || can_restart_at_no_cost(observed, pod) {
         return Proposal::new(write, Cost::Nothing, Priority::Repair);
     }
     if needs_repair(observed, pod) {
@@ -105,17 +108,17 @@ pub(super) fn propose(
     proposal
 }
 
-/// Whether only the links of this member are broken. A new pod may repair the links, and the other
-/// members are a quorum meanwhile.
+/// Whether only this member's connections to its peers are broken. A new pod may repair them, and
+/// the other members are a quorum meanwhile.
 fn is_cut_off(inputs: &Inputs, pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
     let links = inputs.broken_links();
     let mut unhealthy = report.members.iter().filter(|member| member.unhealthy);
-    let sees_unhealthy_voter =
-        unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
-    let is_isolated = report.members.len() > 2
-        && !sees_unhealthy_voter
-        && inputs.is_in_every_broken_link(&report.name);
+    // A member that is unhealthy without a broken link to it is down for another reason.
+    let sees_member_down = unhealthy.any(|member| links.iter().all(|link| link.to != member.name));
+    let others_are_quorum = report.members.len() > 2;
+    let is_isolated =
+        others_are_quorum && !sees_member_down && inputs.is_in_every_broken_link(&report.name);
     is_isolated || reaches_no_other(inputs, pod)
 }
 
@@ -146,6 +149,7 @@ pub(super) fn can_restart_at_no_cost(observed: &Observed, pod: &Pod) -> bool {
         return true;
     }
 
+    // A pod without etcd doesn't count if its successor might not work either.
     let is_down_by_itself = pod.runs_no_etcd()
         && !may_spec_be_wrong(&observed.inputs)
         && explain_skipped_minor(observed).is_none();
@@ -159,8 +163,9 @@ fn may_spec_be_wrong(inputs: &Inputs) -> bool {
     unready.any(|pod| inputs.lost_node(pod).is_none() && !pod.has_unusable_volume())
 }
 
-/// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd
-/// must start with the template, and another minor version corrects nothing.
+/// Whether replacing an outdated pod may bring a lost quorum back, because the present template may
+/// correct a mistake. That requires that etcd runs in the pods that have the template already. A
+/// pod whose etcd still runs doesn't get another minor version this way.
 fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
     let is_candidate = pod.outdated.is_some() && is_waiting(pod) && pod.has_data();
@@ -190,7 +195,7 @@ pub(super) fn needs_repair(observed: &Observed, pod: &Pod) -> bool {
 }
 
 /// Whether a pod has no member. A pod that holds a bootstrap permit is about to have a member.
-fn is_no_member(observed: &Observed, pod: &Pod) -> bool {
+fn has_no_member(observed: &Observed, pod: &Pod) -> bool {
     if observed.record.is_none() && pod.permit.is_some() {
         return false;
     }
@@ -210,12 +215,12 @@ fn explain_skipped_minor(observed: &Observed) -> Option<Stall> {
         return Some(Stall::new(why, write_image_of(observed, cluster.next())));
     }
 
-    let is_readable = observed.inputs.etcd.spec.etcd.allow_downgrade
+    let may_go_back = observed.inputs.etcd.spec.etcd.allow_downgrade
         || cluster.is_some_and(|cluster| cluster <= wanted);
     observed.inputs.pods.iter().find_map(|pod| {
         let version = pod.report()?.etcd_version.as_deref()?;
         let runs = Minor::of_version(version)?;
-        let goes_back = is_readable && runs.can_go_back_to(wanted);
+        let goes_back = may_go_back && runs.can_go_back_to(wanted);
         if runs.may_become(wanted) || goes_back {
             return None;
         }

@@ -17,6 +17,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let present = inputs.pods.len();
     let wanted = observed.target.pods;
     let mut ordinals: Vec<u32> = (0..wanted).collect();
+    // Report the first stalled member in the order of `AbsenceCause`, or else the first absent one.
     ordinals.sort_by_key(|ordinal| {
         inputs.pod(*ordinal).map_or(AbsenceCause::Pod, |pod| AbsenceCause::find(observed, pod))
     });
@@ -25,7 +26,8 @@ pub(super) fn next(observed: &Observed) -> Progress {
         .into_iter()
         .filter_map(|ordinal| Some((ordinal, progress_of_member(observed, ordinal)?)));
     match absent.min_by_key(|(_, progress)| !progress.is_stalled()) {
-        // Any other step may lose writes.
+        // If another `spec.replicas` brings the data back, advise only that: a remedy such as
+        // `recover` may lose writes.
         Some((ordinal, Progress::Stalled(_))) if let Some(advice) = advise_size(observed) => {
             let cause = format!("{} doesn't serve", inputs.etcd.pod_name(ordinal));
             Stall::new(cause, advice.way_out()).into()
@@ -45,8 +47,10 @@ pub(super) fn next(observed: &Observed) -> Progress {
 /// What keeps a member away, in the order in which a person should try the remedies.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum AbsenceCause {
-    /// The volume may have the data that another member lacks.
+    /// The volume belongs to another member or cluster, and may have the data that another member
+    /// lacks.
     ForeignData,
+    /// The volume has lost its data, or has an older copy.
     Data,
     /// A corrected spec or more room may help.
     Pod,
@@ -77,7 +81,8 @@ fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
     }
     let Some(pod) = observed.inputs.pod(ordinal) else { return stall };
     match remedy_for_data(observed, pod) {
-        // The members can't tell intact data without a quorum from a damaged WAL.
+        // Agents also report `DataLost` for intact data that lacks a quorum, so offer `recover`
+        // first.
         Some(remedy) if let Some(recover) = recover_inherited(observed) => {
             stall.instead(recover).or(remedy)
         }
@@ -86,6 +91,8 @@ fn add_remedy(observed: &Observed, ordinal: u32, stall: Stall) -> Stall {
     }
 }
 
+/// Returns `recover` as a way out if a deleted Etcd has left its data on too few volumes for a
+/// quorum.
 fn recover_inherited(observed: &Observed) -> Option<WayOut> {
     observed.inherited_cluster()?;
     Remedy::Recover.way_out(observed).ok()
@@ -116,8 +123,8 @@ fn explain_left_behind(observed: &Observed) -> Option<Stall> {
 fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     let etcd = &observed.inputs.etcd;
     let cause = AbsenceCause::find(observed, pod);
-    if cause > AbsenceCause::Data || has_quorum(observed) || observed.inputs.succession().is_some()
-    {
+    let is_about_data = matches!(cause, AbsenceCause::ForeignData | AbsenceCause::Data);
+    if !is_about_data || has_quorum(observed) || observed.inputs.succession().is_some() {
         return None;
     }
 
@@ -130,6 +137,7 @@ fn remedy_for_data(observed: &Observed, pod: &Pod) -> Option<WayOut> {
         return None;
     }
 
+    // The volume itself was restored by another tool, and etcd hasn't started on it since.
     let is_restored = observations.restored.is_some();
     let status = &etcd.status;
     if !is_restored && status.other_voters.is_empty() && are_all_rolled_back(observed) {
@@ -204,16 +212,20 @@ fn remedy_for_volume(observed: &Observed, pod: &Pod) -> Option<WayOut> {
 
     let members = etcd.status.members.len();
     let survivors = members.saturating_sub(observed.inputs.pods.iter().filter(is_lost).count());
-    let cases = [
-        (has_quorum(observed), Some(Remainder::OwnQuorum)),
-        (OtherCopy::have_others_a_lasting_quorum(observed), Some(Remainder::QuorumElsewhere)),
-        // The quorum returns without this volume.
-        (survivors >= quorum(members) || !is_lost(&pod), None),
-        (!etcd.status.other_voters.is_empty(), Some(Remainder::SharedCluster)),
-        (survivors > 0, Some(Remainder::Minority)),
-        (true, Some(Remainder::Nothing)),
-    ];
-    let remainder = cases.into_iter().find(|(applies, _)| *applies)?.1?;
+    let remainder = if has_quorum(observed) {
+        Remainder::OwnQuorum
+    } else if OtherCopy::have_others_a_lasting_quorum(observed) {
+        Remainder::QuorumElsewhere
+    } else if survivors >= quorum(members) || !is_lost(&pod) {
+        // The quorum can return without an operation, so advise none yet.
+        return None;
+    } else if !etcd.status.other_voters.is_empty() {
+        Remainder::SharedCluster
+    } else if survivors > 0 {
+        Remainder::Minority
+    } else {
+        Remainder::Nothing
+    };
     advise_on_volume(observed, pod, remainder)
 }
 
@@ -236,6 +248,7 @@ fn advise_on_volume(observed: &Observed, pod: &Pod, remainder: Remainder) -> Opt
         Remainder::OwnQuorum | Remainder::QuorumElsewhere
             if observed.inputs.may_only_lack_room(pod) =>
         {
+            // The pod may only request too much CPU or memory, and its volume be intact.
             return None;
         }
         Remainder::OwnQuorum => advise(observed, Remedy::Replace(pod)),
@@ -260,11 +273,11 @@ fn advise(observed: &Observed, remedy: Remedy<'_>) -> WayOut {
 /// empty.
 fn needs_backup(observed: &Observed) -> bool {
     let inputs = &observed.inputs;
-    // A succession that has lost its new data can't end, and gives way to another.
-    let is_free = inputs.succession().is_none() || !observed.is_being_replaced;
+    // A running succession rejects a restore, unless its own new cluster has failed.
+    let accepts_restore = inputs.succession().is_none() || !observed.is_being_replaced;
     (0..observed.target.pods).all(|ordinal| inputs.pod(ordinal).is_some_and(has_emptied_volume))
         && inputs.etcd.status.other_voters.is_empty()
-        && is_free
+        && accepts_restore
         && backup_store(&inputs.etcd).is_ok()
 }
 
@@ -273,7 +286,7 @@ fn has_emptied_volume(pod: &Pod) -> bool {
         && pod.report().is_some_and(|report| report.volume == Volume::Empty)
 }
 
-/// Says how far a member is that hasn't returned.
+/// Says how far a member is that hasn't returned. Returns `None` if the member isn't waited for.
 pub(super) fn progress_of_member(observed: &Observed, ordinal: u32) -> Option<Progress> {
     let inputs = &observed.inputs;
     let etcd = &inputs.etcd;
@@ -297,7 +310,8 @@ pub(super) fn progress_of_member(observed: &Observed, ordinal: u32) -> Option<Pr
     let is_removed_by_hand = inputs.membership(pod) == Membership::Removed
         && etcd.status.active_operations().next().is_none();
 
-    // A member that has served in this pod has returned, whatever happens later.
+    // A member is waited for only during a change, or with a sign that it hasn't started or needs
+    // help. A member that has served in this pod and is briefly unready has returned.
     let was_away = !etcd.status.is_up_to_date()
         || pod.is_starting()
         || pod.runs_no_etcd()
@@ -306,7 +320,8 @@ pub(super) fn progress_of_member(observed: &Observed, ordinal: u32) -> Option<Pr
         || pod.trouble.is_some()
         || has_lost_quorum(observed);
 
-    // Without a quorum the member can't leave, and needs its remedy first.
+    // A member that is to leave isn't waited for, unless it needs a remedy first: without a quorum
+    // it can't leave.
     let needs_person = pod.wait_reason() == Some(WaitReason::RolledBack) || inputs.is_broken(pod);
     let is_stuck = needs_person && !has_quorum(observed);
     let leaves = observed.is_to_leave(pod) && !is_stuck;

@@ -1,4 +1,7 @@
 //! Revokes the requests in pods' annotations that are of no use any more.
+//!
+//! A pod can have three requests about members: for the *removal* of its own member, for an
+//! *eviction*, in which it removes a given member, and for a *task* of an operation.
 
 use super::departure::{DueEviction, evictions, is_evicting};
 use crate::base::member::MemberId;
@@ -10,20 +13,21 @@ use crate::etcd::OwnedStatus;
 pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
     let inputs = &observed.inputs;
     // Until the objects reflect a departure, only the request shows that the member has left.
-    let is_pending = plan.unmet(&[Need::Template, Need::Configuration]).is_some();
+    let objects_lag = plan.unmet(&[Need::Template, Need::Configuration]).is_some();
     let evictions = if inputs.etcd.is_terminating { None } else { evictions(observed) };
     for pod in &inputs.pods {
         let status = &plan.status;
-        let stays = |id: MemberId| is_pending || is_removed_by_operation(status, id);
+        let must_keep = |id: MemberId| objects_lag || is_removed_by_operation(status, id);
 
         // Each of the three needs is `None` if the pod has no such request.
-        let needs_removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
+        let needs_removal =
+            pod.removal_requested.map(|id| must_keep(id) || observed.is_to_leave(pod));
         let needs_eviction = pod.eviction_requested.map(|id| {
             can_evict(inputs, pod, id)
-                && (stays(id) || may_be_evicting(observed, evictions.as_deref(), id))
+                && (must_keep(id) || may_be_evicting(observed, evictions.as_deref(), id))
         });
 
-        // A container that starts again would repeat a task that is done.
+        // A task that is done is revoked, since a container that starts again would repeat it.
         let is_open = pod.open_task().is_some_and(|task| is_awaited(status, task));
         let needs_task =
             pod.task_requested.as_ref().map(|task| is_open || is_prepared(status, task));
@@ -31,6 +35,8 @@ pub(super) fn revoke_member_requests(observed: &Observed, plan: &mut Plan) {
         let is_any_needed = all.contains(&Some(true));
         let is_any_obsolete = all.contains(&Some(false));
 
+        // `RevokeRequests` removes all three requests. So an obsolete task is revoked alone while
+        // another request is needed, and other obsolete requests wait while the task is needed.
         if needs_task == Some(false) && is_any_needed {
             plan.provide(inputs, Need::Requests, [Write::RevokeTask(pod.into())]);
         } else if is_any_obsolete && needs_task != Some(true) {
@@ -45,8 +51,8 @@ fn is_removed_by_operation(status: &OwnedStatus, member: MemberId) -> bool {
     status.active_operations().any(|operation| operation.member_id == Some(member.to_string()))
 }
 
-/// Whether a pod can still remove a member, or has done so. Another pod takes over from a pod that
-/// has failed.
+/// Whether a pod can still remove a member, or has done so. If not, its request is revoked, so that
+/// another pod can be asked.
 fn can_evict(inputs: &Inputs, pod: &Pod, member: MemberId) -> bool {
     let is_itself = inputs.member_id(pod.ordinal) == Some(member);
     if is_itself && (!pod.is_running || inputs.is_stranded(pod)) {
@@ -56,6 +62,7 @@ fn can_evict(inputs: &Inputs, pod: &Pod, member: MemberId) -> bool {
     !has_failed || pod.has_evicted(member)
 }
 
+/// Whether an eviction is still wanted. If the due evictions are unknown, each may be.
 fn may_be_evicting(
     observed: &Observed,
     evictions: Option<&[DueEviction]>,

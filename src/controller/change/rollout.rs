@@ -1,10 +1,11 @@
 //! Rolls out changes: one pod at a time, the leader last, and only while the cluster can do without
 //! the pod.
 //!
-//! Leadership goes to the newest pod, so it moves only once in a rollout.
+//! A stopping leader hands leadership to the newest pod, so it moves only once in a rollout.
 //!
-//! CPU and memory change in place, unless the pod can't be resized. A pod is also replaced if the
-//! new requests exceed its node's capacity, or the node has had no room for five minutes.
+//! If only CPU and memory change, a pod is resized in place. It is replaced instead if it can't be
+//! resized, if the new requests exceed its node's capacity, or if the node has had no room for five
+//! minutes.
 
 use jiff::Timestamp;
 
@@ -32,7 +33,9 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     // A pod whose member is about to leave isn't replaced.
     let staying = observed.inputs.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let outdated: Vec<&Pod> = staying
-        .filter(|pod| is_due(observed, pod) && reason_to_replace(observed, pod, revision).is_some())
+        .filter(|pod| {
+            may_update_now(observed, pod) && reason_to_replace(observed, pod, revision).is_some()
+        })
         .collect();
     if outdated.is_empty() {
         return Progress::Done;
@@ -53,52 +56,58 @@ fn next_update(
     outdated: &[&Pod],
 ) -> Result<(Proposal, String), Progress> {
     check_replaceable(observed)?;
-    let resized = |pod: &Pod| format!("{} gets its new CPU and memory", pod.name);
+    let resizing = |pod: &Pod| format!("{} gets its new CPU and memory", pod.name);
 
-    // A lost node never completes a resize.
+    // Finish a resize that has begun before touching another pod. A pod on a lost node is skipped,
+    // since its resize never completes.
     for pod in outdated.iter().copied().filter(|pod| observed.inputs.lost_node(pod).is_none()) {
         match resize(observed, pod, set) {
             Resize::Done => {
                 let mark = Write::MarkRevision(pod.into(), revision.to_owned());
-                return Ok((Proposal::new(mark, Cost::Nothing, Priority::Repair), resized(pod)));
+                return Ok((Proposal::new(mark, Cost::Nothing, Priority::Repair), resizing(pod)));
             }
-            Resize::UnderWay(why) if why.is_empty() => return Err(Progress::Waits(resized(pod))),
+            Resize::UnderWay(why) if why.is_empty() => return Err(Progress::Waits(resizing(pod))),
             Resize::UnderWay(why) => {
-                return Err(Progress::Waits(format!("{}: {why}", resized(pod))));
+                return Err(Progress::Waits(format!("{}: {why}", resizing(pod))));
             }
             Resize::Needed(_) | Resize::Impossible => {}
         }
     }
 
-    if let Some(why) = leader_before_others(observed, outdated, revision) {
+    if let Some(why) = why_leader_awaits_ca(observed, outdated, revision) {
         return Err(Progress::Waits(why));
     }
 
     let pod = next_pod(observed, outdated)?;
     let because = reason_to_replace(observed, pod, revision).unwrap_or_default();
     let (write, message) = match resize(observed, pod, set) {
+        // Label the pod first, so that it doesn't count as updated if the spec is changed back.
         Resize::Needed(_) if pod.revision != RESIZING => {
-            (Write::MarkRevision(pod.into(), RESIZING.to_owned()), resized(pod))
+            (Write::MarkRevision(pod.into(), RESIZING.to_owned()), resizing(pod))
         }
         Resize::Needed(containers) => {
-            (Write::ResizePod { pod: pod.into(), containers }, resized(pod))
+            (Write::ResizePod { pod: pod.into(), containers }, resizing(pod))
         }
         _ => (Write::restart(pod, because), format!("{} is being replaced: {because}", pod.name)),
     };
 
-    // Other settings of etcd may have a higher quota.
+    // If the database is full, a changed configuration of etcd may bring a higher quota.
     let is_remedy =
         observed.inputs.has_alarm(NOSPACE) && observed.inputs.differs_in(pod, CONFIG_HASH);
     let priority = if is_remedy { Priority::Remedy } else { Priority::Rollout };
     Ok((propose(observed, pod, write, priority), message))
 }
 
-/// While an upgrade waits for its turn, a healthy pod only gets other resources.
-fn is_due(observed: &Observed, pod: &Pod) -> bool {
+/// Whether a pod may be updated now. After an upgrade of etcd-warden, restarts wait for this Etcd's
+/// turn. Until then, a ready pod is updated only if nothing but its CPU and memory change.
+fn may_update_now(observed: &Observed, pod: &Pod) -> bool {
     if !awaits_turn(observed.upgrade.as_ref()) || !pod.is_ready {
         return true;
     }
-    pod.outdated.is_some() && !observed.inputs.differs_in(pod, POD_HASH)
+
+    // `POD_HASH` covers all fields that can't be changed in a running pod.
+    let needs_restart = observed.inputs.differs_in(pod, POD_HASH);
+    pod.outdated.is_some() && !needs_restart
 }
 
 /// Says why a pod has to be replaced. Returns `None` if the pod is up to date.
@@ -125,28 +134,38 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
     changed.then_some("its CA has changed, which etcd reads only when it starts")
 }
 
-/// Makes a leader wait that is the first member to see a changed CA, until the other members see
-/// the CA too. Otherwise leadership would go to a member that restarts next.
-fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
+/// Says why the leader isn't replaced yet, if it is the only member that has seen a changed CA. The
+/// other members will see it within [`SECRET_SPREAD_SECONDS`], and restart too. If the leader went
+/// first, leadership would go to a member that restarts next.
+fn why_leader_awaits_ca(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
     let inputs = &observed.inputs;
     let [leader] = outdated else { return None };
-    let is_current_leader = leader.role() == Some(Role::Leader) && leader.revision == revision;
-    let has_other_reason = leader.has_stale_watches() || awaits_hash_check(observed, leader);
-    if !is_current_leader || !leader.is_ready || has_other_reason {
+    if leader.role() != Some(Role::Leader) || !leader.is_ready {
         return None;
     }
 
-    let before = inputs
+    // The CA isn't tested itself. Without these three, `reason_to_replace` only has a changed CA
+    // left, or a grown volume, for which the leader waits as well.
+    let has_other_reason = leader.revision != revision
+        || leader.has_stale_watches()
+        || awaits_hash_check(observed, leader);
+    if has_other_reason {
+        return None;
+    }
+
+    let not_updated = inputs
         .etcd
         .status
         .find(ConditionType::AllMembersUpdated)
-        .filter(|before| before.status == ConditionStatus::False);
-    let began = before.and_then(|before| before.last_transition_time.parse::<Timestamp>().ok());
-    let began = began.unwrap_or(inputs.now);
+        .filter(|not_updated| not_updated.status == ConditionStatus::False);
+    let rollout_start = not_updated
+        .and_then(|not_updated| not_updated.last_transition_time.parse::<Timestamp>().ok());
+    let rollout_start = rollout_start.unwrap_or(inputs.now);
 
+    // A follower that has started since the rollout began has read the new CA already.
     let mut followers = inputs.pods.iter().filter(|pod| pod.name != leader.name);
-    let other = followers.find(|pod| has_started_before(pod, began))?;
-    if inputs.now.as_second() - began.as_second() >= SECRET_SPREAD_SECONDS {
+    let other = followers.find(|pod| has_started_before(pod, rollout_start))?;
+    if inputs.now.as_second() - rollout_start.as_second() >= SECRET_SPREAD_SECONDS {
         return None;
     }
 

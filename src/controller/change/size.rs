@@ -45,18 +45,19 @@ fn needed_pods(observed: &Observed) -> u32 {
     last.map_or(wanted, |last| last.saturating_add(1))
 }
 
-/// Whether an Etcd was created with more pods than there were volumes, and no member has started
-/// since.
+/// Whether the pods beyond `wanted` can go at once, without leaving a cluster. That holds if the
+/// Etcd was created with too many replicas on the volumes of a cluster with `wanted` members, and
+/// no member has started since.
 fn are_further_pods_unused(inputs: &Inputs, wanted: u32) -> bool {
     let existing = inputs.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
-    let fits = |pod: &Pod| pod.stamp().volume.stored_replicas == Some(wanted);
-    let volumes = inputs.pods.iter().filter(|pod| fits(pod)).count();
+    let has_data_of_that_size = |pod: &Pod| pod.stamp().volume.stored_replicas == Some(wanted);
+    let with_data = inputs.pods.iter().filter(|pod| has_data_of_that_size(pod)).count();
     let is_unused = |ordinal| inputs.pod(ordinal).is_some_and(|pod| is_unused(pod, wanted));
 
     inputs.cluster_record().is_none()
         && inputs.etcd.status.bootstrap_attempt.is_none()
         && !inputs.is_joining()
-        && volumes >= quorum(usize::try_from(wanted).unwrap_or(usize::MAX))
+        && with_data >= quorum(usize::try_from(wanted).unwrap_or(usize::MAX))
         && (0..existing.max(inputs.etcd.pods_of_known_members())).all(is_unused)
 }
 
@@ -71,8 +72,8 @@ fn is_unused(pod: &Pod, wanted: u32) -> bool {
     report.role.is_none() && (is_empty || pod.stamp().volume.stored_replicas == Some(wanted))
 }
 
-/// Returns how many pods the voters need, according to the member lists on the waiting members'
-/// volumes.
+/// Returns the replica count that the member lists on the waiting members' volumes imply. An agent
+/// reports it only if it differs from the Etcd's.
 fn stored_replicas(inputs: &Inputs) -> Option<u32> {
     let waits = |pod: &&Pod| pod.wait_reason().is_some_and(|why| why != WaitReason::ForeignData);
     inputs.pods.iter().filter(waits).filter_map(|pod| pod.stamp().volume.stored_replicas).max()
@@ -91,6 +92,7 @@ fn find_pods_of_former_etcd(observed: &Observed) -> Option<u32> {
 /// Lists the PVCs of members beyond the present pods, with their ordinals. A PVC that this very
 /// StatefulSet has created before it was scaled in has no data of an earlier Etcd.
 pub(super) fn earlier_claims(observed: &Observed) -> impl Iterator<Item = (u32, &Claim)> {
+    // Only a StatefulSet that has been changed can have been scaled in.
     let changed = observed.inputs.typed_set().filter(|set| set.metadata.generation > Some(1));
     let set_created = changed.and_then(|set| set.metadata.created());
     let is_of_set = move |claim: &Claim| {
@@ -114,6 +116,8 @@ impl SizeAdvice {
     }
 }
 
+/// Advises another `spec.replicas` if no wanted member serves, and that number may bring the quorum
+/// back.
 pub(crate) fn advise_size(observed: &Observed) -> Option<SizeAdvice> {
     let inputs = &observed.inputs;
     let etcd = &inputs.etcd;
@@ -135,6 +139,7 @@ pub(crate) fn advise_size(observed: &Observed) -> Option<SizeAdvice> {
         || remaining()
             .any(|pod| inputs.is_broken(pod) || pod.wait_reason() == Some(WaitReason::RolledBack));
 
+    // A stored count is advised if it adds pods, or only drops pods that were never used.
     let stored = stored_replicas(inputs).filter(|stored| {
         *stored > observed.target.pods || are_further_pods_unused(inputs, *stored)
     });
@@ -166,7 +171,8 @@ fn has_begun(inputs: &Inputs) -> bool {
 
 /// Whether the members' configuration already has the wanted size, so that no further member joins.
 fn is_size_announced(observed: &Observed, wanted: u32) -> bool {
-    observed.inputs.config().is_some_and(|config| !config.wants(wanted))
+    let first_unwanted_ordinal = wanted;
+    observed.inputs.config().is_some_and(|config| !config.wants(first_unwanted_ordinal))
 }
 
 /// Whether the member with this ordinal is out of the cluster for good, and the other members have
@@ -205,16 +211,18 @@ fn is_listed(observed: &Observed, name: &str, id: Option<MemberId>) -> bool {
     })
 }
 
-/// Returns the last id of each member that leaves or has left in a scale-in. A member is entered
-/// before it is asked to leave: the request is deleted with the pod, perhaps before the agent has
-/// recorded the result.
+/// Returns the last id of each member that leaves or has left in a scale-in, by pod, for the
+/// ConfigMap. A member is added before it is asked to leave: the request is deleted with the pod,
+/// perhaps before the agent has recorded the result.
 fn departed(observed: &Observed) -> BTreeMap<String, MemberId> {
     let target = &observed.target;
+    // Begin with what the present ConfigMap has.
     let mut departed =
         target.frozen.as_ref().map_or_default(|frozen| frozen.config.departed.clone());
     departed.retain(|_, member| !has_stayed(observed, *member));
 
     let remaining = target.members.min(target.pods);
+    // In a hibernation, all members stay in the cluster.
     if remaining > 0 {
         let names = MemberNames { prefix: None, name: &observed.inputs.etcd.name };
         for (pod, seen) in target.starts.pods() {

@@ -23,11 +23,11 @@ struct SnapshotFirst {
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let Some(first) = SnapshotFirst::find(observed) else { return Progress::Done };
-    if !first.is_requested {
-        plan.write([Write::CreateOpsTask(first.task)]);
+    let Some(snapshot) = SnapshotFirst::find(observed) else { return Progress::Done };
+    if !snapshot.is_requested {
+        plan.write([Write::CreateOpsTask(snapshot.task)]);
     }
-    first.wait.map_or(Progress::Done, Progress::Waits)
+    snapshot.wait.map_or(Progress::Done, Progress::Waits)
 }
 
 /// Says for which snapshot a change waits.
@@ -42,7 +42,8 @@ impl SnapshotFirst {
         let etcd = &inputs.etcd;
         let tasks = inputs.tasks.as_ref()?;
         let has_store = matches!(Destination::from_etcd(etcd), Destination::Store(..));
-        if etcd.is_terminating || inputs.held_pods().is_some() || !has_store {
+        let succession_sets_pods = inputs.held_pods().is_some();
+        if etcd.is_terminating || succession_sets_pods || !has_store {
             return None;
         }
 
@@ -79,7 +80,7 @@ pub(crate) fn snapshot_task(etcd: &Etcd, purpose: &str) -> String {
     // With the generation and the UID, a later hibernation and a later Etcd each get a snapshot of
     // their own.
     let uid = etcd.uid.split('-').next().unwrap_or_default();
-    // A restore ends the tasks of the former cluster, and the new cluster has other keys.
+    // After a succession, the new cluster needs a snapshot of its own, even in the same generation.
     let former = etcd.status.former_clusters.last().map(|former| format!("-{:.4}", former.id));
     format!("{}-{purpose}-{}-{uid}{}", etcd.name, etcd.generation, former.unwrap_or_default())
 }
@@ -96,23 +97,27 @@ fn is_hibernating(inputs: &Inputs) -> bool {
         return false;
     }
     let Some(pods) = inputs.pods_to_stop() else { return false };
-    // Members that are about to leave would be wanted again.
-    inputs.config().is_some_and(|config| config.wants(pods - 1))
+    // An unfinished scale-in comes first. A configuration without replicas would keep the members
+    // that are about to leave.
+    let last_ordinal = pods - 1;
+    inputs.config().is_some_and(|config| config.wants(last_ordinal))
 }
 
 /// Returns the other minor of etcd that the members are about to run.
 fn next_minor(observed: &Observed) -> Option<Minor> {
     let before = Minor::of_image(observed.inputs.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
-    // The image stays until every log can be read, which may take days.
+    // No snapshot is taken while the image stays for another reason, which may last for days.
     let is_due = unreadable_log(observed, before, after).is_none()
         && why_minor_stays(observed, before, after).is_none();
     (before != after && is_due).then_some(after)
 }
 
 /// Names a member whose WAL etcd of the version `after` can't read, or may not be able to read.
+/// etcd 3.5 writes requests of the v2 API into its WAL, which [`Minor::WITHOUT_V2`] can't read.
 pub(super) fn unreadable_log(observed: &Observed, before: Minor, after: Minor) -> Option<String> {
-    // A cluster of that version has read its WAL. Members of an earlier one can't start to report.
+    // If the cluster has the version `after` already, its WALs are readable. A member with the
+    // earlier image can't even start then, and so would never report.
     let has_run = cluster_version(observed).is_some_and(|version| version >= after);
     if !before.reads_v2() || after.reads_v2() || has_run {
         return None;

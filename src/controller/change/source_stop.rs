@@ -1,5 +1,9 @@
 //! Stops a source member by scaling its StatefulSet down, before the member is removed from the
-//! cluster.
+//! cluster. A member of etcd-druid or of Bitnami's chart that is removed while it runs would add
+//! itself again.
+//!
+//! The StatefulSet isn't the controller's. Its owner allows the stop with the annotation
+//! `etcd-warden.dev/replaced-by`, which names this Etcd.
 
 use serde_json::json;
 
@@ -15,9 +19,9 @@ use crate::controller::plan::{
 use crate::controller::way_out::{Edit, ObjectChange, Stall, WayOut};
 use crate::etcd::OwnedSourceMember;
 
-/// A transfer of leadership to this Etcd. Otherwise a stopping leader would hand over just when its
-/// clients connect to other members, and a login that fails at that moment ends the client's
-/// watches.
+/// A transfer of leadership to this Etcd, before a source member stops. Otherwise a stopping leader
+/// would hand over just when its clients connect to other members, and a login that fails at that
+/// moment ends the client's watches.
 pub(super) struct LeadershipTransfer {
     /// The id of the transfer's operation.
     pub(super) id: String,
@@ -32,6 +36,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     };
 
     let member = &set.member;
+    // A StatefulSet with N replicas keeps the ordinals below N.
     let replicas = json!({"spec": {"replicas": set.ordinal}});
     let patch =
         MergePatch::for_object(Resource::Object(Kind::StatefulSet), &set.object.metadata, replicas);
@@ -40,7 +45,8 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         ..Proposal::new(Write::StopSource(member.clone(), patch), Cost::Voter, Priority::Departure)
     };
 
-    // The transfer only spares clients, so a failed transfer delays nothing.
+    // Wait until the transfer's operation has ended, even if it has failed: the transfer only
+    // spares clients.
     let mut ended = draft.plan.status.operations.iter().filter(|operation| !operation.is_active());
     if let Some(LeadershipTransfer { id, to }) = transfer(observed)
         && !ended.any(|operation| operation.id == id)
@@ -75,25 +81,34 @@ fn next_to_stop(observed: &Observed) -> Result<Option<&SourceSet>, Progress> {
     if inputs.source_sets.is_empty() {
         return Ok(None);
     }
-    if let Some(why) = stopped_too_early(observed) {
+    if let Some(why) = explain_stopped_voter(observed) {
         return Err(Progress::Stalled(why));
     }
 
+    // The members that are due for removal, in the order in which `departure` removes them.
     let evictions = evictions(observed).unwrap_or_default();
     let is_asked = |id| inputs.pods.iter().any(|pod| pod.eviction_requested == Some(id));
     let Some(first) = evictions.first() else { return Ok(None) };
-    if first.is_down || evictions.iter().any(|eviction| is_asked(eviction.request.member)) {
+    // A member that is down, as after its stop, is ready for its removal.
+    if first.is_down {
+        return Ok(None);
+    }
+    // A removal that is under way ends first, so that only one voter goes at a time.
+    if evictions.iter().any(|eviction| is_asked(eviction.request.member)) {
         return Ok(None);
     }
 
+    // A member that runs in no known StatefulSet can't be stopped from here.
     let Some(set) = observed.source_set(&first.request.name) else { return Ok(None) };
-    if set.has_dropped() {
+    let is_scaled_down = set.has_dropped();
+    if is_scaled_down {
         return Err(Progress::Waits(format!("{} is being stopped", set.member)));
     }
 
     // Without permission to scale the StatefulSet down, the member is removed while it runs, unless
     // it would rejoin.
-    if !set.is_replaced_by(&inputs.etcd) {
+    let may_scale_down = set.is_replaced_by(&inputs.etcd);
+    if !may_scale_down {
         if !set.rejoins() {
             return Ok(None);
         }
@@ -122,6 +137,8 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
         return Err(Stall::new(cause, drop).into());
     }
 
+    // These members are dropped from the spec, but stay until their data is known to be on the
+    // others.
     let held = observed.held_sources();
     let held_later = leaving(etcd)
         .into_iter()
@@ -140,19 +157,23 @@ fn check_order(observed: &Observed, set: &SourceSet) -> Result<(), Progress> {
 /// Whether a source member runs in the same StatefulSet as `set.member`, with a higher ordinal.
 fn has_higher_ordinal(other: &OwnedSourceMember, set: &SourceSet) -> bool {
     let Some(pod) = find_pod(other) else { return false };
-    format!("{} -n {}", pod.set, pod.namespace) == set.title() && pod.ordinal > set.ordinal
+    // A title has the form `NAME -n NAMESPACE`.
+    let is_in_same_set = format!("{} -n {}", pod.set, pod.namespace) == set.title();
+    is_in_same_set && pod.ordinal > set.ordinal
 }
 
 /// Says how to restart a stopped voter that the quorum needs.
-fn stopped_too_early(observed: &Observed) -> Option<Stall> {
+fn explain_stopped_voter(observed: &Observed) -> Option<Stall> {
     let voters = observed
         .inputs
         .source_sets
         .iter()
         .filter(|set| observed.inputs.etcd.status.other_voters.contains(&set.member));
-    let set = voters
-        .filter(|set| set.has_dropped() && !has_quorum(observed))
-        .max_by_key(|set| set.ordinal)?;
+    let scaled_down = voters.filter(|set| set.has_dropped());
+    let set = scaled_down.max_by_key(|set| set.ordinal)?;
+    if has_quorum(observed) {
+        return None;
+    }
 
     let cause = format!("{} is stopped, and the quorum needs its vote", set.member);
     let start = ObjectChange::ScaleSource { set: set.title(), replicas: set.ordinal + 1 };

@@ -1,5 +1,5 @@
 //! Lets the requests for CPU and memory follow what the members use: up at once, and down by half
-//! after a quiet day.
+//! after a quiet day, in which the usage stayed below [`LOW_PERCENT`].
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ const CHANGES_MAX: usize = 4;
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 
-/// CPU in thousandths, or memory in bytes.
+/// How to read and store one resource. Its amounts are millicores for CPU, and bytes for memory.
 struct ScaledResource {
     name: &'static str,
     read: fn(Quantity) -> Option<u64>,
@@ -49,7 +49,7 @@ struct StatusFields<'a> {
 
 /// The request in the spec, and the lowest and the highest request that autoscaling may set.
 struct RequestBounds {
-    written: u64,
+    in_spec: u64,
     least: u64,
     most: u64,
 }
@@ -86,14 +86,14 @@ impl ScaledResource {
     /// Returns `None` if the spec doesn't scale this resource.
     fn bounds(&self, observed: &Observed) -> Option<RequestBounds> {
         let bounds = observed.inputs.etcd.spec.autoscaling.compute.as_ref()?;
-        let bound = |bounds| self.amount(&(self.bound)(bounds)?.as_text());
+        let bound = |allowed| self.amount(&(self.bound)(allowed)?.as_text());
         let resources =
             observed.inputs.etcd.spec.etcd.resources.clone().unwrap_or_else(default_resources);
         let [request, limit] =
             [resources.requests, resources.limits].map(|all| self.amount(&all?.get(self.name)?.0));
         let most = bound(&bounds.max_allowed)?.min(limit.unwrap_or(u64::MAX));
         let least = bound(&bounds.min_allowed).or(request).unwrap_or(self.step).min(most);
-        Some(RequestBounds { written: request.or(limit).unwrap_or(least), least, most })
+        Some(RequestBounds { in_spec: request.or(limit).unwrap_or(least), least, most })
     }
 
     /// Returns the lowest request or limit that etcd has in the present pods.
@@ -108,17 +108,20 @@ impl ScaledResource {
         amounts.filter_map(|amount| self.amount(&amount.0)).min()
     }
 
-    /// Returns the highest request that the namespace allows for all members, and what sets that
-    /// bound.
+    /// Returns the highest request that the `ResourceQuotas` and the pods' limit allow for all
+    /// members, and the name of that bound for a message.
     fn ceiling(&self, observed: &Observed) -> Option<(u64, String)> {
         let pods = observed.inputs.pod_specs();
         let name = format!("requests.{}", self.name);
         let present = self.in_pods(observed, |resources| resources.requests.as_ref())?;
-        let of_pod = pods.iter().map(|pod| QuotaDemand::from_pod(pod).get(&name)).min()?;
+        let pod_demand = pods.iter().map(|pod| QuotaDemand::from_pod(pod).get(&name)).min()?;
+        // What each quota would leave without the present pods. Like `pod_demand`, it is in
+        // thousandths, also for memory.
         let rooms = observed.inputs.expected_rooms(observed.inputs.template_spec()?, &pods);
         let quotas = rooms.into_iter().filter(|room| room.resource == name).map(|room| {
-            let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);
-            let most = present + self.amount(&format!("{spare}m")).unwrap_or_default();
+            let spare_thousandths =
+                (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(pod_demand);
+            let most = present + self.amount(&format!("{spare_thousandths}m")).unwrap_or_default();
             (most / self.step * self.step, format!("the ResourceQuota {}", room.quota))
         });
         let limit = self
@@ -135,7 +138,8 @@ fn blocker(observed: &Observed) -> Option<String> {
         return Some(why.to_string());
     }
 
-    // A ResourceQuota still counts a deleted pod for a moment.
+    // A missing pod counts only once the Etcd is stalled: a ResourceQuota still counts a deleted
+    // pod for a moment, and rejects its successor meanwhile.
     if !observed.inputs.etcd.status.holds(ConditionType::Stalled) {
         return None;
     }
@@ -150,18 +154,21 @@ fn is_within(time: Option<&String>, span: SignedDuration, now: Timestamp) -> boo
     time.parse::<Timestamp>().is_ok_and(|time| now.duration_since(time) <= span)
 }
 
+/// Stores the next requests in `status`. Returns what keeps a request from rising as needed.
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> {
     let inputs = &observed.inputs;
     let now = inputs.now;
-    let time = format!("{:.0}", inputs.now);
+    let now_text = format!("{:.0}", inputs.now);
 
-    let has_rival = inputs.pods.iter().any(|pod| pod.has_vertical_autoscaler);
-    let recent =
+    let has_vertical_autoscaler = inputs.pods.iter().any(|pod| pod.has_vertical_autoscaler);
+    let changes_within_day =
         status.compute_changes.iter().filter(|time| is_within(Some(time), DAY, now)).count();
     let blocker = blocker(observed);
-    let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR, now);
-    let may_fall =
-        recent == 0 && inputs.is_maintenance_time() && inputs.etcd.status.ready == Some(true);
+    let may_rise =
+        changes_within_day < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR, now);
+    let may_fall = changes_within_day == 0
+        && inputs.is_maintenance_time()
+        && inputs.etcd.status.ready == Some(true);
     let mut limits = Vec::new();
     let mut reasons = Vec::new();
     let mut has_fallen = false;
@@ -169,8 +176,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
     for resource in &RESOURCES {
         let name = resource.name;
         let StatusFields { scaled, busy_at } = (resource.status)(status);
-        let bounds = if has_rival { None } else { resource.bounds(observed) };
-        let Some(RequestBounds { written, least, most }) = bounds else {
+        let bounds = if has_vertical_autoscaler { None } else { resource.bounds(observed) };
+        let Some(RequestBounds { in_spec, least, most }) = bounds else {
             *scaled = None;
             *busy_at = None;
             continue;
@@ -179,28 +186,31 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         let request = scaled
             .as_ref()
             .and_then(|scaled| resource.amount(scaled))
-            .unwrap_or(written)
+            .unwrap_or(in_spec)
             .clamp(least, most);
         let used = highest(observed, resource.used);
         let is_known = all_report(observed, resource.used);
         let exceeds = |percent: u64| used.saturating_mul(100) > request.saturating_mul(percent);
         let may_be_busy = exceeds(LOW_PERCENT) || !is_known;
 
-        // Only time in which a lower request was possible, and known to be enough, counts as quiet.
+        // `busy_at` begins the quiet day. Only time counts in which a lower request was possible,
+        // and known to be enough. It is updated at most once an hour, so a decrease waits for a day
+        // and an hour.
         if request == least {
             *busy_at = None;
         } else if busy_at.is_none() || (may_be_busy && !is_within(busy_at.as_ref(), HOUR, now)) {
-            *busy_at = Some(time.clone());
+            *busy_at = Some(now_text.clone());
         }
 
         let rounded = |amount: u64| {
             amount.div_ceil(resource.step).saturating_mul(resource.step).clamp(least, most)
         };
-        let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
+        let (ceiling, ceiling_name) =
+            resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
         let next = if blocker.is_some() {
             resource
                 .in_pods(observed, |resources| resources.requests.as_ref())
-                .unwrap_or(written)
+                .unwrap_or(in_spec)
                 .clamp(least, most)
         } else if exceeds(HIGH_PERCENT) && may_rise {
             rounded(used.saturating_mul(3) / 2).min(ceiling.max(request))
@@ -226,8 +236,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         } else if exceeds(HIGH_PERCENT) && request >= ceiling {
             let request = (resource.write)(request);
             limits.push(Limit::Namespace(format!(
-                "a member uses over {HIGH_PERCENT} % of its {name}, and {bound} allows no more \
-                 than {request}"
+                "a member uses over {HIGH_PERCENT} % of its {name}, and {ceiling_name} allows no \
+                 more than {request}"
             )));
         } else if exceeds(HIGH_PERCENT) && !may_rise {
             limits.push(Limit::Rate(format!(
@@ -241,8 +251,8 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
 
     if !reasons.is_empty() {
         status.compute_reason = Some(reasons.join("; "));
-        status.lowered_at = has_fallen.then(|| time.clone());
-        status.compute_changes.push(time);
+        status.lowered_at = has_fallen.then(|| now_text.clone());
+        status.compute_changes.push(now_text);
         status.compute_changes.drain(..status.compute_changes.len().saturating_sub(CHANGES_MAX));
     } else if status.cpu.is_none() && status.memory.is_none() {
         status.compute_reason = None;
@@ -250,7 +260,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         status.compute_changes.clear();
     }
 
-    if has_rival && inputs.etcd.spec.autoscaling.compute.is_some() {
+    if has_vertical_autoscaler && inputs.etcd.spec.autoscaling.compute.is_some() {
         let message =
             "a VerticalPodAutoscaler decides the requests: remove it, or spec.autoscaling.compute";
         limits.push(Limit::OtherAutoscaler(message.to_owned()));

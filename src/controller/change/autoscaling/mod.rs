@@ -21,8 +21,8 @@ pub(super) fn shape(observed: &mut Observed) {
     quota_floor::shape(observed);
 }
 
-/// Lays the stored result over the spec. Nothing is written back, so the spec never differs from a
-/// manifest in Git.
+/// Applies `status.autoscaling` to the target. Nothing is written into the spec, so the spec never
+/// differs from a manifest in Git.
 fn apply_result(observed: &mut Observed) {
     let scales_compute = observed.inputs.etcd.spec.autoscaling.compute.is_some();
     let Some(scaled) = observed.inputs.etcd.status.autoscaling.clone() else { return };
@@ -34,15 +34,16 @@ fn apply_result(observed: &mut Observed) {
         return;
     }
 
-    for (name, scaled) in [("cpu", &scaled.cpu), ("memory", &scaled.memory)] {
-        let Some(scaled) = scaled else { continue };
+    for (name, amount) in [("cpu", &scaled.cpu), ("memory", &scaled.memory)] {
+        let Some(amount) = amount else { continue };
         let resources = target.resources.get_or_insert_with(default_resources);
 
         // The limit may just have been lowered, and a pod with a higher request is rejected.
         let limit = resources.limits.as_ref().and_then(|limits| limits.get(name));
-        let request =
-            limit.filter(|limit| Quantity::read(&limit.0) < Quantity::read(scaled)).cloned();
-        let request = request.unwrap_or_else(|| Amount(scaled.clone()));
+        let request = match limit {
+            Some(limit) if Quantity::read(&limit.0) < Quantity::read(amount) => limit.clone(),
+            _ => Amount(amount.clone()),
+        };
         resources.requests.get_or_insert_default().insert(name.to_owned(), request);
     }
 }
@@ -62,19 +63,19 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.limits.extend(storage::scale(observed, &mut status));
     plan.limits.extend(compute::scale(observed, &mut status));
 
-    let news = if status.storage_reason.is_some() && status.storage_reason != before.storage_reason
-    {
-        status.storage_reason.clone()
-    } else if status.compute_reason != before.compute_reason {
-        status.compute_reason.clone()
-    } else {
-        None
-    };
+    let new_reason =
+        if status.storage_reason.is_some() && status.storage_reason != before.storage_reason {
+            status.storage_reason.clone()
+        } else if status.compute_reason != before.compute_reason {
+            status.compute_reason.clone()
+        } else {
+            None
+        };
     plan.status.autoscaling = Some(status).filter(|status| *status != Autoscaled::default());
     if let Some(stall) = quota_floor::find_stall(observed) {
         return stall.into();
     }
-    news.map_or(Progress::Done, Progress::Working)
+    new_reason.map_or(Progress::Done, Progress::Working)
 }
 
 /// Returns the highest value that a member reports.

@@ -1,4 +1,6 @@
 //! Decides when a deletion goes on although members can't leave, and says how a person allows that.
+//!
+//! To *give a member up* is to delete its pod while the shared cluster still lists the member.
 
 use jiff::SignedDuration;
 
@@ -13,9 +15,9 @@ use crate::etcd::{ConditionType, MemberUrl, Reason};
 /// departure. A restart takes less.
 const GIVE_UP_SECONDS: i64 = 60;
 
-/// Whether members that can't leave may stay in the cluster's member list. Either the administrator
-/// allows that, or the namespace is being deleted: with the whole cluster, or so that no pod can be
-/// created or scheduled to remove the members.
+/// Whether members that can't leave may stay in the cluster's member list. That holds if a person
+/// has allowed a loss of quorum. In a terminating namespace, it also holds if a member's pod can
+/// never run again, or if the rest of the cluster is deleted too.
 pub(super) fn may_be_given_up(inputs: &Inputs) -> bool {
     let never_runs = |member: &str| {
         inputs.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none())
@@ -25,8 +27,8 @@ pub(super) fn may_be_given_up(inputs: &Inputs) -> bool {
     inputs.etcd.allows_quorum_loss() || is_stuck || is_source_deleted_too(inputs)
 }
 
-/// Whether all other voters are pods that go with the namespace. Another Etcd may be protected, and
-/// waits for its joiners instead.
+/// Whether all other voters are pods that are deleted with the namespace. That isn't assumed if
+/// another Etcd shares the cluster: such an Etcd keeps its members until these have left.
 fn is_source_deleted_too(inputs: &Inputs) -> bool {
     let etcd = &inputs.etcd;
     if !inputs.namespace_ends || inputs.sharing_etcd().is_some() {
@@ -43,8 +45,8 @@ fn is_source_deleted_too(inputs: &Inputs) -> bool {
     !others.is_empty() && others.iter().all(is_here)
 }
 
-/// Whether a URL names a pod of this namespace. A Service's own name may lead to machines outside,
-/// and any other domain to another Kubernetes cluster.
+/// Whether a URL names a pod of this namespace, as in `POD.SERVICE.NAMESPACE.svc`. A name without
+/// `POD` may lead to machines outside, and any other domain to another Kubernetes cluster.
 fn is_in_namespace(url: &str, namespace: &str) -> bool {
     let host = MemberUrl::read(url).host();
     let host = host.trim_end_matches('.');
@@ -52,27 +54,29 @@ fn is_in_namespace(url: &str, namespace: &str) -> bool {
     host.strip_suffix(&format!(".{namespace}.svc")).is_some_and(|name| name.contains('.'))
 }
 
+/// Waits for [`GIVE_UP_SECONDS`], with `writes` meanwhile, and then deletes the objects.
 pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPlan {
     let inputs = &observed.inputs;
-    let who: Vec<String> = staying_members(&observed.inputs).collect();
+    let staying: Vec<String> = staying_members(&observed.inputs).collect();
     let message = format!(
         "{} can't leave the cluster now, and stay in its list as dead members if that lasts for \
          {GIVE_UP_SECONDS} s: see the condition AllMembersReady, and status.lastErrors",
-        who.join(", ")
+        staying.join(", ")
     );
 
     // The wait begins again with each member that leaves, since the condition's time changes with
     // the condition's message.
-    let since =
+    let giving_up =
         inputs.etcd.status.find(ConditionType::Left).filter(|left| left.reason == Reason::GivingUp);
     let timeout = SignedDuration::from_secs(GIVE_UP_SECONDS);
-    let all_stay = who.len() == inputs.etcd.status.members.len();
-    let is_over =
-        all_stay && since.is_some_and(|left| inputs.is_older(&left.last_update_time, timeout));
+    let has_no_new_departure = staying.len() == inputs.etcd.status.members.len();
+    let is_over = has_no_new_departure
+        && giving_up.is_some_and(|left| inputs.is_older(&left.last_update_time, timeout));
 
-    // Nothing will create these pods again.
-    let is_futile = inputs.pods.is_empty() && (observed.target.pods == 0 || inputs.namespace_ends);
-    if is_over || is_futile {
+    // Without pods no member can leave, so waiting is of no use.
+    let no_pod_will_run =
+        inputs.pods.is_empty() && (observed.target.pods == 0 || inputs.namespace_ends);
+    if is_over || no_pod_will_run {
         delete_objects(observed)
     } else {
         DeletionPlan::GivesUp(message, writes)

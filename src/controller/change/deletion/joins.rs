@@ -1,4 +1,5 @@
-//! Before members leave, none may join any more, and the status must show all that have joined.
+//! Before the members of a deleted Etcd leave a shared cluster, none may join any more, and the
+//! status must show all that have joined.
 
 use super::{DeletionPlan, has_no_owner, wait_for_members, writes_for};
 use crate::controller::kind::Kind;
@@ -10,7 +11,8 @@ use crate::controller::render::Rendered;
 pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     let running: Vec<&Pod> =
         observed.inputs.pods.iter().filter(|pod| pod.is_running && !pod.is_terminating).collect();
-    if observed.inputs.etcd.sources() == 0 || running.is_empty() {
+    let has_source = observed.inputs.etcd.sources() > 0;
+    if !has_source || running.is_empty() {
         return None;
     }
 
@@ -24,7 +26,7 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     }
 
     let Some(unaware) = running.iter().find(|pod| may_add_itself(pod)) else {
-        return added_without_pod(observed, &running);
+        return await_pod_of_unstarted_member(observed, &running);
     };
 
     let wait = unaware.waits_for().unwrap_or_else(|| format!("{} is about to start", unaware.name));
@@ -32,6 +34,9 @@ pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     Some(DeletionPlan::Waits(wait_for_members(observed, &cause)))
 }
 
+/// Whether an object has to be applied: the ConfigMap, which announces the deletion, and for a
+/// silent agent also what it needs to report. The objects that members need have no owner
+/// reference, so that they outlive a foreground deletion.
 fn is_needed_to_stop_joins(object: &Rendered, has_silent_agent: bool) -> bool {
     match object.kind {
         Kind::ConfigMap => true,
@@ -48,12 +53,13 @@ fn may_add_itself(pod: &Pod) -> bool {
 
 /// Waits for a pod that is about to be created again, while the cluster lists a member that was
 /// never started. That pod may have added the member, and no other pod can remove the member then.
-fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPlan> {
+fn await_pod_of_unstarted_member(observed: &Observed, running: &[&Pod]) -> Option<DeletionPlan> {
     let listed = running.iter().filter_map(|pod| pod.report()).flat_map(|report| &report.members);
-    let entry = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
-    let is_created = observed.inputs.stateful_set().is_some_and(|set| !set.is_terminating)
+    // etcd lists a member without a name until its first start.
+    let unstarted = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
+    let will_create_pods = observed.inputs.stateful_set().is_some_and(|set| !set.is_terminating)
         && !observed.inputs.namespace_ends;
-    if !is_created {
+    if !will_create_pods {
         return None;
     }
 
@@ -61,7 +67,7 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
     let cause = format!(
         "{} has no pod, and may have added the member {}, which never started",
         observed.inputs.etcd.member(without_pod),
-        entry.id
+        unstarted.id
     );
     Some(DeletionPlan::Waits(wait_for_members(observed, &cause)))
 }
@@ -70,7 +76,8 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
 /// status are asked to leave.
 pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
     let etcd = &observed.inputs.etcd;
-    if etcd.sources() == 0 {
+    let has_source = etcd.sources() > 0;
+    if !has_source {
         return None;
     }
 

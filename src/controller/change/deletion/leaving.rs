@@ -3,7 +3,8 @@
 use super::giving_up::{find_reason_to_give_up, may_be_given_up};
 use super::joins::{stop_joins, unrecorded_member};
 use super::{
-    DeletionPlan, create_pods, into_stall, is_combined, stays, wait_for_members, writes_for,
+    DeletionPlan, create_pods, into_stall, is_in_shared_cluster, stays, wait_for_members,
+    writes_for,
 };
 use crate::base::member::EvictionRequest;
 use crate::controller::change::departure::{
@@ -23,13 +24,14 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
     if let Some(first) = stop_joins(observed).or_else(|| unrecorded_member(observed)) {
         return Some(first);
     }
-    if !is_combined(&observed.inputs) {
+    if !is_in_shared_cluster(&observed.inputs) {
         return None;
     }
 
     let staying: Vec<&Pod> =
         inputs.pods.iter().filter(|pod| !inputs.membership(pod).is_departed()).collect();
     let without_pod = members_without_pod(inputs);
+    // A terminating namespace creates no pod, so there the members that have a pod leave first.
     let waits_for_pod = !inputs.namespace_ends || staying.is_empty();
     if waits_for_pod && let Some(member) = without_pod.first() {
         return Some(
@@ -73,6 +75,7 @@ fn evict_broken(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Optio
     if let Some(remover) = serving.find(|pod| pod.eviction_requested.is_none()) {
         let write = Write::RequestEviction((*remover).into(), request);
         let mut proposal = Proposal::new(write, Cost::Voter, Priority::Departure);
+        // The gate doesn't wait for the broken members to become healthy.
         proposal.excused = broken.map(|pod| inputs.etcd.member(pod.ordinal)).collect();
         let message = format!("{} is being asked to remove {name}", remover.name);
         return send_request(observed, plan, proposal, message).ok();
@@ -108,7 +111,8 @@ fn why_no_pod(observed: &Observed, member: &str) -> Progress {
 }
 
 /// Replaces a pod that doesn't run, or runs no etcd, if the spec has been corrected since. The
-/// cause may be an image that can't be pulled, or a node that is too small.
+/// cause may be an image that can't be pulled, or a node that is too small. Returns `None` if no
+/// pod can be repaired now.
 fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
     // A terminating namespace doesn't let a deleted pod be created again.
     if observed.inputs.namespace_ends {
@@ -120,7 +124,10 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
     let listed =
         staying.iter().copied().filter(|pod| !pod.is_terminating && observed.inputs.lists(pod));
     let mut stuck = listed.filter(is_stuck).peekable();
-    stuck.peek()?;
+    let has_stuck_pod = stuck.peek().is_some();
+    if !has_stuck_pod {
+        return None;
+    }
 
     let writes = writes_for(observed, |object| object.kind == Kind::StatefulSet).ok()?;
     if !writes.is_empty() {
@@ -131,6 +138,7 @@ fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option
     for pod in stuck.filter(|pod| pod.revision != revision) {
         let restart = propose(observed, pod, Write::restart(pod, NEW_TEMPLATE), Priority::Repair);
         if plan.pass(observed, restart).is_ok() {
+            // `pass` has added the restart to the plan already.
             return Some(DeletionPlan::RepairPods(Vec::new()));
         }
     }
@@ -160,9 +168,8 @@ fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> De
     })
 }
 
-/// Passes the request for a removal through the gate. A request that has failed is a wait, and is
-/// repeated for any version of the pod: every member of a deleted Etcd is to leave, whatever its
-/// agent has reported since, and the agent itself checks the quorum.
+/// Passes the request for a removal through the gate. The error says what the gate waits for. If
+/// the last attempt to write the request has failed, it is sent again, and the failure is shown.
 fn send_request(
     observed: &Observed,
     plan: &mut Plan,
@@ -173,6 +180,9 @@ fn send_request(
         return plan.pass(observed, proposal).map(|()| DeletionPlan::RequestRemoval(message));
     };
 
+    // Drop the precondition on the pod's version, which each report changes. Every member of a
+    // deleted Etcd is to leave, whatever its agent has reported since, and the agent itself checks
+    // the quorum.
     if let Write::RequestRemoval(pod, _) | Write::RequestEviction(pod, _) = &mut proposal.write {
         pod.resource_version.clear();
     }
@@ -180,6 +190,7 @@ fn send_request(
     Ok(DeletionPlan::Waits(Stall::from_rejection(write_error).into()))
 }
 
+/// Waits, and advises to give the members up if `pod` may never be able to leave.
 fn wait_with_advice(observed: &Observed, wait: Progress, pod: Option<&Pod>) -> DeletionPlan {
     let give_up = pod.and_then(|pod| find_reason_to_give_up(observed, pod));
     DeletionPlan::Waits(match wait {

@@ -1,5 +1,8 @@
 //! Deletes an Etcd. The members first leave a shared cluster. Then the pods are deleted, and then
 //! the other objects.
+//!
+//! The condition `Left` turns `True` once no member has to leave any more. A *joiner* is another
+//! Etcd that has joined this Etcd's cluster.
 
 mod giving_up;
 mod joins;
@@ -33,7 +36,7 @@ enum DeletionPlan {
     VotesNeeded(Stall),
     /// Pods are created or replaced, since a member needs its pod to leave.
     RepairPods(Vec<Write>),
-    /// A member is asked to leave.
+    /// A member is asked to leave, or the members of a joiner leave first.
     RequestRemoval(String),
     /// The StatefulSet is corrected, since its retention policy would delete the PVCs.
     RetainClaims(Stall, Vec<Write>),
@@ -50,7 +53,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         return Progress::Done;
     }
 
-    let before = plan.writes().len();
+    let earlier_writes = plan.writes().len();
     let working = |message: &str| Progress::Working(message.to_owned());
     let writing = |message: &str| match observed.inputs.write_errors.first() {
         Some(write_error) => {
@@ -97,7 +100,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.deletion = Some(stage);
     plan.status.upgrade = None;
     plan.write(writes);
-    if plan.writes().len() == before {
+    let has_written = plan.writes().len() != earlier_writes;
+    if !has_written {
         revoke_member_requests(observed, plan);
     }
     if matches!(stage, DeletionStage::MembersLeave | DeletionStage::GivingUp) {
@@ -118,7 +122,8 @@ fn explain_failure(observed: &Observed, preface: &str, writes: &[Write]) -> Opti
     Some(Stall::from_rejection(error).after(preface).into())
 }
 
-/// Adds why a corrected spec doesn't reach the pods.
+/// Adds to a wait why the StatefulSet keeps its former pod template, if it does: a corrected spec
+/// doesn't reach the pods then.
 fn add_kept_template(observed: &Observed, wait: Progress) -> Progress {
     let Some(kept) = explain_kept_template(observed) else { return wait };
     let stall = into_stall(observed, wait);
@@ -146,8 +151,8 @@ fn is_announced(observed: &Observed) -> bool {
         && observed.inputs.config().is_some_and(|config| config.ending)
 }
 
-/// Keeps the members' progress in their ConfigMap. It changes all the time while a voter is down,
-/// so its write is no step of the deletion.
+/// Keeps the members' start counts and committed indexes in their ConfigMap up to date. They change
+/// all the time while a voter is down, so the deletion doesn't wait for this write.
 fn record_progress(observed: &Observed) -> Vec<Write> {
     if !is_announced(observed) {
         return Vec::new();
@@ -161,14 +166,15 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     let inputs = &observed.inputs;
     let etcd = &inputs.etcd;
     let have_left = etcd.status.holds(ConditionType::Left);
-    let is_ending = have_left && replacement::find_replacement(etcd).is_none();
+    // A replacement of volumes also deletes the StatefulSet, and leaves the pods running.
+    let are_pods_being_deleted = have_left && replacement::find_replacement(etcd).is_none();
 
     // Pods without a StatefulSet would outlive the Etcd.
     let has_orphaned_pods =
         inputs.stateful_set().is_none() && inputs.pods.iter().any(|pod| !pod.is_terminating);
     if has_orphaned_pods
         && !inputs.namespace_ends
-        && !is_ending
+        && !are_pods_being_deleted
         && let Some(repair) = create_pods(observed)
     {
         return repair;
@@ -202,6 +208,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
             let give_up = give_up_if(observed, "this lasts, and the cluster is no longer needed");
             DeletionPlan::Waits(into_stall(observed, wait).or(give_up).into())
         }
+        // Writes that fail may keep failing, so they count as a wait.
         Some(DeletionPlan::StopJoins(writes) | DeletionPlan::RepairPods(writes))
             if may_be_given_up(inputs) && !inputs.write_errors.is_empty() =>
         {
@@ -215,7 +222,8 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
 fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     let inputs = &observed.inputs;
     let set = inputs.stateful_set()?;
-    if inputs.etcd.sources() > 0 || set.kept_pods() == 0 {
+    let is_joiner_itself = inputs.etcd.sources() > 0;
+    if is_joiner_itself || set.kept_pods() == 0 {
         return None;
     }
 
@@ -228,7 +236,8 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
         return Some(DeletionPlan::RequestRemoval(why));
     }
 
-    let wait = plan.check(observed, &propose_stop(observed, Write::delete(set))).err()?;
+    let stop = propose_stop(observed, Write::delete(set));
+    let Err(wait) = plan.check(observed, &stop) else { return None };
     Some(DeletionPlan::VotesNeeded(into_stall(observed, wait)))
 }
 
@@ -274,7 +283,7 @@ fn writes_for(
 /// Names the members that stay in another owner's cluster when their pods go.
 pub(crate) fn orphaned_members(inputs: &Inputs) -> Option<String> {
     let named = staying_members(inputs).collect::<Vec<_>>().join(", ");
-    (is_combined(inputs) && !named.is_empty()).then_some(named)
+    (is_in_shared_cluster(inputs) && !named.is_empty()).then_some(named)
 }
 
 /// Names the members that haven't left, with their ids.
@@ -284,7 +293,7 @@ fn staying_members(inputs: &Inputs) -> impl Iterator<Item = String> + '_ {
 }
 
 /// Whether the members are, or may be, in a cluster that outlives this Etcd.
-fn is_combined(inputs: &Inputs) -> bool {
+fn is_in_shared_cluster(inputs: &Inputs) -> bool {
     inputs.etcd.sources() > 0 && !inputs.etcd.status.members.is_empty()
 }
 
@@ -297,6 +306,7 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
     let own = observed.inputs.objects.iter().filter(|object| observed.inputs.owns(object));
     let (sets, others): (Vec<_>, Vec<_>) = own.partition(|object| object.kind == Kind::StatefulSet);
 
+    // The StatefulSet's retention policy would delete the PVCs with it.
     if let Err(why) = observed.check_retention()
         && sets.iter().any(|set| !set.is_terminating)
     {

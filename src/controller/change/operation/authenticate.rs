@@ -1,5 +1,8 @@
 //! `syncAuthentication`: gives the cluster the users and passwords in the Secrets, and enables or
 //! disables authentication as the spec says.
+//!
+//! A *revision* here is no revision of etcd's keys, but a text that identifies the cluster and the
+//! wanted passwords. `status.authenticationRevision` has the last one that was applied.
 
 use serde::Deserialize;
 
@@ -22,6 +25,7 @@ use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{OpStage, OpState};
 
 pub(crate) const NAME: &str = "syncAuthentication";
+/// Takes the place of a revision if authentication is to be disabled.
 const DISABLED: &str = "disabled";
 
 #[derive(Debug, Deserialize)]
@@ -31,7 +35,9 @@ pub(super) struct SyncAuthentication {}
 pub(crate) fn shape_users(observed: &mut Observed, security: &mut Security) {
     let Some(wanted) = &security.wanted.authentication else { return };
     let Some(Ok(revision)) = &security.passwords else { return };
-    // While the only member restarts, no pod reports, and its open task still needs the list.
+    // The users are listed in the ConfigMap only once an agent reports logins, and so can read the
+    // list. Then the list stays: while the only member restarts, no pod reports, and its open task
+    // still needs the list.
     let is_listed = observed.inputs.config_map().is_some_and(|map| map.entry(Users::KEY).is_some());
     if !is_listed && observed.inputs.pods.iter().all(|pod| logins(pod).is_none()) {
         return;
@@ -41,6 +47,7 @@ pub(crate) fn shape_users(observed: &mut Observed, security: &mut Security) {
         .ok()
         .map(|users| Users { revision: revision.clone(), ..users });
     let reported = observed.inputs.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(logins);
+    // etcd's `auth_revision` counts the changes to users. At the same count, a rejection wins.
     let latest = reported
         .filter(|logins| logins.revision == *revision)
         .max_by_key(|logins| (logins.auth_revision, logins.rejected.is_some()))
@@ -49,7 +56,8 @@ pub(crate) fn shape_users(observed: &mut Observed, security: &mut Security) {
     security.logins = latest;
 }
 
-/// Returns `None` for an agent of a release without declared users.
+/// Returns the result of an agent's logins. `None` without a report, or for an agent of a release
+/// that knows no declared users.
 fn logins(pod: &Pod) -> Option<&Logins> {
     pod.security()?.logins.as_ref()
 }
@@ -59,6 +67,7 @@ fn logins(pod: &Pod) -> Option<&Logins> {
 pub(crate) fn pending_authentication(observed: &Observed) -> Option<&str> {
     let security = &observed.security;
     let applied = observed.inputs.etcd.status.authentication_revision.as_ref();
+    // `wanted` is what the spec asks for, and `next` what the pod template gets for now.
     if security.shares_users || security.next.authentication.is_none() {
         return None;
     }
@@ -138,21 +147,22 @@ impl OperationKind for SyncAuthentication {
             return end_with(result);
         }
 
-        // An agent without the token key would be locked out. An agent whose etcd is starting
-        // reports neither a role nor a key.
+        // An agent without the key that signs tokens would be locked out. While its etcd starts, an
+        // agent reports neither a role nor a key, so then only an outdated `SECURITY_HASH` counts.
         let lacks_key =
             |pod: &Pod| !has_key(pod) && (pod.is_voter() || inputs.differs_in(pod, SECURITY_HASH));
         let has_all_pods = (0..observed.target.members)
             .all(|ordinal| inputs.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
 
-        let is_first =
+        let enables_authentication =
             security.authentication != Some(Authentication::Enabled) && revision != DISABLED;
-        if is_first && (!has_all_pods || inputs.pods.iter().any(lacks_key)) {
+        if enables_authentication && (!has_all_pods || inputs.pods.iter().any(lacks_key)) {
             return Next::Waits(
                 "waits until all members have the key that signs tokens".to_owned(),
             );
         }
 
+        // Only an agent that reports logins knows `SyncUsers`.
         let knows_task =
             |pod: &Pod| !matches!(task, Task::SyncUsers { .. }) || logins(pod).is_some();
         let pod = match available_pods(observed)
@@ -175,6 +185,8 @@ impl OperationKind for SyncAuthentication {
     }
 }
 
+/// Chooses `SyncUsers` if the agents get a list of users, or the spec declares users. Otherwise it
+/// chooses `EnableAuthentication`, which agents of earlier releases know too.
 fn task_to_enable(observed: &Observed, root: &PasswordRef, revision: &str) -> Task {
     if observed.target.users.is_some() || !observed.inputs.etcd.desired().users().is_empty() {
         return Task::SyncUsers { revision: revision.to_owned() };

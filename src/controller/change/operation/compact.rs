@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::kind::{Next, OperationKind, StageEntry, available_pods, end_with, follow_task};
 use crate::base::member::{Role, Task};
-use crate::controller::observe::{NOSPACE, Observed};
+use crate::controller::observe::{NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
@@ -41,9 +41,8 @@ impl OperationKind for Compact {
         if let Some(next) = follow_task(observed, operation, OpStage::Compact, &request_id) {
             return next;
         }
-        let Some(pod) = available_pods(observed)
-            .min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal))
-        else {
+        let leader_first = |pod: &&Pod| (pod.role() != Some(Role::Leader), pod.ordinal);
+        let Some(pod) = available_pods(observed).min_by_key(leader_first) else {
             return Next::Waits("no member has a quorum".to_owned());
         };
 

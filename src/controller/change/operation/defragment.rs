@@ -43,12 +43,12 @@ impl OperationKind for Defragment {
             operation.results_of(OpStage::Defragment).any(|result| result.member == member)
         };
         let members = (0..observed.target.pods).map(|ordinal| etcd.member(ordinal));
-        let left: Vec<String> = members
+        let remaining: Vec<String> = members
             .filter(|member| !is_done(member) && !has_no_database(observed, member))
             .collect();
-        let Some(first) = left.first() else { return conclude(observed, operation) };
+        let Some(first) = remaining.first() else { return conclude(observed, operation) };
 
-        let voters = left
+        let voters = remaining
             .iter()
             .filter_map(|member| observed.inputs.pod_of(member))
             .filter(|pod| pod.is_voter());
@@ -69,6 +69,8 @@ impl OperationKind for Defragment {
     }
 }
 
+/// Whether a member is skipped: it can't join while the database is full, or it has left in a
+/// scale-in.
 fn has_no_database(observed: &Observed, member: &str) -> bool {
     let Some(pod) = observed.inputs.pod_of(member) else { return false };
     let cannot_join = observed.inputs.has_alarm(NOSPACE) && pod.awaits_alarm();
@@ -76,6 +78,7 @@ fn has_no_database(observed: &Observed, member: &str) -> bool {
     cannot_join || has_left
 }
 
+/// Ends the operation, once the last member serves clients again or isn't expected to.
 fn conclude(observed: &Observed, operation: &Operation) -> Next {
     if let Some(failure) = operation.results.iter().find(|result| result.failed) {
         return end_with(failure);

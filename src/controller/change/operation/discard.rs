@@ -16,8 +16,13 @@ use crate::etcd::{FormerCluster, Operation};
 
 pub(super) const NAME: &str = "discard";
 
+/// Tells an agent that no former cluster is meant, but the data of a replaced member. No cluster
+/// has this id.
+const NO_CLUSTER: ClusterId = ClusterId(0);
+
 #[derive(Debug, Deserialize)]
 pub(super) struct Discard {
+    /// The former cluster. `None` for the data of replaced members.
     cluster: Option<ClusterId>,
 }
 
@@ -32,9 +37,9 @@ pub(super) fn find_former_cluster(
     }
 
     let ids: Vec<&str> = kept().map(|former| former.id.as_str()).collect();
-    let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
+    let names = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
     let message =
-        format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
+        format!("{} keeps no data of a former cluster {cluster}; it keeps {names}", etcd.name);
     Err(OperationError::new("ERR_NO_DATA", message))
 }
 
@@ -75,12 +80,13 @@ impl OperationKind for Discard {
 
         let members =
             (0..observed.target.members).map(|ordinal| observed.inputs.etcd.member(ordinal));
-        let left = members.filter(|member| {
+        let remaining = members.filter(|member| {
             operation.results_of(OpStage::Discard).all(|result| result.member != *member)
         });
         let able_pod =
             |member: &str| observed.inputs.pod_of(member).filter(|pod| can_discard(observed, pod));
-        let Some(member) = left.min_by_key(|member| able_pod(member).is_none()) else {
+        // Members that can discard now come first.
+        let Some(member) = remaining.min_by_key(|member| able_pod(member).is_none()) else {
             return Next::Succeeded(format!("{} is deleted", self.data()));
         };
         let Some(pod) = able_pod(&member) else {
@@ -93,11 +99,10 @@ impl OperationKind for Discard {
             format!("{} is asked to delete the data", pod.name),
         );
 
-        // No cluster has the id 0.
         let task = Write::task(
             pod,
             request_id,
-            Task::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) },
+            Task::Discard { cluster: self.cluster.unwrap_or(NO_CLUSTER) },
         );
         Next::Propose(stage, Proposal::new(task, Cost::Turn, Priority::Operation))
     }
@@ -109,9 +114,9 @@ fn can_discard(observed: &Observed, pod: &Pod) -> bool {
     if pod.proves_quorum() {
         return true;
     }
-    let has_former_data = pod
+    let still_uses_former_data = pod
         .report()
         .and_then(|report| report.cluster)
         .is_some_and(|id| Some(id) != observed.cluster());
-    pod.wait_reason() == Some(WaitReason::Space) && has_quorum(observed) && !has_former_data
+    pod.wait_reason() == Some(WaitReason::Space) && has_quorum(observed) && !still_uses_former_data
 }

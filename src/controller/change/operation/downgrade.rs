@@ -30,8 +30,8 @@ pub(super) const NAME: &str = DOWNGRADE;
 /// The parameter that holds the earlier minor version, once the snapshot is taken.
 const MINOR_PARAMETER: &str = "minor";
 
-/// Time limit of the rollout. Until the rollout ends, the former image in the spec cancels the
-/// downgrade.
+/// Time limit of the rollout. Until the rollout ends, a person can cancel the downgrade by writing
+/// the later image into the spec again.
 const ROLLOUT_SECONDS: u64 = 7 * 24 * 3600;
 
 #[derive(Debug, Deserialize)]
@@ -77,14 +77,16 @@ impl OperationKind for Downgrade {
             let why = format!("the spec doesn't want etcd {minor} any more");
             return Next::Failed(OperationError::new("ERR_CANCELLED", why));
         }
-        let Some(enabled) = operation.results_of(OpStage::Enable).next() else {
+        let Some(enabling) = operation.results_of(OpStage::Enable).next() else {
             let task = Task::EnableDowngrade { minor: minor.to_string() };
             return request_task(observed, operation, OpStage::Enable, task);
         };
-        if enabled.failed || !is_wanted || operation.stage() == Some(OpStage::Cancel) {
+        let must_cancel =
+            enabling.failed || !is_wanted || operation.stage() == Some(OpStage::Cancel);
+        if must_cancel {
             return match operation.results_of(OpStage::Cancel).next() {
                 None => request_task(observed, operation, OpStage::Cancel, Task::CancelDowngrade),
-                Some(_) if enabled.failed => end_with(enabled),
+                Some(_) if enabling.failed => end_with(enabling),
                 Some(cancelled) if cancelled.failed => end_with(cancelled),
                 Some(_) => Next::Failed(OperationError::new(
                     "ERR_CANCELLED",
@@ -102,7 +104,7 @@ impl OperationKind for Downgrade {
         }
 
         let message = format!("{done} of {all} members run etcd {minor}");
-        Next::Enter(StageEntry::new(OpStage::Replace, None, message).within(ROLLOUT_SECONDS), None)
+        Next::Enter(StageEntry::for_cluster(OpStage::Replace, message).within(ROLLOUT_SECONDS))
     }
 }
 
@@ -125,15 +127,17 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
 
     let name = snapshot_task(&observed.inputs.etcd, &format!("before-etcd-{minor}"));
     let task = observed.inputs.tasks.iter().flatten().find(|task| task.name == name);
-    let is_made_up_for = earlier.iter().any(|other| {
+    // Another snapshot counts too, if it was requested no earlier than the downgrade.
+    let has_later_snapshot = earlier.iter().any(|other| {
         other.kind == super::snapshot::NAME
             && other.is(OpState::Succeeded)
             && other.requested_at >= operation.requested_at
     });
 
-    let done = Next::Remember(MINOR_PARAMETER, minor.to_string());
-    if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() {
-        return done;
+    // Storing the minor ends this wait: `next` then goes on to enable the downgrade.
+    let store_minor = Next::Remember(MINOR_PARAMETER, minor.to_string());
+    if has_later_snapshot || !Safeguard::DowngradeSnapshot.is_on() {
+        return store_minor;
     }
     if observed.inputs.tasks.is_none() {
         return Next::Waits(format!(
@@ -151,7 +155,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
         return Next::Waits(format!("there is no snapshot: {why}; run etcd-warden backup now"));
     }
 
-    done
+    store_minor
 }
 
 fn request_task(observed: &Observed, operation: &Operation, stage: OpStage, task: Task) -> Next {
@@ -163,8 +167,8 @@ fn request_task(observed: &Observed, operation: &Operation, stage: OpStage, task
         return Next::Waits("no member has a quorum".to_owned());
     };
 
-    // All members must answer to convert their data. A member that is down may be waiting for the
-    // cancellation.
+    // All members must answer to convert their data, so `Enable` waits for healthy voters. `Cancel`
+    // doesn't: a member may be down until the downgrade is cancelled.
     let cost = if stage == OpStage::Enable { Cost::Voter } else { Cost::Turn };
     let message =
         format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());

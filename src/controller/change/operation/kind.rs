@@ -38,12 +38,14 @@ pub(super) trait OperationKind {
     /// Decides the next step. `earlier` are the operations that were requested before `operation`.
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next;
 
-    /// Says why the operation can't be cancelled any more.
+    /// Says why the operation can't be cancelled any more. It is then *committed*, which has
+    /// nothing to do with raft.
     fn committed(&self, _operation: &Operation) -> Option<String> {
         None
     }
 
-    /// Whether the step that has committed the operation may turn out to have had no effect.
+    /// Whether the step that has committed the operation may still turn out to have had no effect,
+    /// as a request to remove a member that no agent carries out.
     fn awaits_effect(&self, _operation: &Operation) -> bool {
         false
     }
@@ -73,12 +75,15 @@ pub(super) enum Next {
     Waits(String),
     /// The operation waits for something that probably needs a person.
     Stalled(Stall),
-    /// A member has a result, which is recorded before anything else is decided.
+    /// A member has a result, which is added to the operation's record. Then `next` is called
+    /// again.
     Note(OperationResult),
-    /// The operation enters a stage that needs no grant, perhaps with a write that takes no voter
-    /// away.
-    Enter(StageEntry, Option<Write>),
-    /// The operation stores a parameter for later stages, before anything else is decided.
+    /// The operation enters a stage, or stays in it, without asking the gate.
+    Enter(StageEntry),
+    /// Like `Enter`, with a write that takes no voter away.
+    EnterAndWrite(StageEntry, Write),
+    /// The operation stores a parameter for later stages, by name and value. It goes on in the next
+    /// reconciliation.
     Remember(&'static str, String),
     /// The operation enters a stage if the gate grants the proposal.
     Propose(StageEntry, Proposal),
@@ -127,6 +132,12 @@ impl StageEntry {
         }
     }
 
+    /// Returns the entry into a stage that is about no single member.
+    pub(super) const fn for_cluster(name: OpStage, message: String) -> Self {
+        Self::new(name, None, message)
+    }
+
+    /// Sets the stage's time limit.
     pub(super) fn within(self, seconds: u64) -> Self {
         Self { seconds: Some(seconds), ..self }
     }
@@ -172,6 +183,7 @@ pub(super) fn check_running(
         return Err(OperationError::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
     if pods == 0 && !kind.is_succession() {
+        // An Etcd without wanted pods is `Ready` only until its members have stopped.
         let state = if etcd.status.holds(ConditionType::Ready) {
             "to hibernate"
         } else {
@@ -274,7 +286,7 @@ pub(super) const fn has_only_one_member(etcd: &Etcd, pods: u32) -> bool {
     pods == 1 && etcd.status.other_voters.is_empty()
 }
 
-/// Says why a member doesn't vote.
+/// Says why a member doesn't vote. If that needs a person, the text of a stall adds the way out.
 pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
     let inputs = &observed.inputs;
     let Some(pod) = inputs.pod_of(member) else { return format!("{member} has no pod") };

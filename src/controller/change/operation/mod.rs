@@ -111,7 +111,8 @@ impl OpRequest {
 
     fn read(&self) -> Result<Box<dyn OperationKind>, OperationError> {
         let unsupported = |why: String| OperationError::new("ERR_UNSUPPORTED_TASK", why);
-        let Some((name, read)) = KINDS.iter().find(|(name, _)| *name == self.kind) else {
+        let Some((name, read_parameters)) = KINDS.iter().find(|(name, _)| *name == self.kind)
+        else {
             let known = operation_kinds().collect::<Vec<_>>().join(", ");
             return Err(unsupported(format!(
                 "spec.config has {:?}: write one of {known}",
@@ -119,7 +120,7 @@ impl OpRequest {
             )));
         };
 
-        read(&self.parameters)
+        read_parameters(&self.parameters)
             .map_err(|error| unsupported(format!("spec.config.{name} can't be read: {error}")))
     }
 
@@ -149,12 +150,14 @@ impl OpRequest {
 pub(super) fn shape(observed: &mut Observed) {
     let etcd = &observed.inputs.etcd;
     let succession = observed.inputs.succession();
-    let moving = replacement::find_replacement(etcd)
+    let replacing_volumes = replacement::find_replacement(etcd)
         .filter(|operation| operation.is_at(&[OpStage::Spare, OpStage::Remove, OpStage::Join]));
-    let has_spare = moving.is_some_and(|operation| replacement::needs_spare(etcd, operation));
-    let spare = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
-    let members = succession::unstoppable_pods(observed).or_else(|| observed.inputs.held_pods());
-    let members = members.unwrap_or(etcd.spec.replicas + spare);
+    let has_spare =
+        replacing_volumes.is_some_and(|operation| replacement::needs_spare(etcd, operation));
+    let spare_members = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
+    let during_succession =
+        succession::unstoppable_pods(observed).or_else(|| observed.inputs.held_pods());
+    let members = during_succession.unwrap_or(etcd.spec.replicas + spare_members);
     let restores = succession.is_some_and(|succession| {
         succession.operation.kind == restore::NAME
             && succession.operation.is_at(&[OpStage::Prepare])
@@ -165,12 +168,15 @@ pub(super) fn shape(observed: &mut Observed) {
     observed.is_being_replaced = succession::rival::is_being_replaced(observed);
 }
 
-/// A restart counts as an update, and a snapshot disrupts nothing: neither is maintenance.
+/// Whether an operation is running, and counts as maintenance in the status. A restart counts as an
+/// update instead, and a snapshot disrupts nothing.
 pub(crate) fn is_maintenance(operation: &Operation) -> bool {
     operation.is(OpState::InProgress)
         && ![restart::NAME, snapshot::NAME].contains(&operation.kind.as_str())
 }
 
+/// Returns the progress of the active operation that matters most: a stalled operation, or else
+/// maintenance, or else the oldest.
 pub(super) fn progress(plan: &Plan) -> Progress {
     let stall = |operation: &Operation| plan.stalled_operations.get(&operation.id);
     let first = plan
@@ -201,6 +207,7 @@ pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
             if last.is_active() {
                 return Progress::Working(message);
             }
+            // The operation has ended, and the volumes still differ from the spec.
             let correct = WayOut::edit(&observed.inputs.etcd, Edit::Correct("spec.storageClass"))
                 .saying("Correct that, or set spec.storageClass and spec.storageCapacity back");
             Stall::new(message, correct).into()

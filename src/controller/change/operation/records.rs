@@ -1,4 +1,6 @@
 //! Keeps the records of operations: admission, stages, deadlines, cancellation and history.
+//!
+//! A *record* is an entry of `status.operations`.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -37,9 +39,9 @@ pub(crate) fn advance(observed: &Observed, draft: &mut Draft) {
     }
 
     let requested = requested(observed);
-    let new: Vec<&RequestedOperation> =
+    let unrecorded: Vec<&RequestedOperation> =
         requested.iter().filter(|new| is_new(new, &records)).take(BATCH_MAX).collect();
-    for new in new {
+    for new in unrecorded {
         records.push(create_record(observed, new, &records));
     }
 
@@ -78,7 +80,7 @@ fn create_record(
         ..Operation::default()
     };
 
-    operation.renew(observed.inputs.now, None);
+    operation.renew_deadline(observed.inputs.now, None);
     if let Err(error) = check_request(observed, new, records) {
         operation.fail(OpState::Rejected, &error, observed.inputs.now);
     }
@@ -89,6 +91,7 @@ fn create_record(
 /// operation's first step.
 pub(crate) fn preflight(observed: &Observed, request: &OpRequest) -> Result<(), OperationError> {
     check_admission(observed, request, &observed.inputs.etcd.status.operations)?;
+    // While a succession has stopped all pods, no first step can be tried.
     if observed.inputs.succession().is_some_and(Succession::is_stopped) {
         return Ok(());
     }
@@ -113,8 +116,8 @@ fn check_admission(
 ) -> Result<(), OperationError> {
     check_rivals(observed, request, earlier)?;
 
-    // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked
-    // when its turn comes.
+    // While a succession has stopped all pods, `admit_with` would take the Etcd for hibernated. The
+    // operation is checked when its turn comes.
     let is_stopped = observed.inputs.succession().is_some_and(Succession::is_stopped);
     if !is_stopped {
         request.admit_with(&observed.inputs.etcd, observed.target.pods)?;
@@ -139,6 +142,7 @@ fn check_request(
     Ok(())
 }
 
+/// Lets an active operation take its next step, unless it has to end.
 fn advance_one(
     observed: &Observed,
     draft: &mut Draft,
@@ -152,16 +156,18 @@ fn advance_one(
         Err(error) => return operation.fail(OpState::Failed, &error, now),
     };
 
-    // The first succession may have recovered, or an earlier release has queued this one.
+    // Check again for an earlier succession. This one may have been admitted while that was stuck,
+    // or by an earlier release.
     if operation.is(OpState::Pending)
         && let Err(error) = check_rivals(observed, &request, earlier)
     {
         return operation.fail(OpState::Rejected, &error, now);
     }
 
-    let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
+    let has_stopped_pods =
+        |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
     if let Some(other) =
-        observed.inputs.succession().filter(stops).map(|other| other.operation.title())
+        observed.inputs.succession().filter(has_stopped_pods).map(|other| other.operation.title())
     {
         if operation.is(OpState::InProgress) {
             let error = OperationError::new(
@@ -191,20 +197,27 @@ fn advance_one(
         Next::Failed(error) => return operation.fail(OpState::Failed, error, now),
         Next::Waits(wait) => wait.clone(),
         Next::Stalled(stall) => stall.to_string(),
-        Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => {
-            operation.message.clone()
-        }
+        Next::Note(_)
+        | Next::Enter(_)
+        | Next::EnterAndWrite(..)
+        | Next::Remember(..)
+        | Next::Propose(..) => operation.message.clone(),
     };
 
     let deadline = operation.deadline.as_ref().and_then(|time| time.parse().ok());
-    // An operation that is past its last chance to end without effect must not report a failure for
+    // A committed operation that is about to enter its next stage isn't late: the deadline was for
     // a stage that is done.
     let has_moved_on = kind.committed(operation).is_some()
-        && matches!(&next, Next::Enter(stage, _) if operation.stage() != Some(stage.name));
+        && matches!(
+            &next,
+            Next::Enter(stage) | Next::EnterAndWrite(stage, _)
+                if operation.stage() != Some(stage.name)
+        );
     let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
 
     if let Some((state, error)) = reason_to_stop(&*kind, observed, operation) {
-        // A member that is at work counts as absent only while the member's request stands.
+        // Let a member finish its task first. Ending the operation revokes the request, and the
+        // gate would no longer count the busy member as absent. A succession doesn't wait.
         if is_late || kind.is_succession() || !is_at_work(&observed.inputs, operation) {
             return operation.fail(state, &error, now);
         }
@@ -215,9 +228,10 @@ fn advance_one(
     }
 
     match next {
-        Next::Enter(stage, write) => {
+        Next::Enter(stage) => operation.enter(&stage, now),
+        Next::EnterAndWrite(stage, write) => {
             operation.enter(&stage, now);
-            draft.plan.write(write);
+            draft.plan.write([write]);
         }
         Next::Propose(stage, proposal) => {
             let mut entered = operation.clone();
@@ -257,6 +271,7 @@ fn is_record_needed(
     requested: &[RequestedOperation],
     operation: &Operation,
 ) -> bool {
+    // While the tasks can't be read, the operation's task may still exist.
     let may_have_task = operation.is_from(OpSource::Task) && inputs.tasks.is_none();
     may_have_task
         || requested.iter().any(|requested| requested.id == operation.id)
@@ -273,8 +288,9 @@ fn reason_to_stop(
         && kind.awaits_effect(operation)
         && kind.has_had_no_effect(observed, operation);
     if kind.committed(operation).is_some() && !is_cancelled_in_time {
-        let error = check_running(kind, &observed.inputs.etcd, observed.target.pods).err()?;
-        return Some((OpState::Failed, error));
+        // Only a deletion or a hibernation of the Etcd is a reason to stop a committed operation.
+        let error = check_running(kind, &observed.inputs.etcd, observed.target.pods).err();
+        return error.map(|error| (OpState::Failed, error));
     }
     if is_withdrawn(observed, operation) {
         return Some((OpState::Cancelled, OperationError::new("ERR_CANCELLED", "was cancelled")));
@@ -300,8 +316,8 @@ fn format_time(moment: Timestamp) -> String {
 }
 
 impl Operation {
-    /// Sets the deadline after progress.
-    fn renew(&mut self, now: Timestamp, seconds: Option<u64>) {
+    /// Sets the deadline to `seconds` from now, or without them to the operation's timeout.
+    fn renew_deadline(&mut self, now: Timestamp, seconds: Option<u64>) {
         let seconds = i32::try_from(seconds.unwrap_or_else(|| self.timeout_seconds.into()))
             .unwrap_or(i32::MAX);
         let deadline =
@@ -311,7 +327,7 @@ impl Operation {
 
     fn enter(&mut self, stage: &StageEntry, now: Timestamp) {
         if self.stage() != Some(stage.name) || self.member != stage.member {
-            self.renew(now, stage.seconds);
+            self.renew_deadline(now, stage.seconds);
         }
 
         OpState::InProgress.name().clone_into(&mut self.state);
@@ -337,7 +353,7 @@ impl Operation {
         let message = escaped(&shortened(&result.message, MESSAGE_MAX));
         self.results.push(OperationResult { message, ..result });
         self.member = None;
-        self.renew(now, None);
+        self.renew_deadline(now, None);
     }
 
     fn end(&mut self, state: OpState, message: &str, now: Timestamp) {

@@ -19,6 +19,7 @@ pub(super) const NAME: &str = "recover";
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Recover {
+    /// The member whose data is used. By default, the member with the newest WAL.
     member: Option<String>,
     /// The voters of other owners that a person has declared lost.
     #[serde(default)]
@@ -39,7 +40,8 @@ impl Recover {
         OperationError::new("ERR_QUORATE", format!("{} has a quorum, {consequence}", etcd.name))
     }
 
-    /// Returns the command that names the right voters, and is otherwise this request.
+    /// Returns the command line of this request, corrected to declare exactly the voters of other
+    /// owners lost.
     fn corrected_command(&self, etcd: &Etcd) -> String {
         let others = &etcd.status.other_voters;
         let command = if others.is_empty() {
@@ -70,6 +72,8 @@ impl Successor for Recover {
 
     fn check_others(&self, etcd: &Etcd) -> Result<(), OperationError> {
         let others: BTreeSet<&str> = etcd.status.other_voters.iter().map(String::as_str).collect();
+        // No other voter is known. During a join, the source's voters may just be unknown yet, and
+        // `check_unshared` rejects the request whatever it declares lost.
         if others.is_empty() && (self.lost.is_empty() || etcd.is_joining()) {
             return check_unshared(etcd);
         }

@@ -37,8 +37,10 @@ const REMOVED_WITHIN: SignedDuration = SignedDuration::from_mins(2);
 #[serde(rename_all = "camelCase")]
 pub(super) struct ReplaceMember {
     member: String,
+    /// Whether the member gets a new volume, for which a person deletes the PVC.
     #[serde(default)]
     new_volume: bool,
+    /// Whether the member gets a new volume, for which the controller deletes the PVC.
     #[serde(default)]
     delete_volume: bool,
 }
@@ -94,7 +96,8 @@ impl OperationKind for ReplaceMember {
         };
         let Some(ordinal) = observed.inputs.etcd.ordinal(&self.member) else { return true };
 
-        // The deadline was set when the stage began.
+        // Whether the stage began at least `REMOVED_WITHIN` ago. Its start isn't stored, but was
+        // `timeout` before the deadline.
         let timeout = SignedDuration::from_secs(operation.timeout_seconds.into());
         let is_late = operation
             .deadline
@@ -117,6 +120,7 @@ impl OperationKind for ReplaceMember {
                 format!("{} isn't wanted any more", self.member),
             ));
         };
+        // The id is stored when the removal begins.
         let Some(former) = operation.member_id.as_deref().and_then(|id| id.parse().ok()) else {
             return self.begin(observed, operation, ordinal);
         };
@@ -138,7 +142,7 @@ impl OperationKind for ReplaceMember {
             return self.remove(observed, ordinal, former);
         }
         if let Some(next) =
-            self.compare(observed, operation, OpStage::ClearAlarm, Task::ClearCorruption)
+            self.compare_voters(observed, operation, OpStage::ClearAlarm, Task::ClearCorruption)
         {
             return next;
         }
@@ -148,7 +152,7 @@ impl OperationKind for ReplaceMember {
 }
 
 impl ReplaceMember {
-    const fn gets_volume(&self) -> bool {
+    const fn gets_new_volume(&self) -> bool {
         self.new_volume || self.delete_volume
     }
 
@@ -175,7 +179,7 @@ impl ReplaceMember {
             );
             stage.removes = Some(id);
             stage.deletes = pod.claim_uid().cloned();
-            return Next::Enter(stage, None);
+            return Next::Enter(stage);
         }
         if let Some(next) = self.before_removal(observed, operation, id) {
             return next;
@@ -184,22 +188,25 @@ impl ReplaceMember {
         self.remove(observed, ordinal, id)
     }
 
-    /// Gives a new volume to a member that the cluster doesn't list. After a recovery, such a
-    /// member's pod waits for the lost volume.
+    /// Gives a new volume to a member that the cluster doesn't list, which needs no removal. After
+    /// `recover`, the pod of such a member still waits for its lost volume. Returns `None` in any
+    /// other case.
     fn replace_unlisted(
         &self,
         observed: &Observed,
         operation: &Operation,
         ordinal: u32,
     ) -> Option<Next> {
+        // Without a removal, only this function can have entered `Join`. There is no former id.
         if operation.is_at(&[OpStage::Join]) {
             return Some(self.join(observed, operation, ordinal, None));
         }
 
-        let pod = observed
-            .inputs
-            .pod(ordinal)
-            .filter(|pod| self.delete_volume && observed.inputs.is_broken(pod))?;
+        let pod = observed.inputs.pod(ordinal)?;
+        if !self.delete_volume || !observed.inputs.is_broken(pod) {
+            return None;
+        }
+
         let is_listed = observed.inputs.member_id(ordinal).is_some()
             || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
         if !has_quorum(observed) || is_listed {
@@ -208,7 +215,7 @@ impl ReplaceMember {
 
         let message = format!("{} isn't in the cluster", self.member);
         let stage = StageEntry::new(OpStage::Join, Some(self.member.clone()), message);
-        Some(Next::Enter(StageEntry { deletes: pod.claim_uid().cloned(), ..stage }, None))
+        Some(Next::Enter(StageEntry { deletes: pod.claim_uid().cloned(), ..stage }))
     }
 
     /// Returns what has to happen before the member is removed.
@@ -221,7 +228,7 @@ impl ReplaceMember {
         let inputs = &observed.inputs;
         if let Some(pod) = inputs.pod_of(&self.member)
             && pod.usage().lacks_room
-            && !self.gets_volume()
+            && !self.gets_new_volume()
         {
             let message = format!(
                 "{} wasn't removed: it would keep its present data, and its volume has no room for \
@@ -231,19 +238,23 @@ impl ReplaceMember {
             );
             return Some(Next::Failed(OperationError::new("ERR_NO_SPACE", message)));
         }
-        if self.gets_volume()
+        if self.gets_new_volume()
             && let Some(pod) = inputs.pod_of(&self.member)
             && let Some(wait) = await_handshake(observed, pod)
         {
             return Some(wait);
         }
-        if let Some(next) =
-            self.compare(observed, operation, OpStage::Compare, Task::Compare { without: id })
-        {
+        if let Some(next) = self.compare_voters(
+            observed,
+            operation,
+            OpStage::Compare,
+            Task::Compare { without: id },
+        ) {
             return Some(next);
         }
 
-        // The other members can't defragment while a voter is down for good.
+        // A full database must be defragmented before the member can join again. But no member
+        // defragments while a voter is down, so a member that is down is removed first.
         let is_down = inputs
             .pod_of(&self.member)
             .is_some_and(|pod| inputs.is_stranded(pod) || pod.runs_no_etcd());
@@ -255,9 +266,10 @@ impl ReplaceMember {
         None
     }
 
-    /// Asks another member to compare the voters, if `CORRUPT` is raised. Returns `None` once the
-    /// voters agree.
-    fn compare(
+    /// Asks another member to compare the voters, if `CORRUPT` is raised. In the stage
+    /// `ClearAlarm`, that member also clears the alarm. Returns `None` without the alarm, or once
+    /// the voters agree.
+    fn compare_voters(
         &self,
         observed: &Observed,
         operation: &Operation,
@@ -294,13 +306,15 @@ impl ReplaceMember {
         Self { member, new_volume: true, delete_volume: false }
     }
 
+    /// Proposes the member's removal, or says what it waits for. A member that keeps its volume
+    /// removes itself, since its agent has to set the data aside.
     pub(super) fn remove(&self, observed: &Observed, ordinal: u32, id: MemberId) -> Next {
         let inputs = &observed.inputs;
         let name = &self.member;
-        let own = inputs.pod(ordinal);
-        let gets_volume = self.gets_volume();
-        if !gets_volume
-            && let Some(pod) = own
+        let own_pod = inputs.pod(ordinal);
+        let gets_new_volume = self.gets_new_volume();
+        if !gets_new_volume
+            && let Some(pod) = own_pod
             && pod.is_unresponsive()
         {
             let message = format!(
@@ -318,7 +332,7 @@ impl ReplaceMember {
                 wait.unwrap_or_else(|| format!("{name} is being removed from the cluster")),
             );
         }
-        if own.is_some_and(Pod::proves_quorum)
+        if own_pod.is_some_and(Pod::proves_quorum)
             && let Some(link) = inputs.broken_links().first()
         {
             return Next::Waits(format!(
@@ -327,7 +341,7 @@ impl ReplaceMember {
             ));
         }
 
-        let write = if gets_volume {
+        let write = if gets_new_volume {
             let Some(remover) = self.choose_remover(observed, ordinal) else {
                 return self.wait_for_helper();
             };
@@ -338,7 +352,7 @@ impl ReplaceMember {
                 peer_urls: config.peer_urls(ordinal),
             };
             Write::RequestEviction(remover.into(), request)
-        } else if let Some(pod) = own
+        } else if let Some(pod) = own_pod
             && pod.report().is_some()
         {
             Write::RequestRemoval(pod.into(), RemovalRequest { member: id })
@@ -356,14 +370,16 @@ impl ReplaceMember {
             stage.deletes = Some(claim.uid.clone());
         }
 
-        // The removal of a voter that is down costs no vote. No member could join while a second
-        // voter is down.
-        let is_lost = own.is_some_and(|pod| inputs.is_broken(pod))
+        // Removing a voter that is down costs no vote, so it doesn't wait for the other voters'
+        // health. If two voters are down, that wait would never end.
+        let is_lost = own_pod.is_some_and(|pod| inputs.is_broken(pod))
             && has_quorum(observed)
             && is_down(observed, id);
         let proposal = Proposal {
             excused: vec![name.clone()],
-            replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),
+            replaces: own_pod
+                .filter(|pod| gets_new_volume && pod.is_ready)
+                .map(|pod| pod.name.clone()),
             ..Proposal::new(
                 write,
                 if is_lost { Cost::Turn } else { Cost::Voter },
@@ -377,6 +393,7 @@ impl ReplaceMember {
     /// removal.
     fn choose_remover<'a>(&self, observed: &'a Observed, ordinal: u32) -> Option<&'a Pod> {
         let helper = self.find_helper(observed)?;
+        // A member with corrupt data isn't asked to remove itself.
         if observed.inputs.has_alarm(CORRUPT) {
             return Some(helper);
         }
@@ -387,6 +404,8 @@ impl ReplaceMember {
         Some(itself.unwrap_or(helper))
     }
 
+    /// Decides what is next until the member votes again. `former` is its id before the removal, if
+    /// the cluster listed it.
     fn join(
         &self,
         observed: &Observed,
@@ -406,7 +425,7 @@ impl ReplaceMember {
         }
 
         let stage = |message| StageEntry::new(OpStage::Join, Some(name.clone()), message);
-        let Some(pod) = pod else { return Next::Enter(stage(format!("{name} joins again")), None) };
+        let Some(pod) = pod else { return Next::Enter(stage(format!("{name} joins again"))) };
         if self.delete_volume {
             let has_new_member = id.is_some() && id != former;
             if !has_new_member
@@ -417,28 +436,29 @@ impl ReplaceMember {
                 let write =
                     Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
                 let message = format!("{name} has left the cluster, and its PVC is deleted");
-                return Next::Enter(stage(message), Some(write));
+                return Next::EnterAndWrite(stage(message), write);
             }
 
             let message = format!("{name} joins again: {}", why_no_voter(observed, name));
-            return Next::Enter(stage(message), None);
+            return Next::Enter(stage(message));
         }
 
-        // A pod that can't start reports nothing. The pod's volume is of no use unless a new member
-        // was seen on that volume.
+        // The pod is still on the former volume if it reports the former id. A pod that can't start
+        // reports nothing, and is assumed to be there until the status has a new id.
         let is_stuck = pod.trouble.is_some() && inputs.member_id(ordinal) == former;
         if self.new_volume && (id == former || is_stuck) {
             let delete = WayOut::new_volume(observed, pod).saying("To give it a new volume");
             let stall = Stall::new(format!("{name} has left the cluster"), delete);
-            // A broken member has a stall of its own.
+            // Enter `Join` before stalling. For a broken member, the status shows a stall already.
             if operation.is_at(&[OpStage::Join]) && !inputs.is_broken(pod) {
                 return Next::Stalled(stall);
             }
-            return Next::Enter(stage(stall.into()), None);
+            return Next::Enter(stage(stall.into()));
         }
 
-        // The pod was replaced before the agent could record the departure. The new agent assumes
-        // that a person has removed the member.
+        // The pod was replaced, and the request with it, before the agent could record the
+        // departure. The new agent assumes that a person has removed the member, so repeat the
+        // request.
         if let Some(former) = former
             && id == Some(former)
             && pod.membership() != Membership::Left
@@ -454,7 +474,7 @@ impl ReplaceMember {
         } else {
             format!("{name} joins again")
         };
-        Next::Enter(stage(message), None)
+        Next::Enter(stage(message))
     }
 
     /// Returns another member that can act for the cluster.
@@ -492,7 +512,8 @@ pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> boo
     is_unlisted || has_left
 }
 
-/// Keeps a working member's pod while the TLS settings of the next pod fail for another member.
+/// Returns a wait if `pod` works, and a pod with the new TLS settings fails its handshakes. The
+/// successor of `pod` would get those settings too.
 pub(super) fn await_handshake(observed: &Observed, pod: &Pod) -> Option<Next> {
     if !pod.is_ready {
         return None;

@@ -25,7 +25,6 @@ use crate::controller::observe::replacement::{REPLACE_VOLUMES, is_under_way, nee
 use crate::controller::observe::{CORRUPT, Inputs, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
-use crate::etcd::checks::Quantity;
 use crate::etcd::operation::OpStage;
 
 pub(super) const NAME: &str = REPLACE_VOLUMES;
@@ -68,14 +67,15 @@ impl OperationKind for ReplaceVolumes {
             return retire_spare(observed, operation);
         }
         if stage == OpStage::Renew
-            && let Some(wait) = why_not_yet(observed)
+            && let Some(wait) = why_cannot_begin(observed)
         {
             return Next::Waits(wait);
         }
 
-        let stay = |message| StageEntry::new(stage, operation.member.clone(), message);
-        if let Some(next) =
-            renew_stateful_set(observed, stay).or_else(|| delete_unused(observed, stay))
+        // The next two steps can also follow `Renew`, since the spec may change again meanwhile.
+        let same_stage = |message| StageEntry::new(stage, operation.member.clone(), message);
+        if let Some(next) = renew_stateful_set(observed, same_stage)
+            .or_else(|| delete_unbound_claim(observed, same_stage))
         {
             return next;
         }
@@ -114,7 +114,8 @@ impl OperationKind for RescueVolumes {
     }
 }
 
-/// Returns `None` if a rescue is needed, and can begin.
+/// Ends a rescue that has nothing to move or no quorum, or makes it wait. Returns `None` if the
+/// rescue can begin.
 fn before_rescue(observed: &Observed) -> Option<Next> {
     let Some(why) = observed.explain_deleted_claims() else {
         return Some(match explain_lost_data(&observed.inputs) {
@@ -152,7 +153,8 @@ fn await_earlier(earlier: &[Operation]) -> Option<Next> {
     Some(Next::Waits(format!("{} is carried out first", first.title())))
 }
 
-/// Moves the selected members, one after the other.
+/// Moves the selected members, one after the other. The operation returns to the stage `Spare`
+/// after each member.
 fn move_members(
     observed: &Observed,
     operation: &Operation,
@@ -161,14 +163,15 @@ fn move_members(
     match operation.stage().filter(|stage| *stage != OpStage::Renew) {
         Some(OpStage::Spare) => choose_next_member(observed, operation, is_selected),
         Some(stage) if let Some(next) = move_member(observed, operation, stage) => next,
-        _ => Next::Enter(
-            StageEntry::new(OpStage::Spare, None, "the next member is chosen".to_owned()),
-            None,
-        ),
+        _ => Next::Enter(StageEntry::for_cluster(
+            OpStage::Spare,
+            "the next member is chosen".to_owned(),
+        )),
     }
 }
 
-fn why_not_yet(observed: &Observed) -> Option<String> {
+/// Says why no volume is replaced yet: the cluster is incomplete, or a change of the image waits.
+fn why_cannot_begin(observed: &Observed) -> Option<String> {
     why_incomplete(observed)
         .or_else(|| crate::controller::change::image::next(observed).message().map(str::to_owned))
 }
@@ -185,42 +188,51 @@ fn why_incomplete(observed: &Observed) -> Option<String> {
 
 /// Recreates the StatefulSet with the template for the new PVCs, since Kubernetes doesn't let that
 /// template change.
-fn renew_stateful_set(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
+fn renew_stateful_set(
+    observed: &Observed,
+    same_stage: impl Fn(String) -> StageEntry,
+) -> Option<Next> {
     let Some(set) = observed.inputs.stateful_set().filter(|set| !set.is_terminating) else {
         return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
     };
-    if !set.as_set().is_some_and(|set| observed.creates_other_claims(set, Quantity::ne)) {
+    let has_outdated_claim_template = set
+        .as_set()
+        .is_some_and(|set| observed.creates_other_claims(set, |size, wanted| size != wanted));
+    if !has_outdated_claim_template {
         return None;
     }
 
     Some(match renewed_set(observed) {
         Ok(successor) => {
-            let write = Some(Write::OrphanPods { uid: set.uid.clone(), successor });
-            Next::Enter(stay("the StatefulSet is renewed, without a restart".to_owned()), write)
+            let write = Write::OrphanPods { uid: set.uid.clone(), successor };
+            Next::EnterAndWrite(
+                same_stage("the StatefulSet is renewed, without a restart".to_owned()),
+                write,
+            )
         }
         Err(wait) => wait.into(),
     })
 }
 
 /// Deletes a PVC that has never got a volume, and doesn't fit the spec any more.
-fn delete_unused(observed: &Observed, stay: impl Fn(String) -> StageEntry) -> Option<Next> {
+fn delete_unbound_claim(
+    observed: &Observed,
+    same_stage: impl Fn(String) -> StageEntry,
+) -> Option<Next> {
     observed.inputs.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
         let claim =
             observed.claim_to_replace(&pod.name).filter(|claim| claim.capacity.is_none())?;
-        let write = Some(Write::DeleteClaim {
-            claim: claim.into(),
-            pod: Some(pod.into()),
-            by_force: false,
-        });
-        Some(Next::Enter(
-            stay(format!("the PVC {} has no volume, and is created again", claim.name)),
+        let write =
+            Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false };
+        Some(Next::EnterAndWrite(
+            same_stage(format!("the PVC {} has no volume, and is created again", claim.name)),
             write,
         ))
     })
 }
 
-/// Continues with the spare member's pod once the member votes. Until then, breaks with the step
-/// that comes first.
+/// Returns `Continue` with the spare member's pod once that member votes. Until then, returns
+/// `Break` with the operation's next step. The spare member has the highest ordinal.
 fn await_spare(observed: &Observed) -> ControlFlow<Next, &Pod> {
     let inputs = &observed.inputs;
     let last = observed.target.members.saturating_sub(1);
@@ -241,18 +253,15 @@ fn await_spare(observed: &Observed) -> ControlFlow<Next, &Pod> {
         if inputs.now.duration_since(since) >= PROVIDED_WITHIN {
             return ControlFlow::Break(Next::Failed(OperationError::new("ERR_NO_VOLUME", why)));
         }
-        return ControlFlow::Break(Next::Enter(
-            StageEntry::new(OpStage::Spare, Some(spare), why),
-            None,
-        ));
+        return ControlFlow::Break(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), why)));
     }
 
     let message = format!("the spare member joins: {why}");
-    ControlFlow::Break(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), message), None))
+    ControlFlow::Break(Next::Enter(StageEntry::new(OpStage::Spare, Some(spare), message)))
 }
 
-/// Proposes to remove the next member: a member that is down first, then the spare member, and the
-/// leader last.
+/// Proposes to remove the next selected member, once the spare member votes. If none is left,
+/// retires the spare member.
 fn choose_next_member(
     observed: &Observed,
     operation: &Operation,
@@ -271,9 +280,13 @@ fn choose_next_member(
 
     let to_move = inputs.pods.iter().filter(|pod| !observed.is_to_leave(pod) && is_selected(pod));
     let is_spare = |pod: &Pod| spare.is_some_and(|spare| spare.ordinal == pod.ordinal);
+    // The highest rank moves first: a member that is down, then the spare member, then the other
+    // followers, and the leader last. The spare member itself is selected only if its own PVC has
+    // to go too, as after another change of the spec.
     let rank =
         |pod: &&Pod| (!pod.is_ready, is_spare(pod), pod.role() != Some(Role::Leader), pod.ordinal);
     let Some(pod) = to_move.max_by_key(rank) else {
+        // A member whose PVC isn't observed may still have to move.
         let lacks_claim =
             |ordinal: &u32| inputs.pod(*ordinal).is_none_or(|pod| pod.claim.is_none());
         if let Some(ordinal) = (0..observed.target.members).find(lacks_claim) {
@@ -283,7 +296,7 @@ fn choose_next_member(
 
         let member = Some(etcd.member(spare.ordinal));
         let stage = StageEntry::new(OpStage::Retire, member, "the spare member leaves".to_owned());
-        return Next::Enter(StageEntry { deletes: spare.claim_uid().cloned(), ..stage }, None);
+        return Next::Enter(StageEntry { deletes: spare.claim_uid().cloned(), ..stage });
     };
     if let Some(alarm) = [CORRUPT, NOSPACE].into_iter().find(|alarm| inputs.has_alarm(alarm)) {
         return Next::Waits(format!(
@@ -295,18 +308,21 @@ fn choose_next_member(
     }
 
     match inputs.member_id(pod.ordinal) {
-        Some(id) => remove(observed, pod.ordinal, id, pod.claim_uid().cloned()),
+        Some(id) => match remove(observed, pod.ordinal, id) {
+            // The record gets the PVC's UID before the member leaves, and keeps it from then on.
+            Next::Propose(stage, proposal) => {
+                Next::Propose(StageEntry { deletes: pod.claim_uid().cloned(), ..stage }, proposal)
+            }
+            next => next,
+        },
         None => Next::Waits(why_no_voter(observed, &etcd.member(pod.ordinal))),
     }
 }
 
-fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<String>) -> Next {
-    match ReplaceMember::with_new_volume(observed.inputs.etcd.member(ordinal))
-        .remove(observed, ordinal, id)
-    {
-        Next::Propose(stage, proposal) => Next::Propose(StageEntry { deletes, ..stage }, proposal),
-        next => next,
-    }
+/// Proposes a member's removal as `replaceMember` does, or says what it waits for.
+fn remove(observed: &Observed, ordinal: u32, id: MemberId) -> Next {
+    let member = observed.inputs.etcd.member(ordinal);
+    ReplaceMember::with_new_volume(member).remove(observed, ordinal, id)
 }
 
 /// Goes on with the member that is being moved. Returns `None` once the member is back, or isn't
@@ -325,35 +341,34 @@ fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Op
 
     if stage == OpStage::Remove {
         return Some(if is_removed(observed, ordinal, former) {
-            Next::Enter(joins(format!("{member} has left the cluster")), None)
+            Next::Enter(joins(format!("{member} has left the cluster")))
         } else {
-            remove(observed, ordinal, former, None)
+            remove(observed, ordinal, former)
         });
     }
 
     let pod = observed.inputs.pod(ordinal);
-    let is_another = |pod: &Pod| pod.member_id().is_some_and(|id| id != former);
+    let has_new_id = |pod: &Pod| pod.member_id().is_some_and(|id| id != former);
 
     // Only the recorded PVC is known to hold nothing that the cluster needs.
-    let is_former =
-        |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
-    if let Some(pod) = pod.filter(is_former)
+    let is_on_former_claim =
+        |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !has_new_id(pod);
+    if let Some(pod) = pod.filter(is_on_former_claim)
         && let Some(claim) = &pod.claim
     {
         let by_force = observed.inputs.lost_node(pod).is_some();
-        let write =
-            Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force });
+        let write = Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
         let message = format!("{member} has left the cluster, and its PVC is deleted");
-        return Some(Next::Enter(joins(message), write));
+        return Some(Next::EnterAndWrite(joins(message), write));
     }
 
-    // The pod's PVC is gone already, or another PVC has the name. The next pod gets a lasting
-    // volume.
+    // The pod still runs on a volume whose PVC is gone, or whose name another PVC has. Only a new
+    // pod gets a PVC that lasts.
     if let Some(pod) = pod
         && pod.claim.is_none()
         && pod.has_deleted_claim()
         && !pod.is_terminating
-        && !is_another(pod)
+        && !has_new_id(pod)
     {
         let restart = Write::restart(pod, "its PVC is gone");
         let message = format!("{member} has left the cluster, and its pod is replaced");
@@ -363,19 +378,21 @@ fn move_member(observed: &Observed, operation: &Operation, stage: OpStage) -> Op
         ));
     }
 
-    let is_back = pod.is_some_and(|pod| is_another(pod) && pod.proves_quorum());
+    let is_back = pod.is_some_and(|pod| has_new_id(pod) && pod.proves_quorum());
     if is_back {
         return None;
     }
 
     let message = format!("{member} joins again: {}", why_no_voter(observed, member));
-    Some(Next::Enter(joins(message), None))
+    Some(Next::Enter(joins(message)))
 }
 
+/// Waits until the spare member and its pod are gone, and then deletes its PVC.
 fn retire_spare(observed: &Observed, operation: &Operation) -> Next {
     let inputs = &observed.inputs;
     let done = || Next::Succeeded(describe_success(operation));
     let ordinal = operation.member.as_ref().and_then(|member| inputs.etcd.ordinal(member));
+    // If `spec.replicas` was raised meanwhile, the spare member stays as an ordinary member.
     let Some(ordinal) = ordinal.filter(|ordinal| *ordinal >= observed.target.members) else {
         return done();
     };
@@ -393,5 +410,8 @@ fn retire_spare(observed: &Observed, operation: &Operation) -> Next {
 
     let message = "the spare member's PVC is deleted".to_owned();
     let stage = StageEntry::new(OpStage::Retire, operation.member.clone(), message);
-    Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
+    Next::EnterAndWrite(
+        stage,
+        Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false },
+    )
 }

@@ -15,8 +15,8 @@ pub(super) const NAME: &str = "restart";
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Restart {
-    /// The time in the annotation. Without this time, the pods restart that existed when the task
-    /// was created.
+    /// The time in the annotation that requests the restart. A task has none, and restarts the pods
+    /// that existed when the task was created.
     created_before: Option<String>,
 }
 
@@ -27,8 +27,8 @@ impl OperationKind for Restart {
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let inputs = &observed.inputs;
-        let since = self.since(operation);
-        let is_old = |pod: &Pod| since.is_some_and(|since| was_created_before(pod, since));
+        let cutoff = self.cutoff(operation);
+        let is_old = |pod: &Pod| cutoff.is_some_and(|cutoff| was_created_before(pod, cutoff));
         let is_back =
             |member: &str| inputs.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
         if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
@@ -76,11 +76,12 @@ fn was_created_before(pod: &Pod, time: Timestamp) -> bool {
 
 impl Restart {
     /// Returns the cut-off: every pod that was created before this time has to restart.
-    fn since(&self, operation: &Operation) -> Option<Timestamp> {
+    fn cutoff(&self, operation: &Operation) -> Option<Timestamp> {
         if let Some(time) = &self.created_before {
             return time.parse().ok();
         }
-        // Both times are the API server's, in whole seconds.
+        // The API server gives creation times in whole seconds. One more second includes the pods
+        // that were created in the same second as the task.
         let requested: Timestamp = operation.requested_at.parse().ok()?;
         requested.checked_add(SignedDuration::from_secs(1)).ok()
     }

@@ -2,6 +2,12 @@
 //!
 //! The stage says what `change::secrets` does. The members restart by a rollout whenever the
 //! trusted CAs change.
+//!
+//! | stage | what happens |
+//! |---|---|
+//! | `Issue` | new CAs are created, and sign all certificates |
+//! | `Overlap` | both CAs are trusted, while clients load their new certificates |
+//! | `Retire` | the former CAs are removed |
 
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
@@ -27,7 +33,7 @@ pub(super) struct RotateCa {
     overlap_seconds: u32,
 }
 
-/// A kubelet brings a changed Secret into its pods within minutes.
+/// Returns ten minutes, since a kubelet brings a changed Secret into its pods within minutes.
 const fn default_overlap() -> u32 {
     600
 }
@@ -87,12 +93,11 @@ impl OperationKind for RotateCa {
             return Next::Waits(format!("waits: {} comes first", other.title()));
         }
 
-        let stage = |name, message: &str| StageEntry::new(name, None, message.to_owned());
+        let stage = |name, message: &str| StageEntry::for_cluster(name, message.to_owned());
+        let any_ca = |_: &ClusterCa| true;
         match operation.stage() {
             None => {
-                enter_once_in_force(observed, stage(OpStage::Issue, "new CAs are created"), &|_| {
-                    true
-                })
+                enter_once_in_force(observed, stage(OpStage::Issue, "new CAs are created"), &any_ca)
             }
             Some(OpStage::Issue) => {
                 let started = parse_time(operation.started_at.as_deref());
@@ -112,8 +117,9 @@ impl OperationKind for RotateCa {
             Some(OpStage::Overlap) => enter_once_in_force(
                 observed,
                 stage(OpStage::Retire, "the former CAs are removed"),
-                &|_| true,
+                &any_ca,
             ),
+            // The remaining stage is `Retire`.
             Some(_) if is_in_force(observed, &|ca| ca.former.is_empty()) => {
                 Next::Succeeded("only the new CAs are trusted".to_owned())
             }
@@ -122,18 +128,19 @@ impl OperationKind for RotateCa {
     }
 }
 
+/// Enters `stage` once [`is_in_force`] holds, and waits until then.
 fn enter_once_in_force(
     observed: &Observed,
     stage: StageEntry,
     is_done: &dyn Fn(&ClusterCa) -> bool,
 ) -> Next {
-    if is_in_force(observed, is_done) { Next::Enter(stage, None) } else { explain_wait(observed) }
+    if is_in_force(observed, is_done) { Next::Enter(stage) } else { explain_wait(observed) }
 }
 
 /// Records when the overlap ends, and waits until then.
 fn await_overlap(inputs: &Inputs, operation: &Operation) -> Option<Next> {
     let Some(end) = parse_time(operation.parameter(OVERLAP_ENDS).as_deref()) else {
-        // The stage has begun with this deadline.
+        // The stage's deadline was set to the end of the overlap plus the operation's timeout.
         let deadline = parse_time(operation.deadline.as_deref())?;
         let end = deadline
             .checked_sub(SignedDuration::from_secs(operation.timeout_seconds.into()))
@@ -189,6 +196,7 @@ fn has_signed_all(observed: &Observed, secrets: Secrets<'_>, port: Port, ca: &Cl
         return false;
     }
 
+    // The applications' certificate is in the binding.
     let binding =
         (port == Port::Clients).then(|| OwnSecret::Binding.name(&observed.inputs.etcd.name));
     let mut all = [&names.server].into_iter().chain(&names.client).chain(&binding);

@@ -24,6 +24,7 @@ const DELTA_SECONDS: u64 = 60;
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct TakeSnapshot {
+    /// `delta` uploads only the WAL. Anything else takes a full snapshot.
     #[serde(rename = "type")]
     kind: Option<String>,
     timeout_seconds_full: Option<u64>,
@@ -47,14 +48,12 @@ impl OperationKind for TakeSnapshot {
 
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
         let request_id = operation.request_id();
-        let results = observed
+        let mut results = observed
             .inputs
             .pods
             .iter()
             .filter_map(|pod| Some((pod, pod.backup.as_ref()?.requested.as_ref()?)));
-        if let Some((pod, result)) =
-            results.into_iter().find(|(_, result)| result.request_id == request_id)
-        {
+        if let Some((pod, result)) = results.find(|(_, result)| result.request_id == request_id) {
             let message = format!("{}: {}", pod.name, result.message);
             return if result.failed {
                 Next::Failed(OperationError::new(FAILED, message))
@@ -74,22 +73,25 @@ impl OperationKind for TakeSnapshot {
             .pods
             .iter()
             .filter(|pod| !pod.is_terminating && pod.can_take_snapshot());
+        // A pod whose backup process fails isn't `able`. If only such a pod was asked, `asked` is
+        // empty, and another pod gets the request.
         let (asked, others): (Vec<&Pod>, Vec<&Pod>) =
             able.partition(|pod| pod.snapshot_requested.as_ref() == Some(&request_id));
 
         // Reading the whole database costs the leader more than a follower.
         let best =
             others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
-        let stage = StageEntry::new(OpStage::Snapshot, None, "a member is asked for it".to_owned())
-            .within(self.timeout_seconds());
+        let stage =
+            StageEntry::for_cluster(OpStage::Snapshot, "a member is asked for it".to_owned())
+                .within(self.timeout_seconds());
 
         if asked.is_empty()
             && let Some(pod) = best
         {
             let request = SnapshotRequest { request_id, full: self.is_full() };
-            return Next::Enter(stage, Some(Write::RequestSnapshot(pod.into(), Some(request))));
+            return Next::EnterAndWrite(stage, Write::RequestSnapshot(pod.into(), Some(request)));
         }
-        Next::Enter(stage, None)
+        Next::Enter(stage)
     }
 
     fn expired(&self, observed: &Observed, _: &str) -> OperationError {

@@ -1,5 +1,11 @@
 //! Which operations are requested now: by tasks, by annotations, by the schedule, by a full
 //! database, and by the spec.
+//!
+//! A *source* here is what requests an operation. Only `before_source_stop` is about the source
+//! cluster of a migration.
+//!
+//! Each request has an id, and no second operation is created for an id that has a record. So what
+//! an id contains, such as the hour or the generation, decides when a request is repeated.
 
 use std::collections::BTreeMap;
 
@@ -44,6 +50,7 @@ impl RequestedOperation {
 /// Lists what is requested now, the oldest first.
 pub(super) fn requested(observed: &Observed) -> Vec<RequestedOperation> {
     let tasks = observed.inputs.tasks.as_deref().unwrap_or_default();
+    // A copy of a task, as from a restored namespace, was handled already under another UID.
     let mut all: Vec<RequestedOperation> =
         tasks.iter().filter(|task| task.is_active() && !task.is_copy()).map(task_request).collect();
     if observed.target.pods > 0 && !observed.inputs.etcd.is_terminating {
@@ -142,6 +149,7 @@ pub(crate) fn annotation_of(kind: &str) -> Option<&'static str> {
 /// in a later cluster.
 fn is_due(observed: &Observed, requested: &RequestedOperation) -> bool {
     let age = observed.inputs.now.duration_since(requested.time);
+    // A restart doesn't expire: it is due while any pod is older than the request.
     if requested.request.kind == restart::NAME {
         let is_older =
             |created: Option<Timestamp>| created.is_some_and(|created| created < requested.time);
@@ -150,6 +158,7 @@ fn is_due(observed: &Observed, requested: &RequestedOperation) -> bool {
     (SignedDuration::ZERO..REQUEST_LIFETIME).contains(&age) && observed.cluster().is_some()
 }
 
+/// Asks for the defragmentation of the schedule's latest time within [`REQUEST_LIFETIME`].
 fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
     let schedule =
         Schedule::read(observed.inputs.etcd.spec.etcd.defragmentation_schedule.as_deref()?)?;
@@ -160,9 +169,12 @@ fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
     Some(RequestedOperation::new(OpSource::Schedule, format!("schedule of {time}"), request, time))
 }
 
-/// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile. Also asks
-/// after pods were replaced, since new pods may have a higher quota, and after the full members have
-/// left, since etcd keeps their alarms. A failed defragmentation is repeated once.
+/// Asks for a defragmentation while the database is full, or autoscaling wants one. That is
+/// repeated once an hour, since etcd compacts its history meanwhile.
+///
+/// For a full database, it is also repeated after pods were replaced, since new pods may have a
+/// higher quota, and after the members with the alarm have left, since etcd keeps their alarms. A
+/// failed defragmentation of a full database is repeated once.
 fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     let inputs = &observed.inputs;
     let hour = inputs
@@ -180,20 +192,21 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
         return Some(RequestedOperation::new(OpSource::Alarm, id, request, inputs.now));
     }
 
-    let mut pods =
+    let mut pods_hash =
         sha256(inputs.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
-    pods.truncate(6);
-    let mut id = format!("the database is full at {hour}, pods {pods}");
+    pods_hash.truncate(6);
+    let mut id = format!("the database is full at {hour}, pods {pods_hash}");
     let alarms = inputs.reports().flat_map(|report| &report.alarms);
     if alarms.filter(|alarm| alarm.kind == NOSPACE).all(|it| has_departed(observed, it.member)) {
         let members = listed(observed).unwrap_or_default().len();
         id = format!("{id}, of members that have left, while {members} remain");
     }
-    let again = format!("again, {id}");
+    let retry_id = format!("again, {id}");
 
-    let mut known = inputs.etcd.status.operations.iter();
-    if known.any(|known| known.id == again || (known.id == id && known.is(OpState::Failed))) {
-        id = again;
+    // Once the retry has a record, its id stays, even if the record of the failure is dropped.
+    let mut records = inputs.etcd.status.operations.iter();
+    if records.any(|known| known.id == retry_id || (known.id == id && known.is(OpState::Failed))) {
+        id = retry_id;
     }
     Some(RequestedOperation::new(OpSource::Alarm, id, request, inputs.now))
 }
@@ -225,6 +238,7 @@ fn for_generation(inputs: &Inputs, kind: &str) -> RequestedOperation {
     RequestedOperation::new(OpSource::Spec, id, OpRequest::new(kind, json!({})), inputs.now)
 }
 
+/// Asks for the transfer of leadership that precedes the stop of a source member.
 fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
     let LeadershipTransfer { id, to } = transfer(observed)?;
     Some(RequestedOperation::new(

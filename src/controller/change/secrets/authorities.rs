@@ -1,7 +1,7 @@
 //! Creates and rotates the CAs of peers and of clients. Both CAs are in one Secret that no pod
 //! mounts.
 //!
-//! A CA certifies its successor, so members and clients can change over in any order.
+//! A CA cross-signs its successor, so members and clients can change over in any order.
 
 use std::time::Duration;
 
@@ -53,13 +53,14 @@ impl SecretPlanner<'_> {
         let mut values = stored.map_or_default(|secret| secret.data.clone());
         let peers = self.plan_authority(Port::Peers, stored, &mut values);
         let clients = self.plan_authority(Port::Clients, stored, &mut values);
-        let errors = self.errors.len();
+        let earlier_errors = self.errors.len();
 
         if peers.is_some() || clients.is_some() {
             self.put(&name, TYPE, values);
         }
-        // Nothing is signed by a CA that isn't stored.
-        if self.errors.len() > errors {
+        // `put` adds an error if the Secret has another owner. Nothing is signed by a CA that isn't
+        // stored.
+        if self.errors.len() > earlier_errors {
             return PortCas::default();
         }
 
@@ -82,14 +83,14 @@ impl SecretPlanner<'_> {
         stored: Option<&Secret>,
         values: &mut SecretData,
     ) -> Option<ClusterCa> {
-        let next =
-            match self.next_authority(port, stored.and_then(|secret| authority(secret, port)))? {
-                Ok(next) => next,
-                Err(error) => {
-                    self.errors.push(Stall::from_secret(format!("can't create a CA: {error}")));
-                    return None;
-                }
-            };
+        let stored_ca = stored.and_then(|secret| authority(secret, port));
+        let next = match self.next_authority(port, stored_ca)? {
+            Ok(next) => next,
+            Err(error) => {
+                self.errors.push(Stall::from_secret(format!("can't create a CA: {error}")));
+                return None;
+            }
+        };
 
         let [certificate, key, links, former] = authority_keys(port);
         values.extend(data([
@@ -127,16 +128,19 @@ impl SecretPlanner<'_> {
         let peers = &security.next.peers;
         let Some(names) = peers.secrets() else { return false };
 
-        let is_lost = peers.before > TlsLevel::Plain && self.secrets.find(&names.ca).is_none();
+        let pods_use_tls = peers.before > TlsLevel::Plain;
+        let is_lost = pods_use_tls && self.secrets.find(&names.ca).is_none();
         let pods = &self.observed.inputs.pods;
+        let keeps_secrets = peers.certificates == security.wanted.peers.certificates;
+        let has_peers = pods.len() > 1 || security.is_shared;
         is_lost
             && self.observed.inputs.etcd.desired().has_own_ca(Port::Peers)
-            && peers.certificates == security.wanted.peers.certificates
-            && (pods.len() > 1 || security.is_shared)
+            && keeps_secrets
+            && has_peers
             && pods.iter().any(|pod| pod.is_ready)
     }
 
-    /// Whether a member that serves may depend on the CAs. By its clock, they may be valid.
+    /// Whether a member that serves may depend on the CAs.
     fn may_be_in_use(&self) -> bool {
         self.observed.security.is_shared || self.observed.inputs.pods.iter().any(|pod| pod.is_ready)
     }
@@ -151,6 +155,8 @@ impl SecretPlanner<'_> {
             && Port::ALL.into_iter().any(|port| desired.has_own_ca(port))
     }
 
+    /// Returns the stored CA of a port, or a new CA if there is none or it is due. Returns `None`
+    /// if the controller issues no certificates for the port.
     fn next_authority(
         &self,
         port: Port,
@@ -172,7 +178,8 @@ impl SecretPlanner<'_> {
             return Some(ClusterCa::create(&title, former.unwrap_or_default(), None, now, life));
         };
 
-        // A window that never opens must not let the CA expire.
+        // A CA is due after two thirds of its lifetime, and then waits for the maintenance window.
+        // A window that never opens must not let it expire, so the wait ends after another sixth.
         let is_overdue = || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life);
         let needs_successor = match CaRotation::from_etcd(etcd) {
             Some(CaRotation::Issue(since)) => !stored.is_newer_than(since, now),
@@ -180,6 +187,8 @@ impl SecretPlanner<'_> {
             Some(CaRotation::Retire) => {
                 return Some(Ok(ClusterCa { former: String::new(), ..stored.pruned(now) }));
             }
+            // The CA isn't valid yet by the controller's clock. It may be valid by the members'
+            // clocks, so it is replaced only if none of them uses it.
             None if stored.future_start(now).is_some() => !self.may_be_in_use(),
             None => {
                 stored.is_due(now, life)

@@ -36,8 +36,10 @@ impl SecretPlanner<'_> {
         let has_user =
             security.wanted.authentication.is_some() || security.next.authentication.is_some();
 
-        let before = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
-        if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
+        // `etcd` names the Etcd for which the controller has created a Secret. Without
+        // authentication and TLS, no binding is created, but an existing one is kept up to date.
+        let existing = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
+        if !has_user && etcd.spec.security.tls.is_none() && existing.is_none() {
             return;
         }
 
@@ -56,18 +58,19 @@ impl SecretPlanner<'_> {
 
         if let Some(application) = issued.get(&binding.holder())
             && self.is_wanted_ca_trusted()
-            && !self.is_premature(application, before)
+            && !self.is_premature(application, existing)
         {
             values.extend(self.issued_tls(application, issued.get(Holder::Gateway.as_ref())));
         } else {
             // While the wanted Secrets wait for their turn, applications need what works with the
             // members' present Secrets.
-            values.extend(self.present_tls(before));
+            values.extend(self.present_tls(existing));
         }
         if !self.may_have_certificate(binding) {
             values.retain(|key, _| ![CERTIFICATE, KEY].contains(&key.as_str()));
         }
 
+        // The Service Binding specification has its own names for these entries.
         for (alias, key) in [("certificates", CA_KEY), ("private-key", KEY)] {
             if let Some(value) = values.get(key).cloned() {
                 values.insert(alias.to_owned(), value);
@@ -83,8 +86,10 @@ impl SecretPlanner<'_> {
         self.put(&name, "servicebinding.io/etcd", values);
     }
 
-    /// A certificate has the permissions of any user with its name, so a declared user gets one
-    /// only once an agent has created that user. While no agent reports, a certificate is renewed.
+    /// Whether a binding may contain a client certificate. etcd takes a certificate's common name
+    /// for the user, and a person may have created another user of that name. So a declared user
+    /// gets a certificate only once an agent has created that user. While that is unknown, only a
+    /// binding that has a certificate keeps one.
     pub(super) fn may_have_certificate(&self, binding: Binding<'_>) -> bool {
         let Some(user) = binding.user else { return true };
         let logins = self.observed.security.logins.as_ref();
@@ -94,6 +99,7 @@ impl SecretPlanner<'_> {
         })
     }
 
+    /// Whether the members accept client certificates of the CA that the spec wants.
     fn is_wanted_ca_trusted(&self) -> bool {
         let security = &self.observed.security;
         if let Some(changeover) = &security.changeover {
@@ -133,7 +139,7 @@ impl SecretPlanner<'_> {
 
     /// Returns the members' present CA. Keeps the binding's certificates and keys, unless these
     /// belong to another CA.
-    fn present_tls(&self, before: Option<&Secret>) -> SecretData {
+    fn present_tls(&self, existing: Option<&Secret>) -> SecretData {
         const KEYS: [&str; 5] = [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY];
 
         let security = &self.observed.security;
@@ -142,11 +148,11 @@ impl SecretPlanner<'_> {
 
         let ca = self.value(&names.ca, &names.ca_key);
         let has_same_ca =
-            |before: &Secret| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY));
-        if let Some(before) = before
-            && (security.changeover.is_some() || has_same_ca(before))
+            |existing: &Secret| ca.as_ref().is_none_or(|ca| **ca == existing.text(CA_KEY));
+        if let Some(existing) = existing
+            && (security.changeover.is_some() || has_same_ca(existing))
         {
-            values.clone_from(&before.data);
+            values.clone_from(&existing.data);
             values.retain(|key, _| KEYS.contains(&key.as_str()));
         }
 
@@ -165,6 +171,8 @@ impl SecretPlanner<'_> {
         self.password_of_source(binding).or_else(random::<16>)
     }
 
+    /// Returns the password in the binding of the Etcd whose cluster this Etcd has joined. Both
+    /// have the same users while they share the cluster.
     fn password_of_source(&self, binding: Binding<'_>) -> Option<Zeroizing<String>> {
         let source = self.secrets.find(&binding_of_source(&self.observed.inputs.etcd, binding)?)?;
         if source.etcd.is_none() || !self.observed.security.is_shared {

@@ -1,6 +1,8 @@
-//! cert-manager replaces a certificate and its CA in one step, which would split the peers. So the
-//! peers mount a copy, which follows in three rollouts: both CAs are trusted, the certificate
-//! changes, and the former CA is dropped.
+//! Keeps the *bundle*: a copy of the Secret that cert-manager has issued for peers.
+//!
+//! cert-manager replaces a certificate and its CA in one step, so peers with the new CA would
+//! reject peers with the former one. So the peers mount the copy, which follows in three rollouts:
+//! both CAs are trusted, the certificate changes, and the former CA is dropped.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -16,13 +18,14 @@ pub(super) const EXPIRY_MARGIN: SignedDuration = SignedDuration::from_mins(10);
 
 impl SecretPlanner<'_> {
     /// Plans the copy of the Secret that cert-manager has issued for peers.
-    pub(super) fn bundle(&mut self, issued: &str) {
+    pub(super) fn bundle(&mut self, issued_name: &str) {
         let observed = self.observed;
         let name = OwnSecret::PeerBundle.name(&self.observed.inputs.etcd.name);
-        let Some(issued) = self.secrets.find(issued) else { return };
+        let Some(issued) = self.secrets.find(issued_name) else { return };
 
         let copy = self.secrets.find(&name);
-        // Members that still mount the issued Secret may be split already.
+        // Before the first copy, members mount the issued Secret itself. If one of them has
+        // rejected its new content, a copy of that content would cut restarted members off.
         if copy.is_none()
             && let Some(hazard) = &observed.security.hazard
             && observed
@@ -34,26 +37,33 @@ impl SecretPlanner<'_> {
             return self.errors.push(Stall::from_hazard(observed, hazard));
         }
 
+        // Without pods, no rollout is needed, and the copy follows at once.
         let copy = if observed.inputs.pods.is_empty() { issued } else { copy.unwrap_or(issued) };
-        let new = issued.text(CA_KEY);
-        let trusted = copy.text(CA_KEY);
+        let issued_ca = issued.text(CA_KEY);
+        let trusted_cas = copy.text(CA_KEY);
         let soon = observed.inputs.now.saturating_add(EXPIRY_MARGIN).unwrap_or(observed.inputs.now);
         let accepts = |authorities: &str, secret: &Secret| is_trusted_at(soon, authorities, secret);
 
-        // Members of others don't take part in these rollouts.
-        let is_settled = observed.security.is_rolled_out && !observed.security.is_shared;
-        let is_issued_trusted = accepts(trusted, issued);
-        let (authorities, pair) = if accepts(new, copy) {
-            let keeps_former_ca = is_issued_trusted && !is_settled;
-            let authorities = if keeps_former_ca { trusted } else { new };
+        // A step waits for the last rollout. It also waits while the cluster has members of other
+        // owners, which don't take part in these rollouts.
+        let may_take_next_step = observed.security.is_rolled_out && !observed.security.is_shared;
+        let is_issued_trusted = accepts(trusted_cas, issued);
+        let (authorities, pair) = if accepts(issued_ca, copy) {
+            // The copy's certificate is of the issued CA: after a mere renewal, or in step 3, which
+            // drops the former CA.
+            let keeps_former_ca = is_issued_trusted && !may_take_next_step;
+            let authorities = if keeps_former_ca { trusted_cas } else { issued_ca };
             (authorities.to_owned(), issued)
-        } else if (is_issued_trusted && is_settled) || !accepts(trusted, copy) {
-            // Another order of the CAs begins the next rollout.
-            (join_cas(new, trusted), issued)
-        } else if is_issued_trusted || trusted.contains(new.trim()) {
-            (trusted.to_owned(), copy)
+        } else if (is_issued_trusted && may_take_next_step) || !accepts(trusted_cas, copy) {
+            // Step 2, or the copy's certificate is about to fail anyway: change the certificate.
+            // The CAs swap places, since a changed text of the CAs begins the next rollout.
+            (join_cas(issued_ca, trusted_cas), issued)
+        } else if is_issued_trusted || trusted_cas.contains(issued_ca.trim()) {
+            // Step 1 is written. Wait until step 2 is possible.
+            (trusted_cas.to_owned(), copy)
         } else {
-            (join_cas(trusted, new), copy)
+            // Step 1: trust the issued CA too.
+            (join_cas(trusted_cas, issued_ca), copy)
         };
 
         let values = data([

@@ -25,6 +25,9 @@ use crate::controller::way_out::{Cause, Stall, WayOut};
 use crate::etcd::desired::{CA_KEY, Holder, Issuer, Port};
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
 
+/// The shortest lifetime that cert-manager accepts.
+const CERT_MANAGER_MINUTES_MIN: u64 = 60;
+
 /// Lists the certificates of a port, each with the suffix of its Secret's name.
 fn subjects(
     etcd: &Etcd,
@@ -63,18 +66,19 @@ fn subjects(
 }
 
 fn peer_hosts(etcd: &Etcd, pods: u32) -> BTreeSet<String> {
-    /// Most clusters can grow without a new certificate.
+    /// The certificate covers at least this many members, so most clusters can grow without a new
+    /// one.
     const MEMBERS: u32 = 7;
 
     let Etcd { name, namespace, .. } = etcd;
-    // etcd resolves these names, and compares the results with a peer's address. etcd can't resolve
-    // a wildcard.
+    // Each pod is named, without a wildcard: etcd resolves these names, and compares the results
+    // with a peer's address.
     let own = (0..pods.max(MEMBERS))
         .map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
     own.chain(further_hosts(etcd, Port::Peers)).map(canonical).collect()
 }
 
-/// Lists the hosts in the members' further URLs.
+/// Lists the hosts in the URLs that the spec gives the members in addition to their own.
 fn further_hosts(etcd: &Etcd, port: Port) -> Vec<String> {
     let urls = etcd.desired().further_urls(port).into_values().flat_map(|further| further.urls);
     urls.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned()).collect()
@@ -96,7 +100,8 @@ fn server_hosts(etcd: &Etcd, tls: &OwnedIssuedTls) -> BTreeSet<String> {
 
     let hosts =
         services.iter().flat_map(|service| ends.iter().map(move |end| format!("{service}{end}")));
-    // A wildcard must be followed by two labels.
+    // TLS clients reject a wildcard with too few labels after it, so only the forms with `.svc` get
+    // one.
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
     let hosts =
         hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
@@ -115,8 +120,11 @@ pub(crate) fn certificate_names(etcd: &Etcd) -> Vec<String> {
         let Some((issuer @ Issuer::CertManager(_), tls)) = etcd.desired().issuer(port) else {
             continue;
         };
+        // The number of pods only affects the hosts, not the names.
         names.extend(
-            subjects(etcd, 0, port, tls).iter().map(|(part, _)| issuer.secret(&etcd.name, part)),
+            subjects(etcd, 0, port, tls)
+                .iter()
+                .map(|(suffix, _)| issuer.secret(&etcd.name, suffix)),
         );
     }
     names
@@ -131,38 +139,40 @@ impl SecretPlanner<'_> {
         authority: Option<&ClusterCa>,
     ) -> BTreeMap<String, SecretData> {
         let etcd = &self.observed.inputs.etcd;
-        let mut by_part = BTreeMap::new();
-        let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
+        let mut by_suffix = BTreeMap::new();
+        let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_suffix };
 
         let bindings: BTreeMap<_, _> =
             etcd.desired().bindings().map(|binding| (binding.holder(), binding)).collect();
-        for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
-            let name = issuer.secret(&etcd.name, &part);
-            if bindings.get(&part).is_some_and(|binding| !self.may_have_certificate(*binding)) {
+        for (suffix, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
+            let name = issuer.secret(&etcd.name, &suffix);
+            if bindings.get(&suffix).is_some_and(|binding| !self.may_have_certificate(*binding)) {
                 continue;
             }
 
-            let binding = bindings.get(&part).map(|binding| binding.secret(&etcd.name));
+            // The controller stores an application's certificate only in its binding, which
+            // `binding` writes.
+            let binding_secret = bindings.get(&suffix).map(|binding| binding.secret(&etcd.name));
             let values = match issuer {
                 Issuer::CertManager(reference) => self.request(&name, &subject, reference, tls),
                 Issuer::Controller => authority.and_then(|authority| {
-                    self.issue(binding.as_ref().unwrap_or(&name), &subject, authority, tls)
+                    self.issue(binding_secret.as_ref().unwrap_or(&name), &subject, authority, tls)
                 }),
             };
 
             let Some(values) = values else { continue };
             match issuer {
-                Issuer::Controller if binding.is_none() => {
+                Issuer::Controller if binding_secret.is_none() => {
                     self.put(&name, "kubernetes.io/tls", values.clone());
                 }
                 Issuer::CertManager(_) if port == Port::Peers => self.bundle(&name),
                 _ => {}
             }
 
-            by_part.insert(part, values);
+            by_suffix.insert(suffix, values);
         }
 
-        by_part
+        by_suffix
     }
 
     /// Returns the next content of a Secret: the present certificate, or a new certificate if a
@@ -186,10 +196,13 @@ impl SecretPlanner<'_> {
             authorities: bundle.as_bytes(),
         };
 
-        // Members accept a CA that isn't cross-signed by their present CA only after a restart.
+        // A certificate of the former CA stays until the members trust the new CA. They do so at
+        // once if the former CA has cross-signed it, and otherwise only after a restart with the
+        // new bundle.
         let have_restarted =
             self.observed.security.is_rolled_out || self.observed.inputs.pods.is_empty();
-        let is_trusted = !authority.links.is_empty() || (ca == bundle && have_restarted);
+        let is_cross_signed = !authority.links.is_empty();
+        let is_trusted = is_cross_signed || (ca == bundle && have_restarted);
         let stays = if authority.has_signed(certificate) {
             subject.is_served_by(pair, now, life)
         } else {
@@ -238,10 +251,11 @@ impl SecretPlanner<'_> {
             usages.push("server auth");
         }
 
+        let duration = lifetime(&tls.certificate_lifetime, CERT_MANAGER_MINUTES_MIN);
         let spec = json!({
             "secretName": name, "issuerRef": issuer, "dnsNames": hosts, "ipAddresses": addresses,
             "usages": usages,
-            "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
+            "duration": format!("{}s", duration.as_secs()),
             "privateKey": {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
         });
         let common_name = Some(json!(subject.common_name)).filter(|name| name != "");
@@ -260,6 +274,8 @@ impl SecretPlanner<'_> {
                 let cause = format!("the Certificate {name} exists, and isn't this Etcd's");
                 self.note_foreign(cause, "Certificate", name);
             }
+            // A new issuer would overwrite the Secret, so the Certificate stays until the
+            // changeover allows it.
             Some(live) if self.keeps_issuer(name) && !is_from_issuer(live, issuer) => {}
             Some(live) if self.observed.inputs.adjustments.is_applied(&wanted, live) => {
                 self.errors.extend(unready(name, live));

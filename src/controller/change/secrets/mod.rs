@@ -87,7 +87,8 @@ fn random<const N: usize>() -> Option<Zeroizing<String>> {
 }
 
 impl SecretPlanner<'_> {
-    /// Writes a Secret, unless the Secret has this content already, or has another owner.
+    /// Writes a Secret of the type `kind`, unless it has this content already. A Secret of another
+    /// owner adds an error instead.
     fn put(&mut self, name: &str, kind: &str, data: SecretData) {
         let etcd = &self.observed.inputs.etcd.name;
         let secret = self.secrets.find(name).cloned().unwrap_or_else(|| Secret {
@@ -113,6 +114,7 @@ impl SecretPlanner<'_> {
         self.errors.push(Stall::new(cause, WayOut::for_foreign_object(self.observed, kind, name)));
     }
 
+    /// Returns the value of a key in a Secret, unless it is missing or empty.
     fn value(&self, name: &str, key: &str) -> Option<Zeroizing<String>> {
         let value = self.secrets.find(name)?.text(key);
         (!value.is_empty()).then(|| value.to_owned().into())

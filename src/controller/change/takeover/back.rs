@@ -40,14 +40,15 @@ impl Takeover<'_> {
     /// Relabels the PVCs and the objects, and deletes the objects that etcd-druid doesn't know.
     fn return_objects(self) -> Option<TakeoverStage> {
         let name = &self.etcd.name;
-        let unknown = [members_service(name), ClusterRecord::name(name), interim_role(name)];
+        let unknown_to_druid =
+            [members_service(name), ClusterRecord::name(name), interim_role(name)];
         let patch =
             json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
         let mut writes = relabel(Resource::Claim, self.claims(), DRUID);
         for object in
             self.observed.inputs.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid))
         {
-            if unknown.contains(&object.name) {
+            if unknown_to_druid.contains(&object.name) {
                 writes.push(Write::delete(object));
             } else {
                 writes.push(hand_over(object, patch.clone()));
@@ -58,7 +59,9 @@ impl Takeover<'_> {
     }
 }
 
-/// Lets a selector match the pods of both managers.
+/// Lets the selector of a Service or a `PodDisruptionBudget` match the pods of both managers, by
+/// dropping the label [`MANAGED_BY`] from it. Returns `None` if the selector doesn't demand the
+/// controller's label.
 fn widen_selector(live: &LiveObject) -> Option<Write> {
     let (labels, patch) = match live.typed() {
         TypedObject::Service(service) => {

@@ -1,4 +1,5 @@
-//! What must hold before a takeover or the way back begins. The commands print the same list.
+//! What must hold before a takeover from etcd-druid begins, or the *way back*, which returns the
+//! cluster to etcd-druid. The commands print the same list.
 
 use super::{DRUID_FINALIZER, Takeover, has_agent, has_druid_finalizer, is_ready};
 use crate::base::member::{Config, TlsFiles};
@@ -44,7 +45,8 @@ impl Takeover<'_> {
         config(self.etcd, &Target::from_etcd(self.etcd))
     }
 
-    /// Checks what the API server shows of a takeover.
+    /// Runs the checks before a takeover, as far as the API server's objects allow. Each check
+    /// returns its blocker, or `None` if it passes.
     pub(super) fn checks(self) -> Vec<TakeoverCheck> {
         if let Some(check) = check_external_members(self.etcd) {
             return vec![check];
@@ -58,9 +60,9 @@ impl Takeover<'_> {
             format!("the {} {} has another owner: rename it", object.kind.name(), object.name)
         });
         // Anyone can give a pod etcd-druid's label, so it counts only with etcd-druid's finalizer.
-        let druid =
+        let druid_pod =
             if has_druid_finalizer(self.etcd) { self.inventory.druid.as_ref() } else { None };
-        let druid = druid.map(|pod| {
+        let druid = druid_pod.map(|pod| {
             format!(
                 "the pod {pod} runs: scale etcd-druid's Deployment to 0. If that pod isn't \
                  etcd-druid, remove the finalizer {DRUID_FINALIZER}"
@@ -96,7 +98,8 @@ impl Takeover<'_> {
                 return Some(format!("{name} is not ready: let etcd-druid repair it first"));
             };
 
-            // The admission policies haven't protected the annotations of etcd-druid's pods.
+            // These annotations may hold a forged request to an agent: the admission policies don't
+            // protect etcd-druid's pods.
             let mut annotations = pod.metadata.annotations.iter().flatten();
             if has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX)) {
                 return Some(format!(
@@ -146,12 +149,13 @@ impl Takeover<'_> {
             || self.etcd.spec.etcd.auth_secret_ref.is_some()
     }
 
+    /// Says what in the spec or the annotation etcd-warden can't carry out.
     fn unsupported(self) -> Option<String> {
         if let Some(Err(error)) = self.etcd.spec.etcd.image.as_deref().map(check_image) {
             return Some(format!("the kubelet can't parse spec.etcd.image: {error}"));
         }
 
-        let skips = self.etcd.desired().skips_san_verification();
+        let skips_san_verification = self.etcd.desired().skips_san_verification();
         let Some(minor) = self.etcd.spec.etcd.image.as_deref().and_then(Minor::of_image) else {
             let blocker = "spec.etcd.image must name plain etcd of the running minor, with the \
                          version in its tag";
@@ -164,7 +168,7 @@ impl Takeover<'_> {
             "etcd 3.4 isn't supported: let etcd-druid update it to 3.5 first"
         } else if self.has_own_security() {
             "remove spec.security and spec.etcd.authSecretRef until the takeover is complete"
-        } else if skips && !minor.can_skip_client_san_verification() {
+        } else if skips_san_verification && !minor.can_skip_client_san_verification() {
             "plain etcd has skipClientSANVerification from 3.6 on: move this cluster by a join"
         } else if let Some(field) = self.etcd.unknown.first() {
             return Some(format!("{field} isn't known to this version: remove it"));
@@ -185,6 +189,8 @@ impl Takeover<'_> {
         Some(error.to_string())
     }
 
+    /// Says why the configured backups don't work, or wouldn't go on. An Etcd without a store
+    /// passes.
     fn no_backup(self) -> Option<String> {
         match Destination::from_etcd(self.etcd) {
             Destination::None => None,
@@ -243,7 +249,8 @@ impl Takeover<'_> {
     }
 
     /// Names an unready pod that makes etcd-druid's rollout unsafe. That rollout begins with the
-    /// last pod that has an agent, whatever the state of the earlier pods.
+    /// last pod that has an agent, whatever the state of the pods before it. If it stops a ready
+    /// pod while an earlier pod is down, two members are down.
     fn unsafe_rollout(self) -> Option<String> {
         let replicas = self.etcd.spec.replicas;
         let down = (0..replicas).find(|ordinal| !self.pod(*ordinal).is_some_and(is_ready))?;

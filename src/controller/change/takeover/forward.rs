@@ -1,5 +1,5 @@
-//! The stages of a takeover. Old pods keep their configuration and their permissions until the last
-//! old pod is gone.
+//! The stages of a takeover from etcd-druid. *Old* pods are etcd-druid's, and *new* pods have an
+//! agent. Old pods keep their configuration and their permissions until the last old pod is gone.
 
 use serde_json::json;
 
@@ -77,6 +77,8 @@ impl Takeover<'_> {
     }
 
     fn share_objects(self, objects: &[Rendered]) -> Option<TakeoverStage> {
+        // `stateful_set` only finds the controller's own StatefulSet. Once that has only new pods,
+        // sharing the objects would undo `narrow_objects`.
         if self.observed.inputs.stateful_set().is_some() && self.pods().all(has_agent) {
             return None;
         }
@@ -87,6 +89,8 @@ impl Takeover<'_> {
         )
     }
 
+    /// Deletes etcd-druid's StatefulSet without its pods, unless the controller's has taken its
+    /// place.
     fn orphan_old_pods(self) -> Option<TakeoverStage> {
         if self.observed.inputs.stateful_set().is_some() {
             return None;
@@ -101,6 +105,8 @@ impl Takeover<'_> {
         )
     }
 
+    /// Applies the controller's StatefulSet, also if it exists: a corrected spec must reach the
+    /// pods.
     fn adopt_pods(self, sets: Vec<Rendered>) -> Option<TakeoverStage> {
         let exists = self.observed.inputs.object(Kind::StatefulSet, &self.etcd.name).is_some();
         if exists && !Safeguard::CorrectedTakeover.is_on() {
@@ -163,8 +169,10 @@ impl Takeover<'_> {
             .any(|member| member.name == name && member.role.as_deref() == Some("Leader"))
     }
 
-    /// Replaces the next old pod: from the first, since etcd-druid's rollout repairs from the last.
-    /// The leader comes at the end. A new pod that doesn't work gets a corrected spec first.
+    /// Replaces the next old pod, or returns `None` if none is left. Pods go from the lowest
+    /// ordinal up, since after a hand-back etcd-druid's rollout repairs them from the highest down.
+    /// The leader comes last. Before all that, a new pod that isn't ready is replaced if the spec
+    /// was corrected.
     fn replace_pod(self, cluster: ClusterId, plan: &mut Plan) -> Option<Progress> {
         let etcd = self.etcd;
         let observed = self.observed;
@@ -203,11 +211,15 @@ impl Takeover<'_> {
     fn why_unconfirmed(self, ordinal: u32, cluster: ClusterId) -> Option<Progress> {
         let name = self.etcd.pod_name(ordinal);
         let observed = self.observed;
+        // `self.pod` finds a pod of either manager, and `inputs.pod` only one that the controller's
+        // StatefulSet has adopted.
         let pod =
             if observed.inputs.revision().is_some() { observed.inputs.pod(ordinal) } else { None };
         if pod.is_none() && self.pod(ordinal).is_some() {
             return Some(Progress::Waits(format!("the StatefulSet hasn't adopted {name} yet")));
         }
+        // An old pod has no agent that could confirm anything, and a deletion needs no
+        // confirmation.
         if self.etcd.is_terminating || self.pod(ordinal).is_some_and(|pod| !has_agent(pod)) {
             return None;
         }
@@ -229,7 +241,9 @@ impl Takeover<'_> {
         Some(Stall::find_alarm(observed, &why).unwrap_or_else(steps).into())
     }
 
-    /// Removes the fields that an apply leaves, because another field manager has written them.
+    /// Removes what is left of etcd-druid and of the takeover: the PVCs' label, the interim Role
+    /// and its binding, the finalizer, and the fields that an apply leaves because etcd-druid
+    /// manages them.
     fn leftovers(self, rendered: &[Rendered]) -> Vec<Write> {
         let etcd = self.etcd;
         let mut writes = relabel(Resource::Claim, self.claims(), MANAGER);

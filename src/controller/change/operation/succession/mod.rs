@@ -33,7 +33,8 @@ use crate::etcd::operation::OpStage;
 use prepare::prepare;
 use switch::{start, switch};
 
-/// What would become of the members of others.
+/// The end of the message that rejects a succession in a shared cluster. It follows the names of
+/// the other owners' members.
 const SPLIT_WARNING: &str = "which would continue as a second cluster: \
                              `etcd-warden explain docs/recover.md#a-shared-cluster` says \
                              what to do";
@@ -116,6 +117,7 @@ impl<S: Successor> OperationKind for S {
         match operation.stage() {
             Some(OpStage::Stop | OpStage::Switch) => switch(observed, operation),
             Some(OpStage::Start | OpStage::Join) => start(observed, operation),
+            // `prepare` returns a wait or a failure as an error only so that it can use `?`.
             _ => prepare(self, observed, operation).unwrap_or_else(|next| next),
         }
     }
@@ -145,8 +147,8 @@ pub(super) fn check_unshared(etcd: &Etcd) -> Result<(), OperationError> {
     check_alone(etcd, SPLIT_WARNING)
 }
 
-/// Returns the number of pods that must keep running because a PVC was deleted after the decision
-/// to stop them.
+/// Returns how many pods must keep running although the succession has decided to stop them. That
+/// happens if a PVC was deleted since: its data would be gone with its pod.
 pub(super) fn unstoppable_pods(observed: &Observed) -> Option<u32> {
     if !observed.inputs.succession()?.is_stopped()
         || observed.check_copies(LostCopies::Cluster).is_ok()
@@ -157,7 +159,8 @@ pub(super) fn unstoppable_pods(observed: &Observed) -> Option<u32> {
     (pods > 0).then_some(pods)
 }
 
-/// Returns how many members an Etcd has while it is awake.
+/// Returns `pods`, or for a hibernated Etcd the number of pods that its known members need, at
+/// least one.
 fn awake_size(etcd: &Etcd, pods: u32) -> u32 {
     let known = etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name));
     if pods > 0 { pods } else { known.max().unwrap_or_default().saturating_add(1) }

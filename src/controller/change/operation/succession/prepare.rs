@@ -47,46 +47,22 @@ pub(super) fn prepare(
     if operation.stage.is_none() {
         let inspects = kind.member().is_none() && matches!(origin, DataOrigin::Volumes { .. });
         let stage = if inspects {
-            StageEntry::new(OpStage::Inspect, None, INSPECTION_MESSAGE.to_owned())
+            StageEntry::for_cluster(OpStage::Inspect, INSPECTION_MESSAGE.to_owned())
         } else {
-            StageEntry::new(
+            StageEntry::for_cluster(
                 OpStage::Prepare,
-                None,
                 "a member is chosen to prepare the new cluster".to_owned(),
             )
         };
-        return Ok(Next::Enter(StageEntry { replicas: Some(replicas), ..stage }, None));
+        return Ok(Next::Enter(StageEntry { replicas: Some(replicas), ..stage }));
     }
+    // If other voters are given up, their silence comes first, and `await_silence` waits for the
+    // record.
     if observed.record.is_none() && !kind.gives_up_others() {
         return Err(Next::Waits(BEING_RECORDED.to_owned()));
     }
     if let Some(result) = operation.results_of(OpStage::Prepare).next() {
-        if result.failed {
-            let message =
-                format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
-            return Err(Next::Failed(OperationError::new(MEMBER_FAILED, message)));
-        }
-
-        check_complete(observed, operation, &origin).map_err(Next::Failed)?;
-        if let Some(wait) = failing_template(observed)
-            && inputs.pods.iter().any(Pod::proves_quorum)
-        {
-            return Err(wait);
-        }
-
-        for pod in &inputs.pods {
-            inputs
-                .check_deletion(&pod.name)
-                .map_err(|why| wait_for(Stall::from_no_successor(observed, &why)))?;
-        }
-
-        if kind.gives_up_others() {
-            await_silence(observed, &result.member)?;
-        }
-
-        let least = etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
-        let stage = StageEntry::new(OpStage::Stop, None, "all members stop".to_owned());
-        return Ok(Next::Enter(StageEntry { replicas: Some(replicas.max(least)), ..stage }, None));
+        return stop_members(kind, observed, operation, &origin, result, replicas);
     }
     if let Some(next) = follow_task(observed, operation, OpStage::Prepare, &operation.request_id())
     {
@@ -99,7 +75,7 @@ pub(super) fn prepare(
             inputs.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))?
         }
         (None, DataOrigin::Backup(_)) => {
-            least_needed(observed).ok_or_else(|| why_none_can_restore(observed))?
+            least_needed_pod(observed).ok_or_else(|| why_none_can_restore(observed))?
         }
         (None, DataOrigin::Volumes { cluster, needed }) => {
             match find_newest_pod(observed, operation, *cluster, *needed) {
@@ -109,19 +85,60 @@ pub(super) fn prepare(
         }
     };
 
-    // An outdated pod is replaced first, and its agent may be too old to probe.
+    // The agent of an outdated pod may be too old to probe the other voters. `ask_to_prepare`
+    // replaces that pod first.
     if kind.gives_up_others() && inputs.is_current(pod) {
         await_silence(observed, &etcd.member(pod.ordinal))?;
     }
     ask_to_prepare(observed, operation, pod, origin)
 }
 
+/// Enters the stage `Stop` after the preparation has ended with `result`, if the members can
+/// return. The error is a wait or a failure.
+fn stop_members(
+    kind: &impl Successor,
+    observed: &Observed,
+    operation: &Operation,
+    origin: &DataOrigin,
+    result: &OperationResult,
+    replicas: u32,
+) -> Result<Next, Next> {
+    let inputs = &observed.inputs;
+    let etcd = &inputs.etcd;
+    if result.failed {
+        let message = format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
+        return Err(Next::Failed(OperationError::new(MEMBER_FAILED, message)));
+    }
+
+    check_no_member_returned(observed, operation, origin).map_err(Next::Failed)?;
+    if let Some(wait) = await_working_template(observed)
+        && inputs.pods.iter().any(Pod::proves_quorum)
+    {
+        return Err(wait);
+    }
+
+    for pod in &inputs.pods {
+        inputs
+            .check_deletion(&pod.name)
+            .map_err(|why| wait_for(Stall::from_no_successor(observed, &why)))?;
+    }
+
+    if kind.gives_up_others() {
+        await_silence(observed, &result.member)?;
+    }
+
+    // The member with the prepared data needs a pod, even if the Etcd was scaled in meanwhile.
+    let least = etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
+    let stage = StageEntry::for_cluster(OpStage::Stop, "all members stop".to_owned());
+    Ok(Next::Enter(StageEntry { replicas: Some(replicas.max(least)), ..stage }))
+}
+
 fn wait_for(stall: Stall) -> Next {
     Next::Stalled(stall.after("waits: "))
 }
 
-/// Checks that the chosen member hasn't lost its node or its disk. The member's replacement would
-/// wait for this operation.
+/// Checks that the chosen member hasn't lost its node or its disk. Waiting would never end, since a
+/// `replaceMember` would in turn wait for this operation.
 fn check_preparer(inputs: &Inputs, operation: &Operation) -> Result<(), OperationError> {
     let has_prepared = operation.results_of(OpStage::Prepare).map(|result| &result.member).next();
     let pod = operation.member.as_ref().or(has_prepared).and_then(|member| inputs.pod_of(member));
@@ -183,6 +200,7 @@ fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
         return Err(OperationError::shared(etcd, &names.join(", "), &consequence));
     }
 
+    // If `spec.replicas` has to change first, `recorded_cluster` fails with that advice.
     if observed.record.is_some() || advise_size(observed).is_some() {
         return recorded_cluster(observed);
     }
@@ -193,8 +211,9 @@ fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
     })
 }
 
-/// Waits until a member has just found all voters of other owners silent. After its preparation,
-/// an agent only reports a later probe.
+/// Waits until `member` has just probed all voters of other owners without an answer, and the
+/// present cluster is recorded. A probe from before the member's preparation doesn't count: the
+/// agent no longer reports it.
 fn await_silence(observed: &Observed, member: &str) -> Result<(), Next> {
     if !observed.inputs.pod_of(member).is_some_and(|pod| observed.proves_silence(pod)) {
         let others = observed.inputs.etcd.status.other_voters.join(", ");
@@ -234,8 +253,8 @@ fn can_work(pod: &Pod) -> bool {
     !pod.is_terminating && pod.report().is_some()
 }
 
-/// A backup is restored on a member's volume. Only a person may give up the last volumes with the
-/// present data.
+/// Says why no member can restore the backup onto its volume. If all volumes are lost, a person has
+/// to replace one, since they may have the last copies of the present data.
 fn why_none_can_restore(observed: &Observed) -> Next {
     match observed.inputs.pods.first() {
         Some(pod)
@@ -249,7 +268,7 @@ fn why_none_can_restore(observed: &Observed) -> Next {
 }
 
 /// Returns the pod that the present cluster can best do without.
-fn least_needed(observed: &Observed) -> Option<&Pod> {
+fn least_needed_pod(observed: &Observed) -> Option<&Pod> {
     let usable = observed
         .inputs
         .pods
@@ -268,8 +287,8 @@ fn can_restore_backup(pod: &Pod) -> bool {
     can_work(pod) && answers && is_readable
 }
 
-/// Asks each member where its WAL of a cluster ends. Continues with the pod that has the newest
-/// WAL, or breaks with the step that comes first.
+/// Asks each member where its WAL of a cluster ends. Returns `Continue` with the pod that has the
+/// newest WAL, or until then `Break` with the operation's next step.
 fn find_newest_pod<'a>(
     observed: &'a Observed,
     operation: &Operation,
@@ -288,9 +307,9 @@ fn find_newest_pod<'a>(
     let mut silent =
         observed.inputs.pods.iter().filter(|pod| can_work(pod) && !has_answered(pod.ordinal));
     if let Some(pod) = silent.find(|pod| pod.task_requested.as_ref() != Some(&request_id)) {
-        let stage = StageEntry::new(OpStage::Inspect, None, INSPECTION_MESSAGE.to_owned());
-        // An agent of an earlier release doesn't know the task, and no rollout replaces that agent
-        // without a quorum.
+        let stage = StageEntry::for_cluster(OpStage::Inspect, INSPECTION_MESSAGE.to_owned());
+        // An agent of an earlier release doesn't know the task, and without a quorum no rollout
+        // replaces its pod. So an outdated pod without a quorum is replaced here.
         let task = Write::task(pod, request_id, Task::Inspect { cluster });
         let template = if pod.proves_quorum() { PodTemplate::Any } else { PodTemplate::Current };
         return ControlFlow::Break(propose_task(observed, operation, pod, stage, task, template));
@@ -300,7 +319,7 @@ fn find_newest_pod<'a>(
     let mut unanswered = (0..observed.target.pods).filter(|ordinal| !has_answered(*ordinal));
     if let Some(ordinal) =
         unanswered.find(|ordinal| observed.inputs.pod(*ordinal).is_none_or(may_answer))
-        && !has_waited(observed, operation)
+        && !is_answer_timeout_over(observed, operation)
     {
         let why = format!("{} has not answered yet", etcd.member(ordinal));
         return ControlFlow::Break(Next::Waits(why));
@@ -360,7 +379,7 @@ fn member_with_newest_log(
 }
 
 /// Checks that no member with data has returned since the members were compared.
-fn check_complete(
+fn check_no_member_returned(
     observed: &Observed,
     operation: &Operation,
     origin: &DataOrigin,
@@ -458,7 +477,7 @@ fn propose_task(
         return Next::Propose(stage, Proposal::new(task, Cost::Nothing, Priority::Succession));
     }
     if pod.proves_quorum()
-        && let Some(stall) = failing_template(observed)
+        && let Some(stall) = await_working_template(observed)
     {
         return stall;
     }
@@ -466,16 +485,18 @@ fn propose_task(
     let restart = Write::restart(pod, "it helps to prepare a new cluster");
     let cost = if pod.proves_quorum() { Cost::Voter } else { Cost::Nothing };
 
-    // A member that is down may never return, and the cluster is about to stop anyway.
+    // After the timeout, the restart no longer waits for any member's health: a member that is down
+    // may never return, and the cluster is about to stop anyway.
     let all = (0..observed.target.pods).map(|ordinal| observed.inputs.etcd.member(ordinal));
-    let excused = if has_waited(observed, operation) { all.collect() } else { Vec::new() };
+    let excused =
+        if is_answer_timeout_over(observed, operation) { all.collect() } else { Vec::new() };
     let stage = StageEntry { message: format!("{} restarts first", pod.name), ..stage };
     Next::Propose(stage, Proposal { excused, ..Proposal::new(restart, cost, Priority::Succession) })
 }
 
-/// Keeps serving members running while no pod has started from the present template, and one such
-/// pod can't start.
-fn failing_template(observed: &Observed) -> Option<Next> {
+/// Returns a stall if the present pod template seems broken: one of its pods can't start, and none
+/// has reported. No serving member should stop then.
+fn await_working_template(observed: &Observed) -> Option<Next> {
     let current = || observed.inputs.pods.iter().filter(|pod| observed.inputs.is_current(pod));
     if current().any(|pod| pod.report().is_some()) {
         return None;
@@ -486,7 +507,7 @@ fn failing_template(observed: &Observed) -> Option<Next> {
 }
 
 /// Whether the members have had their time to answer.
-fn has_waited(observed: &Observed, operation: &Operation) -> bool {
+fn is_answer_timeout_over(observed: &Observed, operation: &Operation) -> bool {
     let began = operation.started_at.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
     began.is_none_or(|began| observed.inputs.now.duration_since(began) >= ANSWER_TIMEOUT)
 }

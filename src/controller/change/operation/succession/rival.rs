@@ -1,5 +1,9 @@
-//! One succession at a time. A second one was confirmed for a cluster that the first replaces, and
-//! would give up the writes of a cluster that its author has never seen.
+//! Allows one succession at a time. A person has requested the second succession for the cluster
+//! that the first replaces. Run afterwards, it would discard the writes of a cluster that this
+//! person has never seen.
+//!
+//! The exception is a first succession whose new cluster has failed: only another succession helps
+//! then.
 
 use super::ANSWER_TIMEOUT;
 use crate::base::member::WaitReason;
@@ -24,14 +28,15 @@ pub(crate) fn check_rivals(
     if !request.is_succession() || !Safeguard::OneSuccession.is_on() {
         return Ok(());
     }
-    match active_successions(earlier).find(|first| !needs_successor(observed, first)) {
+    match active_successions(earlier).find(|first| !has_new_cluster_failed(observed, first)) {
         Some(first) => Err(refuse(&observed.inputs.etcd, first)),
         None => Ok(()),
     }
 }
 
-/// Does the same for a command, from the status alone. Only the controller can tell whether a new
-/// cluster that doesn't serve has failed.
+/// Like [`check_rivals`], for the command line, which only has the status. It lets a request pass
+/// if the first succession's new cluster doesn't serve, since only the controller can tell whether
+/// that cluster has failed.
 pub(crate) fn check_rivals_in_status(
     etcd: &Etcd,
     request: &OpRequest,
@@ -41,8 +46,9 @@ pub(crate) fn check_rivals_in_status(
     }
 
     let serves = etcd.status.holds(ConditionType::Ready);
-    let is_sure = |first: &&Operation| serves || !first.is_at(&[OpStage::Start, OpStage::Join]);
-    match active_successions(&etcd.status.operations).find(is_sure) {
+    let cannot_have_failed =
+        |first: &&Operation| serves || !first.is_at(&[OpStage::Start, OpStage::Join]);
+    match active_successions(&etcd.status.operations).find(cannot_have_failed) {
         Some(first) => Err(refuse(etcd, first)),
         None => Ok(()),
     }
@@ -55,7 +61,7 @@ pub(crate) fn is_being_replaced(observed: &Observed) -> bool {
     let mut new = tasks.filter(|task| task.is_new_to(etcd) && !task.is_copy());
     new.any(|task| OpRequest::from_task(task).is_succession())
         || active_successions(&etcd.status.operations)
-            .any(|first| !needs_successor(observed, first))
+            .any(|first| !has_new_cluster_failed(observed, first))
 }
 
 fn active_successions(operations: &[Operation]) -> impl Iterator<Item = &Operation> {
@@ -65,7 +71,7 @@ fn active_successions(operations: &[Operation]) -> impl Iterator<Item = &Operati
 
 /// Whether the new cluster of an operation can't start, or has lost its quorum. The operation can't
 /// be cancelled any more, and only another succession may help.
-fn needs_successor(observed: &Observed, operation: &Operation) -> bool {
+fn has_new_cluster_failed(observed: &Observed, operation: &Operation) -> bool {
     match operation.stage() {
         Some(OpStage::Start) => is_founder_stuck(&observed.inputs, operation),
         Some(OpStage::Join) => has_lost_quorum(observed),

@@ -14,27 +14,33 @@ use crate::controller::way_out::Stall;
 use crate::etcd::Operation;
 use crate::etcd::operation::OpStage;
 
+/// How long a new pod may be without a node or a volume before it counts as stuck.
 const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
 /// Waits until no pod can run the former cluster, and until the new cluster is recorded.
 pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
+    // A PVC was deleted since the decision to stop, and its pod still runs. `check_claims` explains
+    // that.
     if unstoppable_pods(observed).is_some()
         && let Err(error) = check_claims(observed)
     {
         return Next::Failed(error);
     }
 
-    let is_off = |set: &LiveObject| {
+    // `current_revision` is `None` until the StatefulSet's controller has seen the last change.
+    let is_scaled_to_zero = |set: &LiveObject| {
         set.as_set().and_then(current_revision).is_some() && set.replicas() == Some(0)
     };
-    if observed.inputs.stateful_set().is_some_and(is_off) && observed.inputs.pods.is_empty() {
+    if observed.inputs.stateful_set().is_some_and(is_scaled_to_zero)
+        && observed.inputs.pods.is_empty()
+    {
         let stage = if observed.is_new_cluster {
-            StageEntry::new(OpStage::Start, None, format!("cluster {cluster} starts"))
+            StageEntry::for_cluster(OpStage::Start, format!("cluster {cluster} starts"))
         } else {
-            StageEntry::new(OpStage::Switch, None, format!("cluster {cluster} is being recorded"))
+            StageEntry::for_cluster(OpStage::Switch, format!("cluster {cluster} is being recorded"))
         };
-        return Next::Enter(stage, None);
+        return Next::Enter(stage);
     }
 
     match observed.inputs.check_nodes() {
@@ -43,23 +49,25 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     }
 }
 
+/// Waits until the member with the prepared data serves, and then until the other members have
+/// joined.
 pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
     let votes = |member: &str| votes_in(&observed.inputs, member, cluster);
 
     if operation.is_at(&[OpStage::Start]) {
-        let first =
+        let preparer =
             operation.results_of(OpStage::Prepare).next().map_or("", |result| &result.member);
-        if !votes(first) {
+        if !votes(preparer) {
             return Next::Waits(format!(
                 "cluster {cluster} starts: {}",
-                progress_of(observed, first)
+                progress_of(observed, preparer)
             ));
         }
-        return Next::Enter(
-            StageEntry::new(OpStage::Join, None, format!("cluster {cluster} serves")),
-            None,
-        );
+        return Next::Enter(StageEntry::for_cluster(
+            OpStage::Join,
+            format!("cluster {cluster} serves"),
+        ));
     }
 
     let absent: Vec<String> = (0..observed.target.members)
@@ -83,7 +91,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         "cluster {cluster} serves, and the others join it: {}",
         progress_of(observed, first)
     );
-    Next::Enter(StageEntry::new(OpStage::Join, Some(first.clone()), message), None)
+    Next::Enter(StageEntry::new(OpStage::Join, Some(first.clone()), message))
 }
 
 fn votes_in(inputs: &Inputs, member: &str, cluster: &str) -> bool {
@@ -92,8 +100,8 @@ fn votes_in(inputs: &Inputs, member: &str, cluster: &str) -> bool {
     pod.proves_quorum() && reported.is_some_and(|reported| reported.to_string() == cluster)
 }
 
-/// A member without a node or a usable volume needs a person, who would otherwise wait for this
-/// operation.
+/// Whether a member has no node or no usable volume. The operation ends without such a member,
+/// since the operation that repairs it would otherwise wait for this one.
 fn needs_person(observed: &Observed, pod: &Pod) -> bool {
     let is_stuck = observed.inputs.is_broken(pod) || pod.placement == Placement::Unschedulable;
     is_stuck
