@@ -35,13 +35,15 @@ const REQUEUE_SOON: Duration = Duration::from_secs(5);
 const REQUEUE_WAITING: Duration = Duration::from_secs(15);
 /// The delay while an Etcd waits for its upgrade. Thousands of Etcds may wait.
 const REQUEUE_TURN: Duration = Duration::from_mins(1);
-/// The delay while an Etcd belongs to etcd-druid.
+/// The delay while an Etcd belongs to etcd-druid, or its volumes can't grow.
 const REQUEUE_LEFT_ALONE: Duration = Duration::from_mins(2);
 /// The delay while a new Etcd only waits for its pods, which are watched. Thousands of Etcds may
 /// wait for long.
 const REQUEUE_STARTING: Duration = Duration::from_mins(5);
 /// The delay if nothing is to be done.
 const REQUEUE_IDLE: Duration = Duration::from_mins(10);
+/// Is added to the time until a deadline, so that the next reconciliation finds it passed.
+const DEADLINE_MARGIN: Duration = Duration::from_secs(1);
 
 /// What the controller does about an Etcd.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,20 +52,21 @@ pub(crate) struct Reconciled {
     pub(super) etcd: Etcd,
     /// The status is written first, since it records stages and attempts to bootstrap.
     pub(crate) status: OwnedStatus,
-    /// Copies the status into the status record, before the other writes.
+    /// Copies the status into the status record, an annotation from which a lost status is
+    /// restored. It is sent before the other writes.
     pub(super) record: Option<Write>,
     pub(super) writes: Vec<Write>,
     pub(super) events: Vec<EtcdEvent>,
     pub(crate) progress: Vec<(Mechanism, Progress)>,
     /// The highest risk of the status and the writes.
     pub(super) risk: Risk,
-    /// The templates that the decision counts on without a trial. The decision isn't carried out
-    /// before these templates are tried.
+    /// The pod templates that the decision assumes to work, and that had no trial yet: the creation
+    /// of a pod in a dry run. The decision isn't carried out before these templates are tried.
     pub(super) untried: Vec<Untried>,
-    /// When time alone may change the decision.
+    /// The delay until the next reconciliation, unless a watch brings a change before.
     pub(super) again: Duration,
-    /// For how long the decision holds if the members only renew their reports. `None` unless the
-    /// Etcd is settled.
+    /// For how long reports that are merely renewed trigger no reconciliation. `None` unless the
+    /// Etcd is settled: nothing is left to do, or to poll for.
     pub(super) rest: Option<Duration>,
     pub(super) waits: Waits,
     /// What the condition `Stalled` shows, for the model.
@@ -80,7 +83,8 @@ pub(super) struct Untried {
 
 /// Decides what is to be done about an Etcd.
 pub(crate) fn decide(inputs: Inputs) -> Reconciled {
-    // What is collected depends on the status, so the next reconciliation goes on from here.
+    // If the Etcd has lost its status, only restore it from the status record. Which inputs are
+    // read depends on the status, so all else is left to the next reconciliation.
     if let Some(status) = inputs.recall_status() {
         return Reconciled::new(
             inputs.etcd,
@@ -96,6 +100,8 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
     if let Some(outcome) = decide_takeover(&observed) {
         return outcome;
     }
+
+    // The controller's part of the deletion is over.
     if observed.inputs.etcd.is_terminating && !observed.inputs.etcd.has_finalizer() {
         let status = observed.inputs.etcd.status.clone();
         return Reconciled::new(
@@ -115,29 +121,33 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
     let stalled_condition = super::status::stall::StalledCondition::find(&observed, &plan);
     let status = status(&observed, &plan);
 
-    // Without the finalizer, the Etcd could be deleted before its members leave, whose objects have
-    // no owner.
-    let first = if observed.inputs.etcd.has_finalizer() {
+    // The finalizer, and then the adoption of an earlier Etcd's objects, precede all other writes.
+    // Without the finalizer, the Etcd could vanish before its members have left, and their
+    // StatefulSet would stay: it has no owner reference.
+    let prerequisites = if observed.inputs.etcd.has_finalizer() {
         adoptions(&observed.inputs)
     } else {
         vec![Write::AddFinalizer]
     };
 
-    // An adoption fails if the ConfigMap has changed.
-    let record = if first.is_empty() { record_status(&observed, &status) } else { None };
-    if !first.is_empty() {
-        plan = plan.replaced_by(first);
+    // The status record waits too. It changes the ConfigMap, whose adoption would then conflict.
+    let record = if prerequisites.is_empty() { record_status(&observed, &status) } else { None };
+    if !prerequisites.is_empty() {
+        plan = plan.replaced_by(prerequisites);
     }
 
     let events = events(&observed, &status, &plan);
     let (again, rest) = requeue_after(&observed, &plan, &status);
+
+    // New security settings, and a succession's stop of all pods, are ordinary applies and so count
+    // as reversible. But they too must be decided on a fresh read.
     let stops_pods = observed.inputs.held_pods() == Some(0) && !observed.inputs.pods.is_empty();
-    let least = if observed.security.is_changed || stops_pods {
+    let min_risk = if observed.security.is_changed || stops_pods {
         Risk::Irreversible
     } else {
         Risk::Reversible
     };
-    let risk = risk(&observed.inputs.etcd, &plan, &status).max(least);
+    let risk = risk(&observed.inputs.etcd, &plan, &status).max(min_risk);
     let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
 
     Reconciled {
@@ -151,10 +161,12 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
     }
 }
 
-/// Returns `None` for an Etcd that the controller runs like any other Etcd.
+/// Decides about an Etcd that is etcd-druid's, or changes hands. Returns `None` for an Etcd that
+/// the controller runs like any other Etcd.
 fn decide_takeover(observed: &Observed) -> Option<Reconciled> {
     let inputs = &observed.inputs;
-    // A status would stay, and say that a cluster was taken over which never was etcd-druid's.
+    // Report this wait only in an event. A condition `TakenOver` would stay, and later say that a
+    // cluster was taken over which never was etcd-druid's.
     if let Some(AwaitedMark { message, time_left }) = takeover::await_mark(inputs) {
         let etcd = inputs.etcd.clone();
         let status = etcd.status.clone();
@@ -182,7 +194,10 @@ fn decide_takeover(observed: &Observed) -> Option<Reconciled> {
         events.push(EtcdEvent::new(&condition.reason, "Takeover", condition.message.clone()));
     }
 
-    if takeover_phase(state).is_none() && events.is_empty() {
+    // In the states without a phase of their own, the controller runs the cluster. The usual
+    // decision takes over once the condition is stored.
+    let is_condition_stored = events.is_empty();
+    if takeover_phase(state).is_none() && is_condition_stored {
         return None;
     }
 
@@ -194,13 +209,14 @@ fn decide_takeover(observed: &Observed) -> Option<Reconciled> {
     let risk = risk(&inputs.etcd, &plan, &status);
     let untried = untried(observed, None, &plan, risk);
 
-    // A watch's copy of the Etcd may still have the former direction.
-    let least = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
+    // Any write needs a fresh read: the cached Etcd may still ask for a takeover instead of a
+    // hand-back, or the reverse.
+    let min_risk = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
     Some(Reconciled {
         record: record_status(observed, &status),
         events,
         untried,
-        ..Reconciled::new(inputs.etcd.clone(), plan, status, risk.max(least), again)
+        ..Reconciled::new(inputs.etcd.clone(), plan, status, risk.max(min_risk), again)
     })
 }
 
@@ -228,14 +244,17 @@ impl Reconciled {
 }
 
 fn risk(etcd: &Etcd, plan: &Plan, status: &OwnedStatus) -> Risk {
-    let of_status =
-        if moves_on(&etcd.status, status) { Risk::Irreversible } else { Risk::Reversible };
+    let of_status = if begins_attempt_or_ends_stage(&etcd.status, status) {
+        Risk::Irreversible
+    } else {
+        Risk::Reversible
+    };
     plan.writes().iter().map(Write::risk).fold(of_status, Risk::max)
 }
 
-/// Whether a status begins an attempt to bootstrap, or ends a stage. A watch may not have brought
-/// the last request yet.
-fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
+/// Whether a status begins an attempt to bootstrap, or ends a stage of an operation. That needs a
+/// fresh read, since the cached pods may lack the last request to an agent.
+fn begins_attempt_or_ends_stage(before: &OwnedStatus, after: &OwnedStatus) -> bool {
     let mut active = before.active_operations();
     after.bootstrap_attempt != before.bootstrap_attempt
         || !active.all(|operation| stays_in_stage(operation, after))
@@ -246,7 +265,7 @@ fn stays_in_stage(operation: &Operation, after: &OwnedStatus) -> bool {
 }
 
 /// Lists the templates that need a trial: before the template changes, before a pod may be deleted,
-/// and to explain a missing pod.
+/// and to explain a missing pod. `next` is the template that the StatefulSet has yet to get.
 fn untried(observed: &Observed, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<Untried> {
     let inputs = &observed.inputs;
     let is_needed = if inputs.etcd.is_terminating {
@@ -290,14 +309,15 @@ fn lacks_pod(observed: &Observed) -> bool {
     let status = inputs.typed_set().and_then(|set| set.status.as_ref());
     let created = status.and_then(|status| u32::try_from(status.replicas).ok()).unwrap_or_default();
     let is_short = inputs.revision().is_some() && created < observed.target.pods;
+    // The condition `Ready` was first written when the controller began this Etcd.
     let is_late = |ready: &OwnedCondition| {
         inputs.is_older(&ready.last_transition_time, SignedDuration::from_mins(1))
     };
     is_short && inputs.etcd.status.find(ConditionType::Ready).is_some_and(is_late)
 }
 
-/// Returns when the Etcd is reconciled again, unless a watch brings a change before, and
-/// [`Reconciled::rest`].
+/// Returns [`Reconciled::again`] and [`Reconciled::rest`]. Each reason to look again adds a delay,
+/// and the shortest delay counts.
 fn requeue_after(
     observed: &Observed,
     plan: &Plan,
@@ -317,10 +337,12 @@ fn requeue_after(
     let mut times: Vec<Duration> = of_mechanisms.collect();
     let is_bad = |kind| status.find(kind).is_some_and(OwnedCondition::is_bad);
 
+    // The growth of a volume already has its delay, from `Mechanism::Growth`.
     let has_written = plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. }));
     let lacks_security =
         is_bad(ConditionType::TlsReady) || is_bad(ConditionType::AuthenticationReady);
-    // Another Etcd that joins the same cluster changes no object that this Etcd watches.
+    // A join is polled: another Etcd that joins the same cluster changes no watched object of this
+    // Etcd.
     if inputs.is_joining() || has_written || lacks_security || !inputs.broken_links().is_empty() {
         times.push(REQUEUE_SOON);
     }
@@ -333,7 +355,8 @@ fn requeue_after(
         times.extend(inputs.pods.iter().filter_map(|pod| inputs.time_to_reconnect(pod)));
     }
 
-    // A change of a related Etcd's pods triggers no reconciliation of this Etcd.
+    // With a related Etcd, this Etcd is never settled: a change of the related Etcd's pods triggers
+    // no reconciliation here.
     let is_settled = times.is_empty() && inputs.related_etcds.is_empty();
 
     let deadlines = [
@@ -342,13 +365,15 @@ fn requeue_after(
         time_to_next_request(inputs),
         time_to_late_backup(inputs),
     ];
-    times.extend(deadlines.into_iter().flatten().map(|left| left + REQUEUE_AT_WORK));
-    // Maintenance windows are checked at least as often as one member reports.
+    times.extend(deadlines.into_iter().flatten().map(|left| left + DEADLINE_MARGIN));
+
+    // No deadline tells when a maintenance window opens, so a rest lasts at most as long as the
+    // period at which an agent renews its report.
     let rest =
         is_settled.then(|| times.iter().copied().fold(RENEWED.unsigned_abs(), Duration::min));
 
     let expiries =
         inputs.pods.iter().filter_map(|pod| pod.time_to_expiry(inputs.now)?.try_into().ok());
-    times.extend(expiries.map(|left: Duration| left + REQUEUE_AT_WORK));
+    times.extend(expiries.map(|left: Duration| left + DEADLINE_MARGIN));
     (times.into_iter().fold(REQUEUE_IDLE, Duration::min), rest)
 }

@@ -18,7 +18,7 @@ use crate::etcd::raw::{at, items_of};
 /// Annotation with the hash of what was applied last.
 const APPLIED_ANNOTATION: &str = "etcd-warden.dev/applied";
 
-/// Stands for the index of a list's entry, where no message shows it.
+/// A placeholder for a list index, in paths that are never shown to a person.
 const ANY_INDEX: &str = "-";
 
 /// A place at which an object differs from the wanted one.
@@ -132,13 +132,15 @@ pub(super) fn differences(wanted: &Value, existing: &Value) -> Vec<Difference> {
     found
 }
 
+/// Adds to `found` where `existing` differs from `wanted`. `keys` is the path to both values.
 fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
-    let is_whole = is_in_own_entry(keys);
+    let must_match_exactly = is_in_probe_env_or_mount(keys);
     // In a Role and a RoleBinding, an added element grants more.
-    let is_exact_list = is_whole || matches!(keys, ["rules" | "subjects"]);
+    let is_exact_list = must_match_exactly || matches!(keys, ["rules" | "subjects"]);
     match (wanted, existing) {
         _ if wanted == existing => {}
-        (Value::Object(fields), _) if is_whole => {
+        // An added field is a difference too, unless it has the API server's default.
+        (Value::Object(fields), _) if must_match_exactly => {
             let present = existing.as_object().into_iter().flat_map(Map::keys);
             for key in fields.keys().chain(present.filter(|key| !fields.contains_key(*key))) {
                 let stored = existing.get(key).cloned().unwrap_or_else(|| default_of(key));
@@ -152,12 +154,13 @@ fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Diff
                 compare(wanted, &existing[key], &below(keys, key), found);
             }
         }
-        // Objects may be in any order, scalars may not.
+        // A list of objects may have another order, and further entries.
         (Value::Array(wanted), Value::Array(_))
             if wanted.first().is_some_and(Value::is_object) && !is_exact_list =>
         {
             compare_in_any_order(wanted, existing, keys, found);
         }
+        // Any other list must match entry by entry.
         (Value::Array(wanted), Value::Array(all))
             if wanted.len() == all.len()
                 && all.iter().zip(wanted).all(|(one, wanted)| has_entry(keys, one, wanted)) => {}
@@ -175,8 +178,9 @@ fn below<'k>(keys: &[&'k str], key: &'k str) -> Vec<&'k str> {
 
 /// Whether the keys lead into a probe, a variable or a mount of a container. A field that is added
 /// to one of these changes its meaning, or keeps the pod from being created.
-fn is_in_own_entry(keys: &[&str]) -> bool {
+fn is_in_probe_env_or_mount(keys: &[&str]) -> bool {
     let container = keys.iter().position(|key| ["containers", "initContainers"].contains(key));
+    // Skip the name of the list and the container's index, as in `containers/0/env/3`.
     matches!(
         container.and_then(|list| keys.get(list + 2..)),
         Some(
@@ -215,7 +219,9 @@ fn has_entry(keys: &[&str], entry: &Value, wanted: &Value) -> bool {
     found.is_empty()
 }
 
-/// Compares each wanted object that a list lacks with the entry of the same name.
+/// Compares the wanted `entries` with an existing list, in any order. An entry that the list has is
+/// a difference only if the list also has an edited copy of it. An entry that the list lacks is
+/// compared with the existing entry of the same name.
 fn compare_in_any_order(
     entries: &[Value],
     existing: &Value,
@@ -240,8 +246,9 @@ fn compare_in_any_order(
     }
 }
 
-/// Whether an entry of the list at `keys` is the wanted one with an edited key. An apply would keep
-/// both, and no pod could run.
+/// Whether an entry of the list at `keys` is an edited copy of the wanted entry, such as a port
+/// with another number, or a renamed container. Server-side apply merges these lists by a key, so
+/// it would keep both entries, and no pod could run.
 fn is_edited_copy(keys: &[&str], wanted: &Value, entry: &Value) -> bool {
     let has_same_name = agree_on(&["name"], wanted, entry);
     match keys {
@@ -279,7 +286,7 @@ pub(super) fn without_edits(keys: &[&str], wanted: &Value, existing: &Value) -> 
                     (key.clone(), without_edits(&below(keys, key), &wanted[key], value))
                 })
                 .collect();
-            if is_in_own_entry(keys) {
+            if is_in_probe_env_or_mount(keys) {
                 kept.retain(|key, value| own.contains_key(key) || *value == default_of(key));
                 // A field may have replaced a wanted one, and a probe without a handler is invalid.
                 for (key, value) in own.iter().filter(|(key, it)| !as_stored(key, it).is_null()) {
@@ -301,13 +308,14 @@ fn replace_edited_entries(keys: &[&str], wanted: &[Value], entries: &[Value]) ->
     let mut kept = Vec::new();
     let mut originals = Vec::new();
     for entry in entries {
-        // A template that is kept wants others' additions too, which may resemble each other.
+        // An entry that is wanted as it is stays, even if it resembles another wanted entry. That
+        // happens when the present template is kept, with what other clients have added to it.
         if wanted.contains(entry) {
             kept.push(entry.clone());
             continue;
         }
 
-        // A volume can be mounted at several paths.
+        // The name alone doesn't identify a mount: a volume can be mounted at several paths.
         let counterpart =
             wanted.iter().find(|wanted| agree_on(&["name", "mountPath"], wanted, entry));
         let counterpart = counterpart.unwrap_or(&Value::Null);
@@ -325,8 +333,9 @@ fn replace_edited_entries(keys: &[&str], wanted: &[Value], entries: &[Value]) ->
     kept
 }
 
-/// Whether two specs differ in the probe or list that holds a rejected field. Indices are ignored:
-/// they refer to the object that the apply would have stored.
+/// Whether two specs differ in the probe or list that holds `field`, which the API server has
+/// rejected, such as `spec.ports[1].name`. Indices are ignored: they refer to the object that the
+/// apply would have stored.
 pub(super) fn differs_around(field: &str, one: &Value, other: &Value) -> bool {
     let parent = field.rsplit_once('.').map_or("", |(parent, _)| parent);
     let holder = if field.ends_with(']') { field } else { parent };

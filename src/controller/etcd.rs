@@ -129,7 +129,8 @@ impl Etcd {
         ordinals.max().map_or(0, |last| last.saturating_add(1))
     }
 
-    /// Counts the members of a shared cluster that came from the source cluster.
+    /// Counts the source's members: as the status has recorded them at the join, or else as the
+    /// spec lists them. Returns 0 once the source has left.
     pub(super) fn sources(&self) -> usize {
         let status = &self.status;
         if status.holds(ConditionType::SourcesLeft) {
@@ -137,7 +138,7 @@ impl Etcd {
         }
 
         match (&status.bootstrap_with_existing_cluster, self.spec.source()) {
-            (Some(snapshot), _) => snapshot.members.len(),
+            (Some(join_record), _) => join_record.members.len(),
             (None, Some(source)) => source.members.len(),
             (None, None) => 0,
         }
@@ -175,7 +176,8 @@ fn read_part<T: DeserializeOwned + Default>(
     read_owned(value).map_err(|error| Unreadable { part, cause: error.to_string() })
 }
 
-/// Collects the paths of the fields in `raw` that parsing has dropped.
+/// Collects the paths of the fields in `raw` that parsing has dropped. `read` is the parsed value,
+/// serialized again.
 fn collect_unknown_fields(raw: &Value, read: &Value, path: &str, found: &mut Vec<String>) {
     if let (Value::Array(raw), Value::Array(read)) = (raw, read) {
         for (index, (raw, read)) in raw.iter().zip(read).enumerate() {
@@ -187,7 +189,7 @@ fn collect_unknown_fields(raw: &Value, read: &Value, path: &str, found: &mut Vec
     for (key, value) in fields.iter().filter(|(_, value)| !value.is_null()) {
         let path = format!("{path}.{key}");
         match read.get(key) {
-            // An empty value isn't written back.
+            // Serializing also omits known fields if they are empty.
             None if is_empty(value) => {}
             None => found.push(path),
             Some(read) => collect_unknown_fields(value, read, &path, found),

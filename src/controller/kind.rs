@@ -97,9 +97,12 @@ pub(crate) enum Resource {
     Claim,
     Secret,
     Quota,
+    /// The `CronJob` that verifies backups.
     Job,
+    /// A Certificate of cert-manager.
     Certificate,
     Etcd,
+    /// An `EtcdOpsTask`.
     Task,
 }
 

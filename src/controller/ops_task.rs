@@ -1,8 +1,9 @@
 //! An `EtcdOpsTask`: the request for an operation, and its history. The format extends
 //! etcd-druid's.
 //!
-//! The Etcd's status has the operation itself, so that one write decides about the operation. The
-//! task's status is a copy.
+//! The controller *takes a task up* by recording it as an operation in the Etcd's status. That
+//! record is what counts, so that a single write changes an operation's state. The task's status is
+//! a copy.
 
 use jiff::Timestamp;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
@@ -18,7 +19,7 @@ use crate::etcd::{GROUP, LastError, LastOperation, Operation, VERSION};
 pub(crate) const TASKS: &str = "etcdopstasks.druid.gardener.cloud";
 
 /// Annotation with the UID that a task had when the controller took it up. A backup tool restores a
-/// task without its status.
+/// task without its status and with a new UID, so only this annotation shows that it has run.
 pub(super) const HANDLED_AS: &str = "etcd-warden.dev/task-uid";
 /// How long a finished task is kept, in seconds, if the task sets no `ttlSecondsAfterFinished`.
 const DEFAULT_TTL_SECONDS: u32 = 3600;
@@ -150,8 +151,8 @@ impl OpsTask {
         !self.is_terminating && self.state().is_none_or(OpState::is_active)
     }
 
-    /// Whether this is a copy of a task that was taken up before. Running the copy could take back
-    /// all writes since then.
+    /// Whether this is a copy of a task that was taken up before. A `restore` that ran again would
+    /// undo all writes since.
     pub(super) fn is_copy(&self) -> bool {
         self.handled_as.as_ref().is_some_and(|uid| *uid != self.uid)
     }
@@ -180,16 +181,7 @@ impl OpsTask {
         }
 
         if !self.is_active() {
-            // A task that is in Git would be created again, and each time take back all writes
-            // since its point in time.
-            if self.spec.config.keys().any(|kind| NEVER_EXPIRING_KINDS.contains(&kind.as_str())) {
-                return None;
-            }
-
-            let ended = self.status.last_transition_time.as_ref()?.parse::<Timestamp>().ok()?;
-            let kept = self.spec.ttl_seconds_after_finished.unwrap_or(DEFAULT_TTL_SECONDS);
-            return (now.duration_since(ended).as_secs() >= kept.into())
-                .then_some(TaskStep::Delete);
+            return self.has_expired(now).then_some(TaskStep::Delete);
         }
 
         if self.is_copy() {
@@ -205,6 +197,20 @@ impl OpsTask {
 
         let operation = operations.iter().find(|operation| operation.id == self.uid)?;
         self.report_step(operation, now)
+    }
+
+    /// Whether a finished task has been kept for long enough.
+    fn has_expired(&self, now: Timestamp) -> bool {
+        // GitOps would create a deleted task again. These kinds would then run again, and undo all
+        // writes since their point in time.
+        if self.spec.config.keys().any(|kind| NEVER_EXPIRING_KINDS.contains(&kind.as_str())) {
+            return false;
+        }
+
+        let Some(ended) = &self.status.last_transition_time else { return false };
+        let Ok(ended) = ended.parse::<Timestamp>() else { return false };
+        let kept = self.spec.ttl_seconds_after_finished.unwrap_or(DEFAULT_TTL_SECONDS);
+        now.duration_since(ended).as_secs() >= i64::from(kept)
     }
 
     fn missing_etcd_outcome(&self) -> Operation {
@@ -237,9 +243,10 @@ impl OpsTask {
         }
     }
 
-    /// Returns the new status, or `None` if state and message are unchanged. Only what etcd-druid's
-    /// CRD stores is compared.
+    /// Returns the write that copies an operation into the task's status, or `None` if state and
+    /// message are unchanged. The other fields aren't compared, since etcd-druid's CRD drops some.
     fn report_step(&self, operation: &Operation, now: Timestamp) -> Option<TaskStep> {
+        // `phase` and `progress` are etcd-druid's type and state of `status.lastOperation`.
         let (state, phase, progress) = match OpState::read(&operation.state)? {
             OpState::Pending => (OpState::Pending, "Admit", "InProgress"),
             OpState::Rejected => (OpState::Rejected, "Admit", "Failed"),

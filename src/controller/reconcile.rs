@@ -45,19 +45,19 @@ pub(crate) trait Environment {
     async fn try_pod(&mut self, pod: &Value) -> Trial;
     /// Waits until no other Etcd of the cluster takes a voter away.
     async fn lock(&mut self) -> Self::Lock;
-    /// Whether the lock covers all that the decisions have seen of the cluster. A fresh read can
-    /// show more.
+    /// Whether the lock still covers the whole cluster. A fresh read can reveal more of the cluster
+    /// than was known when the lock was taken.
     fn covers(&self, _lock: &Self::Lock) -> bool {
         true
     }
-    /// Returns the error if a part of the status wasn't kept.
+    /// Writes the status. Returns `Ok(Some(…))` if the API server has dropped a part of it.
     async fn write_status(
         &mut self,
         etcd: &Etcd,
         status: &OwnedStatus,
     ) -> Result<Option<SyncError>, Self::Error>;
     async fn publish(&mut self, etcd: &Etcd, events: &[EtcdEvent]);
-    /// Returns the stored object after an apply.
+    /// Sends a write. Returns the stored object if the write is an apply.
     async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError>;
 }
 
@@ -107,8 +107,9 @@ pub(crate) async fn reconcile<E: Environment>(
         trials.push((template, environment.try_pod(&pod).await));
     }
 
-    // One voter is taken away at a time, in all Etcds of a cluster. The next reconciliation sees
-    // the result.
+    // A decision is provisional if it is risky and came from the cache, or lacked trials. Decide
+    // again on a fresh read then. A disruptive decision counts only if it was made under the lock,
+    // so that one voter is taken away at a time, in all Etcds of a cluster.
     let mut lock = None;
     let mut is_provisional = outcome.risk > Risk::Reversible || !trials.is_empty();
     while is_provisional {
@@ -125,6 +126,8 @@ pub(crate) async fn reconcile<E: Environment>(
         let is_locked = lock.as_ref().is_some_and(|lock| environment.covers(lock));
         is_provisional = outcome.risk == Risk::Disruptive && !is_locked;
     }
+
+    // The fresh decision needs a further trial, so start over.
     if !outcome.untried.is_empty() {
         return Ok(Again::After(Duration::ZERO));
     }
@@ -133,12 +136,14 @@ pub(crate) async fn reconcile<E: Environment>(
     let mut before = memory.clone();
     carry_out(environment, &outcome, memory, now).await?;
     memory.conflicts.forget_untried(now);
-    // Another conflict is no news for the status.
+    // Leave the conflicts out of the comparison below: the status doesn't show them.
     before.conflicts.clone_from(&memory.conflicts);
 
-    // A watch brings what was written to Secrets late, or not at all.
+    // Reconcile at once after Secrets were written: a watch brings them late, or not at all.
     let has_new_secrets =
         memory.secrets_error.is_none() && outcome.writes.iter().any(is_about_secrets);
+
+    // A volume that can't grow causes no backoff. `outcome.again` has the delay for it.
     let urgent = memory
         .write_errors
         .iter()
@@ -168,11 +173,13 @@ async fn carry_out<E: Environment>(
     now: Timestamp,
 ) -> Result<(), E::Error> {
     let Reconciled { etcd, status, writes, events, .. } = outcome;
-    let unkept =
+    let status_error =
         if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
-    memory.write_errors = Vec::from_iter(unkept);
+    memory.write_errors = Vec::from_iter(status_error);
     memory.secrets_error = None;
     memory.verification_error = None;
+
+    // An event is published once its write has succeeded, or at once if it has no write.
     let events_after = |write: Option<&Write>| -> Vec<EtcdEvent> {
         events.iter().filter(|event| event.write.as_ref() == write).cloned().collect()
     };
@@ -181,21 +188,23 @@ async fn carry_out<E: Environment>(
     let mut is_recorded = true;
     if let Some(record) = &outcome.record {
         let answer = environment.write(etcd, record).await;
-        if let Err(error) = answer.and_then(|answer| memory.accept(record, answer.as_ref())) {
+        if let Err(error) = answer.and_then(|answer| memory.note_success(record, answer.as_ref())) {
             is_recorded = false;
-            memory.note(record, error, now);
+            memory.note_failure(record, error, now);
         }
     }
 
     let mut skips_secrets = false;
     for write in writes {
-        // After a loss of the status, an earlier stage would be carried out again.
+        // While an operation is active, risky writes wait for the status record. If the status were
+        // lost, an outdated record would make the operation repeat an earlier stage.
         if !is_recorded
             && write.risk() > Risk::Reversible
             && status.active_operations().next().is_some()
         {
             continue;
         }
+        // After one Secret has failed, write no other: no certificate may be stored without its CA.
         if skips_secrets && is_about_secrets(write) {
             continue;
         }
@@ -206,7 +215,7 @@ async fn carry_out<E: Environment>(
             environment.publish(etcd, &news).await;
         }
 
-        match answer.and_then(|answer| memory.accept(write, answer.as_ref())) {
+        match answer.and_then(|answer| memory.note_success(write, answer.as_ref())) {
             Ok(None) => {}
             Ok(Some(warning)) => {
                 let event = EtcdEvent::new("ObjectAdjusted", "Reconcile", warning).warning().cut();
@@ -214,7 +223,7 @@ async fn carry_out<E: Environment>(
             }
             Err(error) => {
                 skips_secrets |= is_about_secrets(write);
-                memory.note(write, with_remedy(error, etcd), now);
+                memory.note_failure(write, with_remedy(error, etcd), now);
             }
         }
     }
@@ -253,9 +262,9 @@ impl Memory {
         }
     }
 
-    /// Records the answer to an apply. Returns a warning if the stored object differs from the
-    /// applied object.
-    fn accept(
+    /// Records that a write has succeeded. For an apply, returns a warning if the stored object
+    /// differs from the applied object in a new way, and an error if an essential field differs.
+    fn note_success(
         &mut self,
         write: &Write,
         answer: Option<&Value>,
@@ -275,13 +284,13 @@ impl Memory {
         }
     }
 
-    fn note(&mut self, write: &Write, error: WriteError, now: Timestamp) {
+    fn note_failure(&mut self, write: &Write, error: WriteError, now: Timestamp) {
         match error {
             WriteError::Conflict(why) => {
                 if let Some(lasting) = self.conflicts.note(write, &why, now)
                     && Safeguard::CountConflicts.is_on()
                 {
-                    self.note(write, WriteError::Failed(lasting), now);
+                    self.note_failure(write, WriteError::Failed(lasting), now);
                 }
             }
             WriteError::Unsupported(why) if write.code() == Some(SyncErrorCode::ResizePod) => {
@@ -296,6 +305,7 @@ impl Memory {
                     }
                     self.write_errors.push(error);
                 }
+                // Only the writes of Secrets, Certificates and the verification job have no code.
                 None if is_about_secrets(write) => self.secrets_error = Some(why),
                 None => self.verification_error = Some(why),
             },

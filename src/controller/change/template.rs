@@ -1,9 +1,9 @@
 //! The pod template of a cluster changes only if pods can be created from the next template.
 //! Otherwise a member that is evicted, or whose node fails, wouldn't return.
 //!
-//! The dry run applies the namespace's `LimitRanges`, Pod Security level and webhooks, and quotas
-//! that are defined outside the namespace. Each `ResourceQuota` must have room for the new pods of
-//! all members, once the old pods are gone.
+//! So a pod is first created in a dry run, which applies the namespace's `LimitRanges`, Pod
+//! Security level and webhooks, and quotas that are defined outside the namespace. Each
+//! `ResourceQuota` must also have room for the new pods of all members, once the old pods are gone.
 
 use serde_json::{Value, json};
 
@@ -26,7 +26,8 @@ pub(super) struct PendingTemplate {
     pub(super) blocker: Option<PodBlocker>,
 }
 
-/// Returns the next template. Keeps the present template if no pod could be created from the next.
+/// Returns the next template, or `None` if the StatefulSet is up to date or has no members yet. If
+/// no pod could be created from the next template, puts the present template back into `rendered`.
 pub(super) fn shape(observed: &Observed, rendered: &mut Vec<Rendered>) -> Option<PendingTemplate> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
     let is_applied = observed
@@ -56,6 +57,7 @@ pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
         return stall.into();
     }
     match plan.unmet(&[Need::Template]) {
+        // The write of the StatefulSet is this mechanism's own work, not something it waits for.
         Some(Progress::Waits(_)) => {
             Progress::Working("the last change is being carried out".to_owned())
         }
@@ -64,8 +66,9 @@ pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
     }
 }
 
-/// Gives the rendered StatefulSet the present template. `update` gets the present and the rendered
-/// template, and may copy fields over.
+/// Gives the rendered StatefulSet the present template, and the annotations that name its images.
+/// `update` gets the present and the rendered template, and may copy fields over. Returns `None` if
+/// there is no StatefulSet.
 pub(super) fn keep_template(
     observed: &Observed,
     all: &mut Vec<Rendered>,
@@ -81,6 +84,8 @@ pub(super) fn keep_template(
     let template = set.pointer_mut("/spec/template")?;
     let rendered = std::mem::replace(template, without_nulls(template_of(live.json()).clone()));
     update(template, &rendered);
+
+    // If nothing else differs, the StatefulSet isn't applied at all.
     if contains(live.json(), set) {
         all.retain(|object| object.kind != Kind::StatefulSet);
     }

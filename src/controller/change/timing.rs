@@ -1,6 +1,8 @@
 //! The heartbeat interval and the election timeout of the next pods. While members restart one by
 //! one, each member's election timeout must last five heartbeats of every other member, or the
 //! member would keep calling elections. So a large change takes two rounds.
+//!
+//! Each `[u64; 2]` here is `[heartbeat interval, election timeout]`, in milliseconds.
 
 use k8s_openapi::api::core::v1::PodSpec;
 
@@ -33,7 +35,8 @@ fn intermediate_times(inputs: &Inputs) -> Option<[u64; 2]> {
     let template = times_of_pod(set.pod_spec());
     let wanted = times(&inputs.etcd.desired().settings());
 
-    // Without the StatefulSet's revision, the outdated pods aren't known.
+    // Keep the template's times until the StatefulSet has a revision: only the revision shows which
+    // pods are outdated.
     let next = if current_revision(set).is_some() {
         next_times(
             template,
@@ -50,7 +53,8 @@ fn intermediate_times(inputs: &Inputs) -> Option<[u64; 2]> {
     (next != wanted).then_some(next)
 }
 
-/// Takes over each wanted time that fits the template and all pods.
+/// Returns the wanted value for each time that is safe next to the template and all `pods`, and
+/// otherwise the template's value.
 fn next_times(
     template: [u64; 2],
     wanted: [u64; 2],

@@ -1,6 +1,10 @@
 //! Restarts the members after an upgrade of etcd-warden. The restart waits for the Etcd's turn, and
 //! for the maintenance window. A restart for any other reason doesn't wait, and brings the new
 //! agent along.
+//!
+//! Only a limited number of Etcds have a *turn* at a time. `status.upgrade.revision` is a hash of
+//! the agent's image and the pod template: it shows whether another reason to restart has come up
+//! while the Etcd waits.
 
 use jiff::SignedDuration;
 use serde_json::Value;
@@ -36,7 +40,7 @@ impl UpgradeState {
     }
 }
 
-/// After this time without a restarted member, no other Etcd begins.
+/// How long a restarted member may be unready. Afterwards the upgrade is stalled.
 const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
 /// The operations that restart no pod.
@@ -70,7 +74,7 @@ pub(super) fn awaits_turn(upgrade: Option<&Upgrade>) -> bool {
         && upgrade.is_some_and(is_only_reason_to_restart)
 }
 
-/// The status has a `revision` only while the restart can wait.
+/// Whether nothing but the upgrade needs a restart. Only then does the status have a `revision`.
 fn is_only_reason_to_restart(upgrade: &Upgrade) -> bool {
     upgrade.revision.is_some()
 }
@@ -103,6 +107,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 }
 
+/// Whether the StatefulSet has another image of the agent than this installation.
 fn has_former_agent(observed: &Observed) -> bool {
     let present = observed.inputs.typed_set().and_then(agent_image);
     present.is_some_and(|image| image != observed.inputs.installation.agent_image)
@@ -114,6 +119,7 @@ fn next_upgrade(observed: &Observed, rendered: &[Rendered]) -> Option<Upgrade> {
     let etcd = &observed.inputs.etcd;
     let before = etcd.status.upgrade.as_ref();
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet);
+    // Without both an existing and a rendered StatefulSet, the status stays as it is.
     let Some(wanted) = observed.inputs.stateful_set().and(wanted) else {
         return before.cloned();
     };
@@ -135,9 +141,9 @@ fn next_upgrade(observed: &Observed, rendered: &[Rendered]) -> Option<Upgrade> {
             UpgradeState::from_upgrade(before),
             Some(UpgradeState::Running | UpgradeState::Stalled)
         );
-    let (turn, message) = next_turn(observed, has_turn);
+    let (state, message) = next_state(observed, has_turn);
     let revision = if is_urgent { None } else { Some(revision) };
-    Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
+    Some(Upgrade { state: state.to_string(), message, generation: etcd.generation, revision })
 }
 
 /// Whether a member runs with the present template, and has a quorum.
@@ -161,7 +167,7 @@ fn restarting_members(observed: &Observed) -> Vec<String> {
 }
 
 /// Returns the next state and message.
-fn next_turn(observed: &Observed, has_turn: bool) -> (UpgradeState, String) {
+fn next_state(observed: &Observed, has_turn: bool) -> (UpgradeState, String) {
     let restarting = restarting_members(observed);
     let mut absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
     if has_turn
@@ -203,7 +209,7 @@ fn next_revision(inputs: &Inputs, template: &Value) -> String {
     // `POD_HASH` leaves out the fields that can change in a running pod, so that such a change
     // doesn't skip the queue.
     let pod_hash = match annotation(template, POD_HASH) {
-        Some(lasting) if Safeguard::UpgradeInTurn.is_on() => lasting.to_owned(),
+        Some(annotated) if Safeguard::UpgradeInTurn.is_on() => annotated.to_owned(),
         _ => hash(template),
     };
     let agent = sha256(inputs.installation.agent_image.as_bytes());
@@ -221,11 +227,13 @@ fn shows_template_change(before: &str, now: &str) -> bool {
     agent_of(before) == agent_of(now) && before != now
 }
 
-/// Whether the members have no other reason to restart. A broken cluster may need the new agent.
+/// Whether the restart can wait for the Etcd's turn, because the members have no other reason to
+/// restart.
 fn can_wait(observed: &Observed, revision: &str) -> bool {
     let etcd = &observed.inputs.etcd;
     let status = &etcd.status;
     let is_unchanged = match &status.upgrade {
+        // The upgrade begins now. A cluster that isn't ready may need the new agent at once.
         None => {
             status.observed_generation == Some(etcd.generation)
                 && status.is_up_to_date()
@@ -234,6 +242,7 @@ fn can_wait(observed: &Observed, revision: &str) -> bool {
         Some(before) => {
             // A restart that was urgent stays urgent.
             let Some(recorded) = &before.revision else { return false };
+            // Yet another agent was installed after the upgrade stalled, perhaps to repair it.
             let is_correction = UpgradeState::from_upgrade(Some(before))
                 == Some(UpgradeState::Stalled)
                 && has_former_agent(observed);
@@ -251,13 +260,15 @@ fn needs_restart(inputs: &Inputs) -> bool {
         || active.any(|operation| !KINDS_WITHOUT_RESTART.contains(&operation.kind.as_str()))
 }
 
-/// Whether a pod has to be replaced for a changed CA, to end watches, or to grow its file system.
+/// Whether a pod has to be replaced: for a changed CA, to end the watches of a user who has lost
+/// access, or to grow its file system.
 fn needs_new_pod(inputs: &Inputs, pod: &Pod) -> bool {
     pod.report().is_some_and(|report| report.ca_changed)
         || pod.has_stale_watches()
         || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, inputs.now))
 }
 
+/// Whether the status has shown a member as not ready for [`RETURNS_WITHIN`].
 fn is_overdue(inputs: &Inputs, member: &str) -> bool {
     let down = inputs
         .etcd

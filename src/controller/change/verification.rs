@@ -20,22 +20,24 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let name = verification_name(&inputs.etcd.name);
     let own = own_job(inputs);
     let uid = own.and_then(|job| job.metadata.uid.clone());
-    let pending = inputs
+    let pending_message = inputs
         .verification_error
         .clone()
         .unwrap_or_else(|| format!("the CronJob {name} is being written"));
     let wanted = match verification(&inputs.installation, &inputs.etcd, &observed.target) {
         Some(Ok(wanted)) => wanted,
+        // The spec has a schedule, but no job can be rendered for it.
         Some(Err(why)) => {
             plan.write(uid.map(Write::DeleteJob));
             return Progress::Waits(why.to_string());
         }
+        // The spec has no schedule. That is done once the job is known to be gone.
         None if own.is_none() && inputs.verification_error.is_none() => {
             return Progress::Done;
         }
         None => {
             plan.write(uid.map(Write::DeleteJob));
-            return Progress::Waits(pending);
+            return Progress::Waits(pending_message);
         }
     };
 
@@ -47,7 +49,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
     let Some(job) = own.filter(|job| inputs.adjustments.is_applied(&wanted, &job.to_json())) else {
         plan.write([Write::ApplyJob(with_hash(wanted), uid)]);
-        return Progress::Waits(pending);
+        return Progress::Waits(pending_message);
     };
     if job.spec.as_ref().is_some_and(|spec| spec.suspend == Some(true)) {
         return Progress::Waits(format!("the CronJob {name} is suspended"));

@@ -1,5 +1,7 @@
-//! Finds the members that are unavailable, or may be at any moment. A member counts as absent from
-//! a request until the request's result.
+//! Finds the members that are unavailable, or may be at any moment.
+//!
+//! The controller sends an agent a *request* in an annotation of its pod: to run a task, to leave,
+//! or to remove another member. The member counts as absent until the agent reports the result.
 
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
@@ -33,8 +35,8 @@ impl Absence {
     }
 }
 
-/// Lists the absent members of another Etcd in the same cluster, whose StatefulSet keeps `kept`
-/// pods.
+/// Lists the absent members of another Etcd in the same cluster. Its StatefulSet, if there is one,
+/// keeps `kept` pods, and is about to delete the pods with higher ordinals.
 pub(super) fn absences_of_other_etcd(
     etcd: &Etcd,
     pods: &[Pod],
@@ -43,9 +45,8 @@ pub(super) fn absences_of_other_etcd(
 ) -> Vec<Absence> {
     let title = format!("the Etcd {}/{}, of the same cluster", etcd.namespace, etcd.name);
     let wanted = if etcd.is_terminating { 0 } else { etcd.spec.replicas };
-    let mut all = requested_members(etcd, pods, wanted, &|pod| {
-        pod.ordinal >= wanted && pod.membership() == Membership::Left
-    });
+    let is_gone = |pod: &Pod| pod.ordinal >= wanted && pod.membership() == Membership::Left;
+    let mut all = members_with_open_request(etcd, pods, wanted, &is_gone);
     all.extend(evicted_members(etcd, pods, budget));
     all.extend(
         pods.iter().filter(|pod| pod.proves_quorum()).flat_map(|pod| unreached_by(etcd, pod)),
@@ -92,9 +93,10 @@ fn unreached_by(etcd: &Etcd, pod: &Pod) -> Vec<Absence> {
     all
 }
 
-/// Lists the members with an open request. A request to remove a wanted member is open until the
-/// member has another id.
-pub(super) fn requested_members(
+/// Lists the members with an open request. The Etcd keeps the members with an ordinal below
+/// `wanted`: the removal of such a member is open until it has joined again under another id.
+/// `is_gone` says whether a member that was asked to leave has left for good.
+pub(super) fn members_with_open_request(
     etcd: &Etcd,
     pods: &[Pod],
     wanted: u32,
@@ -102,13 +104,13 @@ pub(super) fn requested_members(
 ) -> Vec<Absence> {
     let mut all = Vec::new();
     for pod in pods {
-        // An unresponsive member is absent anyway, and its request must not keep the member from
-        // being replaced.
+        // The gate waits for each `Indication::Request`. An unresponsive member may never answer,
+        // so it counts as absent by its pod, and can still be replaced.
         let cause = if pod.is_unresponsive() { Indication::Pod } else { Indication::Request };
         let mut note =
             |member: String, why: String| all.push(Absence::new(member, cause.clone(), why));
 
-        // A task doesn't count either if the container or etcd doesn't run.
+        // An open task makes a member absent only while its container and its etcd can run.
         if pod.open_task().is_some() && pod.is_running && !pod.runs_no_etcd() {
             note(etcd.member(pod.ordinal), format!("{} is at work on a request", pod.name));
         }
@@ -116,6 +118,7 @@ pub(super) fn requested_members(
             note(etcd.member(pod.ordinal), format!("{} is leaving", pod.name));
         }
 
+        // This eviction isn't Kubernetes': the agent was asked to remove another member from etcd.
         let Some(id) = pod.eviction_requested else { continue };
         let has_evicted_id = |other: &&Pod| other.member_id() == Some(id);
         match pods.iter().filter(|other| other.ordinal < wanted).find(has_evicted_id) {

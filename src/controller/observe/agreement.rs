@@ -1,5 +1,8 @@
 //! Derives from the agents' reports whether the members have the same keys, and so which source
 //! members may leave.
+//!
+//! A source member is *retired* once a person has dropped it from the spec. It is *held* in the
+//! cluster until it has an approval: it was found equal, a person has named it, or it is dead.
 
 use super::membership::{is_dead, is_down, is_own, listed};
 use super::observed::Observed;
@@ -30,8 +33,9 @@ impl Observed {
         remaining.map(|member| member.id).collect()
     }
 
-    /// Returns the id of the comparison that is needed now. A known difference is checked
-    /// again until the members agree.
+    /// Returns the request id of the comparison that is needed now: for a known difference, at a
+    /// person's request, or for a retired member. The id changes with the spec, the remaining
+    /// voters and the annotation, so that each such change causes a new comparison.
     pub(crate) fn comparison_id(&self) -> Option<String> {
         let had_difference =
             self.inputs.is_joined() && self.inputs.etcd.status.recorded_difference().is_some();
@@ -54,6 +58,7 @@ impl Observed {
     /// Returns the value of the annotation with which a person requests a comparison.
     pub(crate) fn wished_comparison(&self) -> Option<&str> {
         let etcd = &self.inputs.etcd;
+        // The annotation counts only after the join, while the source or a difference remains.
         if !self.inputs.is_joined()
             || (etcd.sources() == 0 && etcd.status.recorded_difference().is_none())
         {
@@ -65,7 +70,7 @@ impl Observed {
     /// Returns the pod that was asked for the needed comparison, if the pod can still answer.
     pub(crate) fn comparing_pod(&self) -> Option<&Pod> {
         let request_id = self.comparison_id()?;
-        // A comparison can make the comparing member unready for a moment.
+        // Readiness isn't required: a comparison can make the member unready for a moment.
         let mut able = self
             .inputs
             .pods
@@ -74,6 +79,7 @@ impl Observed {
         able.find(|pod| pod.comparison_requested.as_ref() == Some(&request_id))
     }
 
+    /// Returns the result of the needed comparison, once the pod that was asked reports it.
     pub(crate) fn requested_comparison(&self) -> Option<&Comparison> {
         let pod = self.comparing_pod()?;
         pod.stamp()
@@ -92,6 +98,7 @@ impl Observed {
                 .filter(|comparison| comparison.verdict != Verdict::Undecided);
         }
 
+        // Each learner reports its own comparison, and a failure comes first.
         let reporting = self.inputs.pods.iter().filter(|pod| pod.report().is_some());
         let reported = reporting.filter_map(|pod| pod.stamp().keys.comparison.as_ref());
         let find = |verdict| reported.clone().find(|comparison| comparison.verdict == verdict);
@@ -99,6 +106,8 @@ impl Observed {
             return Some(failed);
         }
 
+        // A group is a set of members with the same hash. Of the comparisons that have all own
+        // members in one group, take the one that covers the most members.
         let own = self.listed_members().filter(|member| is_own(self, member));
         let own: Vec<MemberId> = own.map(|member| member.id).collect();
         let equal = reported.filter(|comparison| {
@@ -138,14 +147,15 @@ impl Observed {
         ))
     }
 
-    /// Whether a comparison finds all voters equal. A learner compares only the healthy voters, and
-    /// the voter that differs may be down.
+    /// Whether a comparison ends a known difference. It must cover all voters: a learner compares
+    /// only the healthy voters, and the voter that differs may be down.
     fn ends_difference(&self, comparison: &Comparison) -> bool {
         let voters = self.listed_members().filter(|member| !member.learner);
         let voters: Vec<MemberId> = voters.map(|voter| voter.id).collect();
+        let covers_all_data = comparison.scope.is_none();
         comparison.verdict == Verdict::Equal
             && comparison.group_of(&voters).is_some()
-            && (comparison.scope.is_none() || !self.has_difference_in_hashes())
+            && (covers_all_data || !self.has_difference_in_hashes())
     }
 
     /// Returns a difference that answers a standing request, even if the spec has changed since.
@@ -158,7 +168,8 @@ impl Observed {
         })
     }
 
-    /// Whether the known difference may be invisible in the present keys.
+    /// Whether the known difference was found only by a hash that covers old revisions too, so that
+    /// a comparison of the present keys may miss it.
     pub(crate) fn has_difference_in_hashes(&self) -> bool {
         let is_reported = self
             .requested_difference()
@@ -167,7 +178,8 @@ impl Observed {
         is_reported || recorded.is_some_and(|condition| condition.reason == Reason::HashesDiffer)
     }
 
-    /// Decides whether a source voter may leave. The first row that matches counts.
+    /// Returns why a retired voter may leave, or `None` if it is held. The first row that matches
+    /// counts.
     fn approval_reason(&self, source: &Listed) -> Option<ApprovalReason> {
         let is_undisputed = self.difference().is_none();
         let is_equal = self.is_found_equal(source) || self.was_stopped_as_equal(source);
@@ -203,12 +215,14 @@ impl Observed {
         self.target.approvals.members.extend(approved);
     }
 
+    /// Lists the retired members that vote, and so need an approval.
     fn retired_voters(&self) -> impl Iterator<Item = &Listed> {
         let is_checked = Safeguard::CompareBeforeRemoval.is_on();
         self.listed_members()
             .filter(move |member| is_checked && !member.learner && self.is_retired(member))
     }
 
+    /// Lists the retired voters that have this approval now. `None` selects the held voters.
     fn retired_voters_with(
         &self,
         approval_reason: Option<ApprovalReason>,
@@ -259,15 +273,17 @@ impl Observed {
     /// person's consent.
     pub(crate) fn uncompared_sources(&self) -> impl Iterator<Item = &str> {
         let is_uncompared = |(name, approved): &(&String, &Approval)| {
-            let entry = self.retired_voters().find(|source| source.name == **name);
-            let now = entry.map_or(Some(approved.why), |source| self.approval_reason(source));
-            now == Some(ApprovalReason::Dead)
+            // The stored approval counts once the member has left.
+            let voter = self.retired_voters().find(|source| source.name == **name);
+            let reason = voter.map_or(Some(approved.why), |source| self.approval_reason(source));
+            reason == Some(ApprovalReason::Dead)
         };
         self.target.approvals.members.iter().filter(is_uncompared).map(|(name, _)| name.as_str())
     }
 
-    /// Whether the annotation names a source member. Messages show a member's name in etcd, so that
-    /// name counts too, unless several members may have it.
+    /// Whether the annotation [`ALLOW_SOURCE_REMOVAL`] names a source member, by its name in the
+    /// spec or by its name in etcd, which messages show. etcd's name `default` doesn't count, since
+    /// several members may have it.
     fn is_allowed_by_name(&self, source: &Listed) -> bool {
         let Some(allowed) = self.inputs.etcd.annotations.get(ALLOW_SOURCE_REMOVAL) else {
             return false;

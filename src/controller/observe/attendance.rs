@@ -1,7 +1,7 @@
 //! Lists the absent members of an Etcd's cluster, according to the Etcd's own objects and the
 //! objects of related Etcds.
 
-use super::absence::{Absence, Indication, evicted_members, requested_members};
+use super::absence::{Absence, Indication, evicted_members, members_with_open_request};
 use super::inputs::Inputs;
 use super::membership::{VoterCount, listed, other_voters, seen_in_cluster};
 use super::object::LiveObject;
@@ -17,8 +17,8 @@ use crate::controller::typed::PodLike as _;
 pub(crate) fn absences(observed: &Observed) -> Vec<Absence> {
     let inputs = &observed.inputs;
     let etcd = &inputs.etcd;
-    let is_gone = |pod: &Pod| has_departed(observed, pod);
-    let mut all = requested_members(etcd, &inputs.pods, observed.target.members, &is_gone);
+    let is_gone = |pod: &Pod| has_left_or_cannot(observed, pod);
+    let mut all = members_with_open_request(etcd, &inputs.pods, observed.target.members, &is_gone);
     all.extend(unready_voters(observed));
     all.extend(without_pod(observed));
 
@@ -38,9 +38,9 @@ pub(crate) fn absences(observed: &Observed) -> Vec<Absence> {
     all
 }
 
-/// Whether a member that is to leave has left, or never will by itself. A member on a lost node
+/// Whether a member that is to leave has left, or can't leave by itself. A member on a lost node
 /// never answers the request to leave, so another member has to remove it.
-fn has_departed(observed: &Observed, pod: &Pod) -> bool {
+fn has_left_or_cannot(observed: &Observed, pod: &Pod) -> bool {
     observed.is_to_leave(pod)
         && (observed.inputs.membership(pod).is_departed()
             || observed.inputs.lost_node(pod).is_some())
@@ -74,8 +74,9 @@ pub(crate) fn absences_elsewhere(observed: &Observed) -> impl Iterator<Item = Ab
     observed.inputs.related_etcds.iter().flat_map(|related| related.absences.clone())
 }
 
-/// Counts all voters, and the voters of other owners that are known to be present. Each pod of this
-/// Etcd counts as a voter, since a joining member may get its vote at any moment. Returns `None`
+/// Counts the voters that would remain without this Etcd: `available` has the voters of other
+/// owners that are known to be present, and `all` has the voters of all owners. Each pod of this
+/// Etcd counts in `all`, since a joining member may get its vote at any moment. Returns `None`
 /// unless the cluster has both own and other voters.
 pub(crate) fn count_other_voters(observed: &Observed) -> Option<VoterCount> {
     let mut others = other_voters(observed);
@@ -101,7 +102,7 @@ fn is_present(observed: &Observed, absences: &[Absence], name: &String) -> bool 
     let is_proved = seen_in_cluster(observed).next().is_some()
         || observed.inputs.related_etcds.iter().any(|related| related.serving.contains(name))
         || !Safeguard::ProvePresence.is_on();
-    // A member that has just been removed is still in some lists.
+    // Every list must have the member: one that has just been removed is still in some lists.
     let is_listed =
         seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == *name));
     is_proved && is_listed && absences.iter().all(|absence| absence.member != *name)
@@ -114,14 +115,16 @@ fn count_own_voters(observed: &Observed) -> usize {
             pod.membership().is_removed() || inputs.membership(pod).is_departed()
         })
     };
-    // A deletion creates no further pod, whatever the spec says.
-    let pods = inputs.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
-    let is_member = |ordinal: &u32| *ordinal < pods || inputs.member_id(*ordinal).is_some();
+    // An ordinal without a member id counts only if the StatefulSet keeps a pod for it. During a
+    // deletion, the StatefulSet doesn't grow to the spec's size.
+    let kept = inputs.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
+    let is_member = |ordinal: &u32| *ordinal < kept || inputs.member_id(*ordinal).is_some();
     (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_gone(ordinal)).count()
 }
 
 /// Whether a pod's member votes. For a pod of etcd-druid, readiness is the only evidence.
 fn votes(inputs: &Inputs, pod: &Pod) -> bool {
+    // The inventory is read during a takeover. etcd-druid's pods are the ones without an agent.
     let is_druids = inputs.inventory.is_some()
         && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole.pod_spec()).is_none());
     let runs_for_druid = is_druids && !pod.is_terminating;
@@ -162,13 +165,13 @@ fn lacks_pod(observed: &Observed, ordinal: u32) -> bool {
         && observed.inputs.member_id(ordinal).is_some_and(|id| observed.inputs.is_evicted(id));
     let is_known = etcd.status.members.iter().any(|member| member.name == name);
 
-    // The status forgets a member that is being replaced.
+    // A wanted member counts even if the status lacks it, as it does during its replacement.
     let is_expected = is_wanted && !etcd.is_terminating;
     observed.inputs.pod(ordinal).is_none() && (is_known || is_expected) && !is_removed
 }
 
-/// Whether the cluster may count on the member of a pod. A pod that is to leave doesn't join any
-/// more. If such a pod has no member, it keeps no other member from leaving.
+/// Whether a pod is expected to have a healthy voter. The exception is a pod that is to leave and
+/// has no member: it won't join any more, so the gate must not wait for it.
 fn is_required_voter(observed: &Observed, pod: &Pod) -> bool {
     let has_no_member = observed.inputs.membership(pod) != Membership::Presumed
         || pod.gave_up_joining()

@@ -127,7 +127,8 @@ impl Claim {
         self.requested().is_some_and(|requested| capacity < requested)
     }
 
-    /// Whether the volume has to be mounted again to grow, by a pod that is newer than `created`.
+    /// Whether the pod that was `created` at this time has to be replaced, because its file system
+    /// grows only at the next mount.
     pub(crate) fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool {
         // If the node can't grow the volume, another pod couldn't even start.
         if self.error.is_some() {
@@ -135,12 +136,13 @@ impl Claim {
         }
         let Some(since) = self.awaits_node else { return false };
 
-        let is_older = created.is_some_and(|created| created < since);
-        is_older && now.duration_since(since) > ONLINE_EXPANSION_TIMEOUT
+        let is_pod_older = created.is_some_and(|created| created < since);
+        is_pod_older && now.duration_since(since) > ONLINE_EXPANSION_TIMEOUT
     }
 }
 
-/// A provisioner names a volume after its PVC's UID. Any other volume may be older than the PVC.
+/// Whether a provisioner has created an empty volume for this PVC. A provisioner names the volume
+/// after the PVC's UID. Any other volume may be older than the PVC.
 fn began_empty(claim: &PersistentVolumeClaim) -> bool {
     let Some(spec) = &claim.spec else { return false };
     let Some(uid) = &claim.metadata.uid else { return false };

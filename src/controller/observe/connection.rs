@@ -13,8 +13,9 @@ pub(crate) struct MemberIds {
     own: BTreeSet<MemberId>,
     /// The ids in the member lists that aren't the Etcd's own.
     listed: BTreeSet<MemberId>,
-    /// The listed ids that a member sees, or an agent that only waits for its turn to join.
-    joined: BTreeSet<MemberId>,
+    /// The part of `listed` that comes from pods which have a member, or only wait for their turn
+    /// to join.
+    listed_by_members: BTreeSet<MemberId>,
     /// Whether an agent has a member list.
     has_list: bool,
     /// Whether a member answers linearizable reads, so that its member list is current.
@@ -23,6 +24,7 @@ pub(crate) struct MemberIds {
 
 impl MemberIds {
     pub(crate) fn new(etcd: &Etcd, pods: &[Pod]) -> Self {
+        // A removed member, and a volume of another cluster, say nothing about this cluster.
         let is_inside = |pod: &&Pod| {
             !pod.membership().is_removed() && pod.wait_reason() != Some(WaitReason::ForeignData)
         };
@@ -34,8 +36,8 @@ impl MemberIds {
         let is_other = |id: &MemberId| !own.contains(id);
         Self {
             listed: inside().flat_map(listed_ids).filter(is_other).collect(),
-            joined: inside()
-                .filter(|pod| is_member_or_next(pod))
+            listed_by_members: inside()
+                .filter(|pod| is_member_or_about_to_join(pod))
                 .flat_map(listed_ids)
                 .filter(is_other)
                 .collect(),
@@ -69,12 +71,12 @@ impl MemberIds {
         !self.is_current && other.is_current && other.listed.is_disjoint(&self.own)
     }
 
-    /// Whether this Etcd's lists have a member that the other Etcd reports as its own. A tenant
-    /// controls the reports of the tenant's pods, so the other Etcd's lists count only while this
-    /// Etcd has no current list to disprove them.
+    /// Whether both Etcds are in one cluster: the lists of one have a member of the other. The
+    /// other Etcd's tenant could forge its pods' reports, so its lists count only while this Etcd
+    /// has no current list to disprove them.
     pub(super) fn is_connected_to(&self, other: &Self) -> bool {
         let lists_other = !self.listed.is_disjoint(&other.own);
-        let is_listed_by_other = !self.own.is_disjoint(&other.joined);
+        let is_listed_by_other = !self.own.is_disjoint(&other.listed_by_members);
         lists_other || (is_listed_by_other && !self.is_current)
     }
 }
@@ -84,7 +86,7 @@ fn listed_ids(pod: &Pod) -> impl Iterator<Item = MemberId> {
 }
 
 /// Whether a pod has a member, or adds a member as soon as the cluster accepts one.
-fn is_member_or_next(pod: &Pod) -> bool {
+fn is_member_or_about_to_join(pod: &Pod) -> bool {
     use WaitReason::{CatchingUp, OtherLearner, Space, Unhealthy};
     pod.member_id().is_some()
         || matches!(pod.wait_reason(), None | Some(CatchingUp | OtherLearner | Space | Unhealthy))

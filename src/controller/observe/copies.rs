@@ -1,5 +1,8 @@
-//! Finds the lasting copies of a cluster's data. The volume of a deleted PVC lasts only until its
-//! pod terminates, perhaps weeks later.
+//! Checks that a step leaves enough copies of a cluster's data.
+//!
+//! A pod keeps running on a deleted PVC, perhaps for weeks, and the data is lost when the pod
+//! terminates. Such a member is *endangered*. A *lasting* copy is on a volume that outlives its
+//! pod.
 
 use super::membership::{is_own, listed};
 use super::observed::Observed;
@@ -15,8 +18,9 @@ pub(crate) enum LostCopies<'a> {
     Pod(&'a str),
     /// All pods of the Etcd. The members stay in the cluster, and count on their volumes.
     AllPods,
-    /// All pods of the Etcd, which must find each of their volumes again.
+    /// All pods of the Etcd, for a succession. Unlike with `AllPods`, no PVC may be deleted.
     Cluster,
+    /// The member with this id, which is removed from the cluster.
     Member(MemberId),
     /// The source member with this name.
     Source(&'a str),
@@ -65,8 +69,9 @@ impl Observed {
             return Ok(());
         }
 
-        // Only a deleted PVC, here or in a related Etcd, makes this an error. Otherwise a voter
-        // that is down still has its data, and `plan::gate` counts the votes.
+        // Too few copies are known to last. That is an error only if a PVC is deleted, here or in a
+        // related Etcd. Otherwise the missing copies are on voters that are merely down, and
+        // `plan::gate` decides whether the step can do without their votes.
         if let Some(risk) = self.find_deleted_claims() {
             return Err(risk);
         }
@@ -96,7 +101,7 @@ impl Observed {
         Err(DataRisk::OwnedClaim { claim: claim.name.clone() })
     }
 
-    /// Lists the pods that alone keep a deleted PVC with a member's data.
+    /// Lists the pods whose member has its data on a deleted PVC.
     pub(crate) fn on_deleted_claims(&self) -> impl Iterator<Item = &Pod> {
         self.inputs.pods.iter().filter(|pod| {
             self.has_members
@@ -112,14 +117,15 @@ impl Observed {
         if pods.is_empty() || self.has_lasting_quorum(None) { Vec::new() } else { pods }
     }
 
-    /// Whether a member adds nothing to the lasting copies, or the other voters have enough lasting
-    /// copies.
+    /// Whether the member that `leaves` selects may go: it has no lasting copy, or a quorum of the
+    /// other voters has one.
     fn can_spare_copy(&self, leaves: impl Fn(&Listed) -> bool) -> bool {
         let Some(members) = listed(self) else { return false };
         let Some(member) = members.iter().find(|member| leaves(member)) else { return true };
 
-        // A voter that is down may return with its data. But no rescue can begin until a lost voter
-        // is replaced.
+        // An unhealthy voter normally counts as a copy, since it may return with its data. But if
+        // it is removed only to join again, its data counts as lost: `rescueVolumes` can't begin
+        // until that voter is replaced.
         let is_replaced =
             self.inputs.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
         let is_lost = member.unhealthy && is_replaced;

@@ -1,5 +1,8 @@
 //! How long an Etcd has waited without progress. Each kind of wait has a deadline, after which the
 //! Etcd is stalled.
+//!
+//! Progress is measured in *milestones*: hashes of how far the pods and the operations are. A
+//! milestone that wasn't seen before restarts all times.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -41,29 +44,37 @@ pub(crate) struct Waits {
     milestones: VecDeque<u64>,
     /// Since when a member has had a request without a result.
     pub(crate) requested_since: Option<Timestamp>,
-    /// When a member has failed to start or join.
+    /// For how long a member has kept failing to start or to join.
     pub(crate) failures: Streak,
-    /// When anything has hindered the controller.
+    /// For how long there has been a stall of any kind.
     pub(crate) stalls: Streak,
 }
 
-/// The first and the last time at which something was seen since the last milestone.
+/// For how long a problem has kept occurring since the last milestone, with short interruptions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Streak {
+    /// The first and the last time at which the problem was seen.
     times: Option<(Timestamp, Timestamp)>,
+    /// Whether the problem was absent at the last reconciliation.
     is_interrupted: bool,
 }
 
 impl Streak {
-    /// Notes whether it is seen now. An interruption ends the streak only after [`PATIENCE`], so
-    /// neither another attempt nor a write of the controller counts as progress.
-    pub(crate) fn note(&mut self, is_seen: bool, now: Timestamp) {
+    /// Records whether the problem is seen now. An interruption ends the streak only after
+    /// [`PATIENCE`], so neither another attempt nor a write of the controller counts as progress.
+    pub(crate) fn update(&mut self, is_seen: bool, now: Timestamp) {
         let was_interrupted = self.is_interrupted || !is_seen;
         self.times.take_if(|(_, last)| was_interrupted && now.duration_since(*last) > PATIENCE);
         self.is_interrupted = !is_seen && self.times.is_some();
         if is_seen {
-            self.times.get_or_insert((now, now)).1 = now;
+            let (_, last) = self.times.get_or_insert((now, now));
+            *last = now;
         }
+    }
+
+    /// Begins a streak that is still empty at an earlier time.
+    pub(crate) fn begin_at(&mut self, since: Timestamp) {
+        self.update(true, since);
     }
 
     /// Whether the streak has lasted for [`PATIENCE`].
@@ -97,6 +108,7 @@ impl Waits {
         next
     }
 
+    /// Makes the open wait with the shortest deadline overdue.
     pub(crate) fn expire_shortest(&mut self) {
         if let Some(since) = self.since.values_mut().next() {
             *since = Timestamp::UNIX_EPOCH;

@@ -42,8 +42,8 @@ pub(crate) struct Inputs {
     /// Every object that has a name of one of the Etcd's objects.
     pub(crate) objects: Vec<LiveObject>,
     pub(crate) pods: Vec<Pod>,
-    /// The PVCs, by pod. The PVC of a spare member, and during a deletion every member's PVC, is
-    /// listed even without a pod.
+    /// The PVCs, by pod name. Some are listed even without a pod: the PVC of the spare member that
+    /// a replacement has added for a while, and during a deletion every member's PVC.
     pub(crate) claims: BTreeMap<String, Claim>,
     /// The bound PVCs of all possible members, by ordinal. Looked up until the cluster is recorded.
     pub(crate) bound_claims: BTreeMap<u32, Claim>,
@@ -86,18 +86,21 @@ pub(crate) struct Inputs {
     pub(crate) inventory: Option<Inventory>,
     /// What failed when the last decision was applied.
     pub(crate) write_errors: Vec<SyncError>,
+    /// The failures of the last disruptive write.
     pub(crate) backoff: Option<WriteBackoff>,
+    /// Since when the Etcd has waited, as of the last decision.
     pub(crate) waits: Waits,
+    /// How webhooks and the API server have changed the applied objects.
     pub(crate) adjustments: Adjustments,
     pub(crate) now: Timestamp,
 }
 
-/// What exists for an Etcd, of any manager.
+/// An Etcd's pods and PVCs for a takeover, whether etcd-druid or the controller manages them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inventory {
     pub(crate) pods: Vec<Whole<KubernetesPod>>,
     pub(crate) claims: Vec<PersistentVolumeClaim>,
-    /// A pod of etcd-druid's controller.
+    /// The namespace and name of a pod of etcd-druid's controller, if one runs.
     pub(crate) druid: Option<String>,
 }
 
@@ -107,7 +110,7 @@ impl Inputs {
         Some(template_of(self.stateful_set()?.json()))
     }
 
-    /// Returns the spec in that template.
+    /// Returns the pod spec in the template of the Etcd's StatefulSet.
     pub(crate) fn template_spec(&self) -> Option<&PodSpec> {
         self.typed_set().map(PodLike::pod_spec)
     }
@@ -118,6 +121,7 @@ impl Inputs {
         if let Some(set) = self.typed_set() {
             return Some(set);
         }
+        // Without a StatefulSet, every pod counts as outdated.
         Some(&**self.pods.first()?.outdated.as_ref()?)
     }
 
@@ -144,11 +148,11 @@ impl Inputs {
         self.config_map()?.metadata().annotation(ETCD_IMAGE)
     }
 
-    /// Whether a pod has another hash in this annotation than the template.
-    pub(crate) fn differs_in(&self, pod: &Pod, hash: &str) -> bool {
+    /// Whether an outdated pod and the template have different values in this annotation.
+    pub(crate) fn differs_in(&self, pod: &Pod, annotation: &str) -> bool {
         let Some(pod) = &pod.outdated else { return false };
         let Some(set) = self.typed_set() else { return false };
-        pod.pod_annotation(hash) != set.pod_annotation(hash)
+        pod.pod_annotation(annotation) != set.pod_annotation(annotation)
     }
 
     /// Returns the node of a pod, if the node doesn't answer.
@@ -173,8 +177,8 @@ impl Inputs {
         self.lost_node(pod).is_some() || finds_no_node
     }
 
-    /// Whether a stranded pod may only request too many resources. No advice may delete the volume
-    /// of such a pod.
+    /// Whether a pod is stranded, but perhaps only by its own requests or constraints. No advice
+    /// may delete the volume of such a pod.
     pub(crate) fn may_only_lack_room(&self, pod: &Pod) -> bool {
         self.is_stranded(pod)
             && pod.placement == Placement::Unschedulable
@@ -202,7 +206,7 @@ impl Inputs {
         self.pods.iter().any(|pod| pod.has_alarm(kind))
     }
 
-    /// Lists the reports that count.
+    /// Lists the agents' reports that are current and valid.
     pub(crate) fn reports(&self) -> impl Iterator<Item = &Report> {
         self.pods.iter().filter_map(Pod::report)
     }
@@ -268,13 +272,13 @@ impl Inputs {
         self.own_object(Kind::StatefulSet, &self.etcd.name)
     }
 
-    /// The same, for reading its fields.
+    /// Finds the Etcd's own StatefulSet, as k8s-openapi's type.
     pub(crate) fn typed_set(&self) -> Option<&StatefulSet> {
         self.stateful_set()?.as_set()
     }
 
-    /// Returns how many pods are kept although `spec.replicas` is 0, unless an operation needs the
-    /// pods.
+    /// Returns how many pods a hibernation has yet to stop. `None` if there are none, if
+    /// `spec.replicas` isn't 0, or if a succession decides the number of pods.
     pub(crate) fn pods_to_stop(&self) -> Option<u32> {
         if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
             return None;

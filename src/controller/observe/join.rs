@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `None`, `NoRecord` | no source |
 //! | `Joining` | the source's members and endpoints in the spec |
-//! | `Joined` | the endpoints that they have, whatever the spec says |
+//! | `Joined` | the source's endpoints that the pods already have, whatever the spec says |
 //! | `JoinSkipped`, `SourceRemoved`, `Complete` | a flag to ignore the source's endpoints |
 //!
 //! | [`Join`] | `BootstrappedWithExistingCluster` | `status.bootstrapWithExistingCluster` |
@@ -31,7 +31,8 @@ impl MigrationStage {
         let inputs = &observed.inputs;
         let status = &inputs.etcd.status;
 
-        // A restore or a recovery leaves a cluster that has only this Etcd's members.
+        // `is_new_cluster` is set right after a succession, whose cluster has only this Etcd's
+        // members. So no source is left to join, or to remove.
         if inputs.is_joining() && (observed.is_new_cluster || has_migrated_volume(observed)) {
             return Self::JoinSkipped;
         }
@@ -64,17 +65,20 @@ impl MigrationStage {
 /// member elsewhere. One volume is proof, since a removal is never undone.
 fn has_migrated_volume(observed: &Observed) -> bool {
     let inputs = &observed.inputs;
-    let known: BTreeSet<ClusterId> =
+    let cluster_ids: BTreeSet<ClusterId> =
         inputs.reports().flat_map(clusters).chain(observed.cluster()).collect();
     let has_report = |name: &str| inputs.pod_of(name).and_then(Pod::report).is_some();
 
     inputs.reports().any(|report| report.stamp.volume.source_left)
-        && known.len() == 1
+        && cluster_ids.len() == 1
         && inputs.etcd.status.members.iter().all(|member| has_report(&member.name))
 }
 
-/// Whether the cluster has no member of the source any more. While other Etcds remain, no condition
-/// shows that, so the ConfigMap remembers it for a time without a member list.
+/// Whether the cluster has no member of the source any more.
+///
+/// The members' ConfigMap stores the answer, so that it still holds when no agent reports a member
+/// list. The condition `SourcesLeft` can't do that: it isn't set while other Etcds share the
+/// cluster.
 fn is_source_removed(observed: &Observed) -> bool {
     let inputs = &observed.inputs;
     let config_map = inputs.object(Kind::ConfigMap, &Config::name(&inputs.etcd.name));
@@ -101,7 +105,8 @@ pub(crate) enum Join {
     /// Every member votes in this cluster, which lists a member of the source. The cluster has
     /// yet to be recorded as the Etcd's.
     Unrecorded(ClusterId),
-    /// The same holds, and the cluster is recorded. Or the source is gone from the volumes' cluster.
+    /// The status can record the join now: every member votes next to a member of the source, in
+    /// the recorded cluster. Or nothing is left to join, in the stage `JoinSkipped`.
     Proved,
     /// The status records the join. No later failure of a member undoes the join.
     Done,
@@ -122,7 +127,7 @@ impl Inputs {
         self.etcd.is_joining()
     }
 
-    /// Whether the join is done. Only its record shows that, since that is written on proof.
+    /// Whether the status records the join, which it does only after [`Join::Proved`].
     pub(crate) const fn is_joined(&self) -> bool {
         self.etcd.status.bootstrap_with_existing_cluster.is_some()
     }
@@ -134,9 +139,11 @@ impl Observed {
         use MigrationStage::{Complete, JoinSkipped, Joined, Joining, NoRecord, SourceRemoved};
 
         self.target.is_joined = self.inputs.is_joined();
+        // This flag tells the agents to ignore the source's endpoints. Unlike the method
+        // `has_source_left` below, it is also set while other Etcds remain in the cluster.
         self.target.has_source_left =
             matches!(self.migration, JoinSkipped | SourceRemoved | Complete);
-        // Without a value, the pods get the endpoints in the spec.
+        // With `None`, the pods get the endpoints in the spec.
         self.target.source_endpoints = match self.migration {
             MigrationStage::None | Joining => None,
             Joined => endpoints_in_pods(&self.inputs),
@@ -144,11 +151,11 @@ impl Observed {
         };
     }
 
-    /// Whether the condition `SourcesLeft` is `True`. A member that joins the cluster later doesn't
-    /// belong to the source.
+    /// Whether the condition `SourcesLeft` is to be `True`: after the join, only this Etcd's
+    /// members have remained. That stays true if other members join the cluster later.
     pub(crate) fn has_source_left(&self) -> bool {
-        // Which members are this Etcd's depends on the final number of pods, so the stage can't
-        // decide this alone.
+        // The members are checked again here. Which of them are this Etcd's depends on
+        // `target.pods`, which the mechanisms may have changed since the stage was derived.
         matches!(self.migration, MigrationStage::JoinSkipped | MigrationStage::Complete)
             || (self.inputs.is_joined() && has_only_own_members(self))
     }
@@ -167,6 +174,7 @@ impl Observed {
         let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| self.inputs.pod(ordinal)).collect();
         let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
         let mut why = self.waits(why_not_joined);
+        // `None` unless every wanted pod has a report.
         let reports: Option<Vec<&Report>> =
             pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
 
@@ -199,7 +207,8 @@ impl Observed {
                 members.retain(|member| {
                     self.inputs.reports().any(|report| lists(report, &member.name))
                 });
-                // The CRD demands a member. Only a source that has left has none.
+                // If the source has left already, record all its members in the spec: the CRD
+                // demands at least one.
                 if members.is_empty() {
                     members.clone_from(named);
                 }
@@ -216,7 +225,7 @@ impl Join {
         matches!(self, Self::Proved | Self::Done)
     }
 
-    /// Returns `status.join`, for so many wanted members.
+    /// Returns `status.join`, such as `2/3 joined`. `wanted` is the number of members.
     pub(crate) fn summary(&self, wanted: u32) -> String {
         match self {
             Self::Waits { joined, .. } => format!("{joined}/{wanted} joined"),
@@ -285,8 +294,9 @@ fn lists(report: &Report, member: &str) -> bool {
     report.members.iter().any(|listed| listed.name == member)
 }
 
-/// Names the own voters that the member list of one report lacks. One member of the source shows
-/// that this is the source's cluster: its owner may have removed the others.
+/// Names what the member list of `seen_by` lacks to prove the join: each own member as a voter, and
+/// a member of the source. One member of the source is enough, since its owner may have removed the
+/// others.
 fn missing_in(seen_by: &Report, reports: &[&Report], source: &OwnedBootstrap) -> Vec<String> {
     let list = &seen_by.members;
     let mut missing = Vec::new();

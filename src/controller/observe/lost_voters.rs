@@ -1,5 +1,9 @@
 //! Derives whether the cluster could go on without the voters of other owners, from the agents'
 //! probes of these voters.
+//!
+//! If a shared cluster has lost its quorum, `recover` can form a new cluster without those voters.
+//! That is safe only if they are *silent*: they answer no probe, and so can't continue as a second
+//! cluster.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +27,8 @@ impl Pod {
             || self.has_failing_disk()
     }
 
-    /// Whether the member has been promoted. Without a quorum, etcd may not tell its role.
+    /// Whether the member has been promoted. Without a quorum, etcd may not tell its role, so the
+    /// role in the probe counts too.
     fn has_vote(&self) -> bool {
         self.is_voter() || self.probe().is_some_and(|probe| probe.is_voter)
     }
@@ -69,22 +74,24 @@ impl Observed {
         related.names.iter().any(|name| self.inputs.etcd.status.other_voters.contains(name))
     }
 
-    /// Returns the shared cluster of an Etcd without a record, once a member votes there. The join
-    /// is incomplete, or an earlier Etcd has made it. A learner may lack any part of the data.
+    /// Returns the shared cluster that all reports name, for an Etcd that hasn't recorded it: the
+    /// join is incomplete, or was made by an earlier Etcd. A member must already vote there, since
+    /// a learner may lack any part of the data.
     pub(crate) fn unrecorded_shared_cluster(&self) -> Option<ClusterId> {
         let inputs = &self.inputs;
-        let held: BTreeSet<ClusterId> = inputs.reports().flat_map(clusters).collect();
+        let reported: BTreeSet<ClusterId> = inputs.reports().flat_map(clusters).collect();
         let is_shared = inputs.is_joining() || !inputs.etcd.status.other_voters.is_empty();
-        let is_proved = is_shared && held.len() == 1 && inputs.pods.iter().any(Pod::has_vote);
-        if is_proved { held.first().copied() } else { None }
+        let is_proved = is_shared && reported.len() == 1 && inputs.pods.iter().any(Pod::has_vote);
+        if is_proved { reported.first().copied() } else { None }
     }
 
-    /// Names the voters of other owners, if only a recovery would end an outage without them.
+    /// Names the voters of other owners if they may be lost, and this Etcd's intact voters are too
+    /// few for a quorum. Unless those voters return, only a recovery ends the outage.
     pub(crate) fn voters_to_give_up(&self) -> Option<&[String]> {
         let inputs = &self.inputs;
         let status = &inputs.etcd.status;
         let is_outage = !has_quorum(self) && !inputs.etcd.is_terminating;
-        let has_data = inputs.pods.iter().any(|pod| pod.has_data() && !self.has_lost_data(pod));
+        let has_data = inputs.pods.iter().any(|pod| pod.has_data() && !self.is_data_unusable(pod));
         let has_cluster = self.cluster().or_else(|| self.unrecorded_shared_cluster()).is_some();
         let may_be_lost = !status.other_voters.is_empty()
             && self.find_answering_voters().is_none()
@@ -96,12 +103,14 @@ impl Observed {
 
         let own = status.members.iter().filter(|member| member.role.as_deref() != Some(LEARNER));
         let needed = quorum(own.clone().count() + status.other_voters.len());
-        let is_lost = |name: &str| inputs.pod_of(name).is_some_and(|pod| self.has_lost_data(pod));
+        let is_lost =
+            |name: &str| inputs.pod_of(name).is_some_and(|pod| self.is_data_unusable(pod));
         let intact = own.filter(|member| !is_lost(&member.name)).count();
         (intact < needed).then_some(status.other_voters.as_slice())
     }
 
-    fn has_lost_data(&self, pod: &Pod) -> bool {
+    /// Whether a member's data is lost, or is on a node where its pod can't run.
+    fn is_data_unusable(&self, pod: &Pod) -> bool {
         pod.has_lost_data() || self.inputs.is_stranded(pod)
     }
 }

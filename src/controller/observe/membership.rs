@@ -1,5 +1,8 @@
 //! Derives the cluster's membership from the reports: the voters of this Etcd and of other owners,
 //! and whether the voters are a quorum.
+//!
+//! Each agent reports etcd's member list. [`lists`] has the lists of all own voters,
+//! [`seen_in_cluster`] only those that a quorum backs, and [`listed`] picks the best one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,8 +49,8 @@ fn counts_as_voter(member: &OwnedMemberStatus, listed: Option<&[Listed]>) -> boo
         return has_vote(member);
     }
 
-    // The member isn't seen, or has just started. Without a member list, it counts as a member that
-    // had a vote before.
+    // The status has no role if the member doesn't report, or has just started. If there is no
+    // member list either, assume that it still has a vote.
     let Some(listed) = listed else { return true };
     let mut voters = listed.iter().filter(|other| !other.learner);
     voters.any(|voter| member.id.as_ref() == Some(&voter.id.to_string()))
@@ -72,9 +75,11 @@ pub(crate) fn other_voters(observed: &Observed) -> Vec<String> {
     others.into_iter().collect()
 }
 
-/// Names the other voters without a member list. Only a member's data names them if no list has
-/// reached the status: the source has failed right after the first promotion, the Etcd was created
-/// again, or a restored volume is newer than the restored status.
+/// Names the voters of other owners while no agent reports a member list, normally from the status.
+///
+/// If the status has none, an agent's probe names the voters that it has found in its member's
+/// data. That is needed if the source has failed right after the first promotion, the Etcd was
+/// created again, or a restored volume is newer than the restored status.
 fn last_known_voters(observed: &Observed) -> Vec<String> {
     let known = &observed.inputs.etcd.status.other_voters;
     let may_know_more = |pod: &&Pod| {
@@ -104,10 +109,11 @@ pub(crate) fn others(observed: &Observed) -> Others {
         _ => etcd.status.other_voters.len().max(etcd.sources()),
     };
 
-    // A member that serves and can't report doesn't tell when the others fail or leave.
-    let is_mute = |pod: &Pod| pod.is_ready && pod.report_state.is_rejected();
-    let is_blind = listed(observed).is_none() && observed.inputs.pods.iter().any(is_mute);
-    Others { all, dead: if is_blind { all } else { unhealthy_others(observed).len() } }
+    // If members serve without a valid report, nothing tells when the other voters fail or leave.
+    // Assume the worst then.
+    let is_health_unknown =
+        listed(observed).is_none() && observed.inputs.pods.iter().any(Pod::serves_without_report);
+    Others { all, dead: if is_health_unknown { all } else { unhealthy_others(observed).len() } }
 }
 
 /// Lists the members that belong to no known Etcd, and that the join didn't name, learners first.
@@ -165,8 +171,8 @@ pub(crate) fn is_down(observed: &Observed, id: MemberId) -> bool {
         && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
 }
 
-/// Whether a member list lacks this member. etcd raises an alarm for the id 0 if it can't tell the
-/// member.
+/// Whether there is a member list, and it lacks this member. The id 0 never counts as departed:
+/// etcd uses it in an alarm if it can't tell the member.
 pub(crate) fn has_departed(observed: &Observed, id: MemberId) -> bool {
     id != MemberId(0) && listed(observed).is_some_and(|list| list.iter().all(|it| it.id != id))
 }
@@ -176,30 +182,31 @@ pub(crate) fn has_departed(observed: &Observed, id: MemberId) -> bool {
 pub(crate) fn is_dead(observed: &Observed, id: MemberId) -> bool {
     const RESTARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
-    let has_missed = |pod: &Pod, id: MemberId| {
+    let has_long_missed = |pod: &Pod, id: MemberId| {
         let since = pod.stamp().cluster.unhealthy_since.get(&id);
         since.is_some_and(|since| observed.inputs.is_older(since, RESTARTS_WITHIN))
     };
 
-    // An observer that has seen the member's removal no longer reports since when the member is
-    // unhealthy.
+    // The observers are the pods that have a quorum, and still list the member. A pod that has seen
+    // the member's removal no longer reports since when the member is unhealthy.
     let lists_member = |pod: &&Pod| {
         pod.report().is_some_and(|report| report.members.iter().any(|member| member.id == id))
     };
     let observers =
         || observed.inputs.pods.iter().filter(|pod| pod.proves_quorum()).filter(lists_member);
 
-    // A voter that is no observer now may have reached the member a moment ago.
+    // An own voter without a quorum may have reached the member a moment ago, unless it has missed
+    // the member for long, or an observer has missed that voter for long.
     let may_have_reached = |voter: &Listed| {
         let pod = observed.inputs.pod_of(&voter.name);
-        !pod.is_some_and(|pod| pod.proves_quorum() || has_missed(pod, id))
-            && !observers().any(|observer| has_missed(observer, voter.id))
+        !pod.is_some_and(|pod| pod.proves_quorum() || has_long_missed(pod, id))
+            && !observers().any(|observer| has_long_missed(observer, voter.id))
     };
     let voters = listed(observed).unwrap_or_default().iter().filter(|member| !member.learner);
 
     is_down(observed, id)
         && observers().next().is_some()
-        && observers().all(|pod| has_missed(pod, id))
+        && observers().all(|pod| has_long_missed(pod, id))
         && !voters.filter(|voter| is_own(observed, voter)).any(may_have_reached)
 }
 
@@ -257,6 +264,8 @@ pub(crate) fn has_quorum(observed: &Observed) -> bool {
     observed.inputs.pods.iter().any(Pod::proves_quorum) && missing_quorum(observed).is_none()
 }
 
+/// Whether a listed member is this Etcd's: by its name or id in the status, by the id that a pod
+/// reports, or by the name of a wanted member.
 pub(crate) fn is_own(observed: &Observed, listed: &Listed) -> bool {
     let is_id = |id: &str| id == listed.id.to_string();
     let mut known = observed.inputs.etcd.status.members.iter();

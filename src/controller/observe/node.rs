@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Pod as KubernetesPod, PodCondition};
 
-/// A kubelet that runs has removed a pod this long after its grace period.
+/// How long after the grace period a running kubelet has removed a pod. If the pod lasts longer,
+/// its node counts as lost.
 const REMOVED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
 /// Where a pod is.
@@ -23,11 +24,11 @@ pub(crate) enum Placement {
 
 impl Placement {
     pub(super) fn from_pod(pod: &KubernetesPod) -> Self {
-        // The node controller takes `Ready` away, and leaves what the kubelet has said about the
-        // containers.
-        let is_marked = condition(pod, "Ready", "False")
+        // On a lost node, Kubernetes' node controller sets `Ready` to `False`, and leaves the
+        // kubelet's `ContainersReady` at `True`. A readiness gate can cause the same pair.
+        let is_unready = condition(pod, "Ready", "False")
             .is_some_and(|ready| ready.reason.as_deref() != Some("ReadinessGatesNotReady"));
-        if is_marked && condition(pod, "ContainersReady", "True").is_some() {
+        if is_unready && condition(pod, "ContainersReady", "True").is_some() {
             return Self::Lost;
         }
 
@@ -74,9 +75,10 @@ impl Blame {
             has_any(&["node affinity/selector", "affinity rules", "topology spread"]);
         let names_lost_node = has_any(&["node.kubernetes.io/"]);
 
-        // Newer schedulers don't name a taint.
+        // Older schedulers name a lost node's taint. Newer ones only say `untolerated taint(s)`.
         let may_be_node = names_lost_node || has_any(&["volume", "Volume", "untolerated taint(s)"]);
-        if !lacks_room && (!is_constrained || names_lost_node) {
+        let may_be_spec = lacks_room || (is_constrained && !names_lost_node);
+        if !may_be_spec {
             Self::Node
         } else if may_be_node {
             Self::Unclear

@@ -80,8 +80,10 @@ pub(crate) struct UnreadableConfig {
 }
 
 impl Observed {
-    /// Returns the image of etcd that the spec, or else the administrator, names. Only the spec
-    /// changes a cluster's minor, since that can't be undone without a backup.
+    /// Returns the image of etcd that the spec, or else the administrator's default, names. Keeps
+    /// the present image if the named image is invalid, or if the default has another minor
+    /// version: only the spec changes a cluster's minor, since that can't be undone without a
+    /// backup.
     pub(crate) fn wanted_image(&self) -> Option<&str> {
         let inputs = &self.inputs;
         if self.refused_image().is_some() {
@@ -138,23 +140,21 @@ impl Observed {
             || starts.has_any()
             || shows_members(&inputs);
 
-        // A permit registers members with their peer URLs, before any member has reported an id.
+        // Once members are registered in a cluster, the settings behind their peer URLs are
+        // *frozen*. A bootstrap registers them before any member has reported an id.
         let are_registered = has_members || inputs.etcd.status.bootstrap_attempt.is_some();
-        let frozen = if are_registered { read_frozen(&inputs) } else { Ok(None) };
-        let registered = frozen.clone().unwrap_or_default();
-        let members_uid = match &registered {
+        let frozen_result = if are_registered { read_frozen(&inputs) } else { Ok(None) };
+        let frozen = frozen_result.clone().unwrap_or_default();
+
+        // After an adoption, the members still know the Etcd by the earlier Etcd's UID.
+        let members_uid = match &frozen {
             Some(frozen) => Some(frozen.config.owner.uid.clone()),
             None if has_members => inputs.reports().next().map(|report| report.etcd.clone()),
             None => None,
         };
 
-        let target = Target {
-            starts,
-            members_uid,
-            frozen: registered,
-            ..initial_target(&inputs, has_members)
-        };
-        let unreadable_config = frozen.err();
+        let target = Target { starts, members_uid, frozen, ..initial_target(&inputs, has_members) };
+        let unreadable_config = frozen_result.err();
         let mut observed = Self {
             inputs,
             is_being_replaced: false,
@@ -224,7 +224,7 @@ impl Observed {
         }
 
         let last = self.target.starts.of(&pod)?.member;
-        // A member that has left sees no later list.
+        // Ignore the members that have left: their lists are no longer updated.
         let reports = inputs
             .pods
             .iter()
@@ -255,7 +255,8 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
         .filter_map(|pod| pod.service_account_name.clone())
         .collect();
 
-    // Until the StatefulSet's controller has seen a change, no pod is known to be outdated.
+    // Until the StatefulSet's controller has seen a change, no pod is known to be outdated. So keep
+    // every account that the RoleBinding has meanwhile.
     let awaits_revision = inputs.typed_set().is_some_and(|set| current_revision(set).is_none());
     let binding = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name));
     if awaits_revision
@@ -271,8 +272,9 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
     names
 }
 
-/// Returns the other Etcd's members without data, while restored volumes of this Etcd wait. The
-/// agents can only share a quorum between two Etcds.
+/// Returns the voters in whose place this Etcd's restored volumes may start: the members of another
+/// Etcd in the cluster that have no voter's data. Returns `None` if the cluster has a third Etcd,
+/// since the agents can only share a quorum between two.
 fn find_empty_voters(inputs: &Inputs) -> Option<EmptyVoters> {
     let restored = inputs.reports().filter_map(|report| report.stamp.volume.restored.as_ref());
     let claims: Vec<String> = restored.map(|volume| volume.claim.clone()).collect();
@@ -286,7 +288,8 @@ fn find_empty_voters(inputs: &Inputs) -> Option<EmptyVoters> {
     let without_vote = own.without_vote.len() + other.without_vote.len();
     let has_quorum = with_data >= quorum(with_data + without_vote);
     let is_needed = !claims.is_empty() && !other.without_vote.is_empty();
-    (is_needed && has_quorum && sharing.next().is_none()).then_some(EmptyVoters {
+    let has_third_etcd = sharing.next().is_some();
+    (is_needed && has_quorum && !has_third_etcd).then_some(EmptyVoters {
         names: other.without_vote,
         with_data: other.with_data,
         claims,
@@ -320,13 +323,16 @@ fn read_frozen(inputs: &Inputs) -> Result<Option<Frozen>, UnreadableConfig> {
     };
 
     let unreadable = |cause| UnreadableConfig { name: name.clone(), cause };
+
+    // The ConfigMap also counts as unreadable if its starts are in a later release's format.
     let starts = config.data.as_ref().and_then(|data| data.get(Starts::KEY));
     crate::base::member::format::check_version(starts.map_or("", String::as_str))
         .map_err(|later| unreadable(later.to_string()))?;
     Frozen::of(config, inputs.typed_set()).map(Some).map_err(unreadable)
 }
 
-/// Merges the starts in the configuration with the starts that the agents report now.
+/// Merges the [`Starts`] in the ConfigMap with what the agents have reported since. They count how
+/// often each member has started, which reveals a volume that was rolled back.
 fn merge_starts(inputs: &Inputs) -> Starts {
     let config = inputs.config_map();
     let text = config.and_then(|config| config.entry(Starts::KEY));
@@ -360,7 +366,7 @@ fn initial_target(inputs: &Inputs, has_members: bool) -> Target {
             .flat_map(|related| related.members.clone())
             .collect(),
         restores: !has_members && etcd.annotations.contains_key(RESTORE),
-        // A running cluster isn't restarted for a new default.
+        // Existing pods keep their placement: a changed default must not restart a cluster.
         spreads: match inputs.last_template() {
             Some(pod) => is_spread(&etcd.name, pod.pod_spec()),
             None => !has_members || Safeguard::RecreateAsItWas.is_on(),

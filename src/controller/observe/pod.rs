@@ -1,5 +1,9 @@
 //! A member's pod, and what the agent's report says about the member. The module `read_pod` parses
 //! both.
+//!
+//! A report's *stamp* has the time of the report, and the agent's findings about the volume, the
+//! keys and the cluster. An *eviction* here isn't Kubernetes': an agent removes another member from
+//! etcd's cluster.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -17,7 +21,7 @@ use crate::controller::observe::claim::Claim;
 use crate::controller::safeguard::Safeguard;
 use crate::controller::typed::Whole;
 
-/// What an outvoted member's name is followed by.
+/// The message about an outvoted member, after the member's name.
 pub(super) const HAS_OTHER_DATA: &str = "has other data than most voters";
 
 /// Label with the revision of a StatefulSet that a pod is of.
@@ -66,7 +70,8 @@ pub(crate) struct Pod {
     pub(crate) report_state: ReportState,
     /// The report of the backup process.
     pub(crate) backup: Option<BackupReport>,
-    /// The names in etcd of the members that the report lists under an alias.
+    /// The names in etcd of the source members that were renamed in the report, to their names in
+    /// the spec.
     pub(crate) real_names: BTreeMap<MemberId, String>,
     pub(crate) node: Option<String>,
     pub(crate) placement: Placement,
@@ -138,16 +143,16 @@ impl Membership {
         matches!(self, Self::Removed | Self::Left)
     }
 
-    /// Whether the departure is complete. A member with an id must record its own, so that the next
-    /// pod on the volume knows.
+    /// Whether the departure is complete. `Removed` and `Abandoned` aren't enough: the agent has
+    /// yet to record the departure on the volume, so that the next pod on that volume knows.
     pub(crate) const fn is_departed(self) -> bool {
         matches!(self, Self::Left | Self::Evicted | Self::NeverJoined)
     }
 }
 
 impl Pod {
-    /// Whether the pod is ready, and its report is invalid. The cluster may well have a quorum
-    /// then.
+    /// Whether the pod is ready, and its report is invalid or expired. The cluster may well have a
+    /// quorum then.
     pub(crate) const fn serves_without_report(&self) -> bool {
         self.is_ready && self.report_state.is_rejected()
     }
@@ -179,6 +184,7 @@ impl Pod {
     pub(crate) fn has_deleted_claim(&self) -> bool {
         let is_deleted = match &self.claim {
             Some(claim) => claim.is_deleted,
+            // The pod has mounted a volume, so its PVC did exist.
             None => self.mounted_by.is_some(),
         };
         is_deleted && Safeguard::KeepDeletedClaims.is_on()
@@ -214,7 +220,8 @@ impl Pod {
         Some(&self.report()?.security)
     }
 
-    /// Whether a user may still watch keys here that it has lost access to.
+    /// Whether an etcd user may still have a watch at this member, on keys that it may no longer
+    /// read.
     pub(crate) fn has_stale_watches(&self) -> bool {
         let logins = self.security().and_then(|security| security.logins.as_ref());
         logins.is_some_and(|logins| logins.has_stale_watches)
@@ -319,8 +326,8 @@ impl Pod {
         self.task_requested.as_deref().filter(|request_id| self.result_of(request_id).is_none())
     }
 
-    /// Whether the pod runs no etcd because an alarm, or the size of the database, keeps the member
-    /// from joining.
+    /// Whether the pod runs no etcd because an alarm (`Unhealthy`), or the size of the database
+    /// (`Space`), keeps the member from joining.
     pub(crate) fn awaits_alarm(&self) -> bool {
         let is_blocked =
             matches!(self.wait_reason(), Some(WaitReason::Unhealthy | WaitReason::Space));
@@ -341,10 +348,11 @@ impl Pod {
             && self.wait_reason().is_some_and(WaitReason::prevents_etcd)
     }
 
-    /// Whether the agent had no id, saw a member list without its member, and gave up joining.
+    /// Whether the cluster has no member of this pod, and the agent won't add one: it has given up
+    /// joining, or its volume holds another cluster's data.
     ///
-    /// `id` is the last known member id. Without an id the name decides, although an Etcd of that
-    /// name in another Kubernetes cluster may have joined.
+    /// `id` is the member's id in the status. Without it, the member list is searched by name. That
+    /// can also find a member of an Etcd with the same name in another Kubernetes cluster.
     pub(crate) fn has_never_joined(&self, id: Option<MemberId>) -> bool {
         let Some(report) = self.report() else { return false };
         if report.stamp.volume.is_foreign && Safeguard::MatchCluster.is_on() {
@@ -358,7 +366,8 @@ impl Pod {
         report.id.is_none() && !report.members.is_empty() && !is_listed && self.gave_up_joining()
     }
 
-    /// Whether the agent has set an unfinished copy aside, and waits for room in the leader's quota.
+    /// Whether the pod's learner has withdrawn before it had copied all data, and waits for room in
+    /// the leader's quota.
     pub(crate) fn is_withdrawn(&self) -> bool {
         self.stamp().cluster.quota_blocker.is_some()
             && self.wait_reason() == Some(WaitReason::Unhealthy)
@@ -383,6 +392,7 @@ impl Pod {
     /// the member list lacks the reported id, the agent has given that id up to join again.
     pub(crate) fn gave_up_joining(&self) -> bool {
         let Some(report) = self.report() else { return false };
+        // This reason means that the Etcd is being deleted, not the pod.
         if self.wait_reason() != Some(WaitReason::Terminating) {
             return false;
         }
@@ -439,6 +449,7 @@ impl Pod {
 /// Whether the cluster has no member of a pod whose volume holds another cluster's data. The agent
 /// adds no member then, but the pod may have had another volume, with the member `id`.
 fn has_no_member_next_to_foreign_data(report: &Report, id: Option<MemberId>) -> bool {
+    // Without a member list, only an `id` other than the foreign data's points to such a member.
     if report.members.is_empty() {
         let is_id_of_volume =
             |id| matches!(report.volume, Volume::Data { member, .. } if member == id);

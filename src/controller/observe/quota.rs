@@ -1,5 +1,5 @@
 //! Counts what a pod takes of a `ResourceQuota`, in the way that Kubernetes does. A dry run can't
-//! tell whether a successor fits, since the replaced pod still counts.
+//! tell whether a pod's replacement fits, since the old pod still counts against the quota.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ impl<'a> FromIterator<(&'a str, &'a str)> for QuotaDemand {
     }
 }
 
-/// Returns the one name of a resource for which quotas have two.
+/// Returns the canonical name of a resource: to a quota, `cpu` and `requests.cpu` are the same.
 fn resource_name(name: &str) -> String {
     match name {
         "cpu" | "memory" | "ephemeral-storage" => format!("requests.{name}"),
@@ -41,7 +41,8 @@ fn entries(
 }
 
 impl QuotaDemand {
-    /// Returns the demand of a pod, or of a pod template.
+    /// Returns the demand of a pod, or of a pod template: the sum of its containers and sidecars,
+    /// or the peak while an init container runs, if that is higher.
     pub(crate) fn from_pod(pod: &PodSpec) -> Self {
         let mut running = Self::from_iter([("pods", "1")]);
         let mut peak = Self::default();
@@ -49,7 +50,8 @@ impl QuotaDemand {
             let with_container =
                 running.clone().merge(&Self::from_container(container), u64::saturating_add);
             peak = peak.merge(&with_container, u64::max);
-            if container.restart_policy.as_deref() == Some("Always") {
+            let is_sidecar = container.restart_policy.as_deref() == Some("Always");
+            if is_sidecar {
                 running = with_container;
             }
         }
@@ -60,7 +62,7 @@ impl QuotaDemand {
         running.merge(&peak, u64::max)
     }
 
-    /// A container with only a limit requests as much as the limit.
+    /// Returns the demand of a container. With only a limit, it requests as much as the limit.
     fn from_container(container: &Container) -> Self {
         let Some(resources) = &container.resources else { return Self::default() };
         let mut amounts = BTreeMap::new();
@@ -83,9 +85,10 @@ impl QuotaDemand {
         pods.iter().fold(self, |used, pod| used.merge(&Self::from_pod(pod), u64::saturating_sub))
     }
 
-    pub(super) fn merge(mut self, other: &Self, both: fn(u64, u64) -> u64) -> Self {
+    /// Sets each resource that `other` has to `combine(own amount, other's amount)`.
+    pub(super) fn merge(mut self, other: &Self, combine: fn(u64, u64) -> u64) -> Self {
         for (name, amount) in &other.0 {
-            self.0.insert(name.clone(), both(self.get(name), *amount));
+            self.0.insert(name.clone(), combine(self.get(name), *amount));
         }
         self
     }
@@ -115,7 +118,7 @@ pub(crate) fn rooms<'a>(
         let used: QuotaDemand = entries(status.used.as_ref()).collect();
         let used = used.without(&counted);
 
-        // A quota may limit one resource under both names.
+        // Each limit gets its own entry, since a quota may have both `cpu` and `requests.cpu`.
         all.extend(entries(status.hard.as_ref()).map(|(name, hard)| QuotaRoom {
             quota: quota.metadata.name(),
             free: amount(hard).saturating_sub(used.get(&resource_name(name))),
@@ -200,8 +203,9 @@ impl QuotaRejection {
         Some(Self { quota: quota.to_owned(), requested, used, limited })
     }
 
-    /// Lists what the quota leaves once the pods in `gone` are deleted. The rejecting quota may be
-    /// no object of the namespace.
+    /// Lists what the rejecting quota leaves once the pods in `gone` are deleted. That quota may be
+    /// defined outside the namespace, and so be missing from `quotas`. Its scopes are unknown then,
+    /// and it is assumed to cover each pod.
     pub(super) fn rooms(&self, quotas: &[ResourceQuota], gone: &[&PodSpec]) -> Vec<QuotaRoom<'_>> {
         let known = quotas.iter().find(|quota| quota.metadata.name() == self.quota);
         let covered =
@@ -225,7 +229,7 @@ impl QuotaRejection {
     }
 }
 
-/// What the API server has said about a pod that nothing but a quota hinders.
+/// The result of a pod's dry run that has found no error, except perhaps an exceeded quota.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum PodVerdict {
     /// The pod would be created in this form.

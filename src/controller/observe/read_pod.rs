@@ -22,9 +22,12 @@ use crate::controller::observe::claim::Claim;
 use crate::controller::typed::Whole;
 use crate::etcd::desired::CONTAINER;
 
+/// How long a pod's first container may have run before the start time that the runtime reports.
+const START_NOTED_WITHIN: SignedDuration = SignedDuration::from_secs(10);
+
 impl ReportState {
-    /// An agent that reports under the former annotation can't read a permit. Such a pod is
-    /// replaced instead of getting a permit.
+    /// Turns a wait for a bootstrap permit into a configuration error, so that the pod is replaced
+    /// instead of getting a permit. The agent of the first release can't read a permit.
     fn withhold_bootstrap(&mut self) {
         if let Self::Current(report) = self
             && let Some(waiting) = &mut report.waiting
@@ -57,13 +60,13 @@ impl Pod {
     fn read_if(
         whole: Whole<KubernetesPod>,
         etcd: &Etcd,
-        has_owner: impl Fn(Option<&OwnerReference>) -> bool,
+        accepts_owner: impl Fn(Option<&OwnerReference>) -> bool,
     ) -> Option<Self> {
         let pod = &*whole.clone();
         let metadata = &pod.metadata;
         let owner =
             metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
-        if !has_owner(owner) {
+        if !accepts_owner(owner) {
             return None;
         }
 
@@ -73,11 +76,12 @@ impl Pod {
             crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
         let annotation =
             |key: &str| crate::base::member::find_annotation(metadata.annotations.as_ref(), key);
-        let present_report = pod.annotations().get(MEMBER_REPORT);
+        // `annotation` also finds the names that the first release used. This lookup doesn't.
+        let has_present_report_name = pod.annotations().contains_key(MEMBER_REPORT);
         let started = container(pod).and_then(running_since);
 
         let mut report_state = report_state(annotation(MEMBER_REPORT), started, etcd, ordinal);
-        if present_report.is_none() {
+        if !has_present_report_name {
             report_state.withhold_bootstrap();
         }
 
@@ -136,14 +140,16 @@ impl Pod {
         self.task_requested = request.map(|request| request.request_id);
     }
 
-    /// Renames the source members in the report to their names in the spec.
+    /// Renames the source members in the report to their names in the spec. That concerns members
+    /// whose name in etcd a spec can't have. They are recognized by the checksums of their peer
+    /// URLs.
     pub(crate) fn use_aliases(&mut self, etcd: &Etcd) {
         let ReportState::Current(report) = &mut self.report_state else { return };
         let recorded = etcd
             .status
             .bootstrap_with_existing_cluster
             .iter()
-            .flat_map(|snapshot| &snapshot.members);
+            .flat_map(|join_record| &join_record.members);
         let sources =
             recorded.chain(etcd.spec.source().into_iter().flat_map(|source| &source.members));
 
@@ -164,8 +170,8 @@ impl Pod {
         Some(VALID - now.duration_since(self.report()?.stamp.time()?))
     }
 
-    /// Invalidates a report that wasn't renewed. The report of a pod on a lost node has nothing
-    /// left that could be outdated.
+    /// Invalidates a report that wasn't renewed. The report of a pod on a lost node stays, since
+    /// [`Self::lose_node`] clears the parts that could be outdated.
     pub(crate) fn expire_report(&mut self, now: Timestamp) {
         let is_expired = self.time_to_expiry(now).is_some_and(|left| left.is_negative());
         if is_expired
@@ -228,8 +234,9 @@ fn report_state(
     }
 }
 
-/// The API server dates the scheduling, and the node the initialization. The later time is right
-/// even if one clock lags.
+/// Returns a time by which a pod had mounted its volume, or `None` until the pod is initialized.
+/// `PodScheduled` is dated by the API server's clock, and `Initialized` by the node's. The later
+/// time is right even if one clock lags.
 fn mounted_by(pod: &KubernetesPod) -> Option<Timestamp> {
     let time = |kind| Some(condition(pod, kind, "True")?.last_transition_time.as_ref()?.0);
     let initialized = time("Initialized")?;
@@ -245,17 +252,16 @@ fn container(pod: &KubernetesPod) -> Option<&ContainerStatus> {
 /// note the start after the process runs, which may be in a later second.
 fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
     let noted = status.state.as_ref()?.running.as_ref()?.started_at.as_ref()?.0;
-    let before = status
+    let previous_exit = status
         .last_state
         .as_ref()
         .and_then(|state| state.terminated.as_ref()?.finished_at.as_ref());
-    let earliest = match before {
+    let earliest = match previous_exit {
+        // Times are in whole seconds, and the previous agent may have started in its last second.
         Some(ended) => ended.0.checked_add(SignedDuration::from_secs(1)),
-        None => noted.checked_sub(SignedDuration::from_secs(if status.restart_count == 0 {
-            10
-        } else {
-            0
-        })),
+        None if status.restart_count == 0 => noted.checked_sub(START_NOTED_WITHIN),
+        // A previous container has ended at an unknown time, so any margin could admit its report.
+        None => Ok(noted),
     };
     Some(earliest.map_or(noted, |earliest| earliest.min(noted)))
 }

@@ -27,8 +27,8 @@ pub(crate) struct RelatedEtcd {
     pub(crate) absences: Vec<Absence>,
     /// The members that can't join while an alarm is raised.
     pub(crate) await_alarm: Vec<String>,
-    /// Whether the Etcd holds evictions back. `None` if the Etcd can't, or if no eviction could
-    /// take a voter.
+    /// Whether the Etcd's `PodDisruptionBudget` holds evictions back. `None` if the gate needn't
+    /// wait for a hold: the Etcd can't set one, or no eviction could take a voter.
     pub(crate) hold: Option<Hold>,
     /// Whether the Etcd runs no member, and no member is about to join: the state of the old Etcd
     /// after a migration.
@@ -43,14 +43,15 @@ pub(crate) struct RelatedEtcd {
     pub(crate) endangered: Vec<String>,
     /// The members that answer linearizable reads.
     pub(crate) serving: Vec<String>,
-    /// The cluster in which these members answer.
+    /// The cluster in which the `serving` members answer.
     pub(crate) served: Option<ClusterId>,
-    /// The voters of all owners, in the member lists of these members.
+    /// The voters of all owners, in the member lists of the `serving` members.
     pub(crate) voters: BTreeSet<MemberId>,
     /// Whether this Etcd has found that members of the cluster differ.
     pub(crate) knows_difference: bool,
     /// The members whose volumes fail, or lack their data.
     pub(crate) lost: Vec<String>,
+    /// Which members have a voter's data. `None` unless that is known for each member.
     pub(crate) census: Option<VolumeCensus>,
     pub(crate) namespace: String,
     pub(crate) is_terminating: bool,
@@ -60,7 +61,7 @@ pub(crate) struct RelatedEtcd {
 
 impl RelatedEtcd {
     /// Derives the facts from the Etcd's pods, `PodDisruptionBudget` and StatefulSet. The pods must
-    /// have been read last.
+    /// have been read last, so that an admitted eviction shows in the budget or in a pod.
     pub(crate) fn new(
         etcd: &Etcd,
         config: Option<&Config>,
@@ -72,13 +73,13 @@ impl RelatedEtcd {
         let members_if = |holds: fn(&Pod) -> bool| {
             pods.iter().filter(|pod| holds(pod)).map(|pod| etcd.member(pod.ordinal)).collect()
         };
-        let served = pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
+        let serving_reports = pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
 
         Self {
             endangered: members_if(|pod| pod.has_deleted_claim() && !pod.membership().is_removed()),
             serving: members_if(Pod::proves_quorum),
-            served: served.clone().find_map(|report| report.cluster),
-            voters: served
+            served: serving_reports.clone().find_map(|report| report.cluster),
+            voters: serving_reports
                 .flat_map(|report| &report.members)
                 .filter_map(|member| (!member.learner).then_some(member.id))
                 .collect(),
@@ -111,6 +112,8 @@ fn is_stopped(etcd: &Etcd, pods: &[Pod], member: &str) -> bool {
     ordinal >= etcd.spec.replicas && pods.iter().all(|pod| pod.ordinal != ordinal)
 }
 
+/// Returns [`RelatedEtcd::hold`]. A terminating Etcd doesn't change its budget any more. Without a
+/// ready pod there is no voter to evict, but a hold for its own member still asks others to hold.
 fn effective_hold(etcd: &Etcd, pods: &[Pod], budget: &PodDisruptionBudget) -> Option<Hold> {
     if etcd.is_terminating {
         return None;
@@ -131,23 +134,26 @@ pub(crate) fn connected(
     }
 
     let own = MemberIds::new(etcd, pods);
-    // Without a member list, the voters in the status count.
+    // Without a member list, a candidate is recognized by the other voters in the status.
     let last_known = if own.has_list() { &[][..] } else { &etcd.status.other_voters };
     candidates.retain(|other| match &other.ids {
         Some(ids) if is_leaving_with(etcd, other) && own.is_listed_by(ids) => true,
         Some(ids) => {
             own.is_connected_to(ids) || other.names.iter().any(|name| last_known.contains(name))
         }
+        // An unreadable candidate stays if the cluster has any member that could be its.
         None => own.lists_others() || !last_known.is_empty(),
     });
 
+    // A candidate's member that was stopped and removed from the cluster isn't absent.
     let lists = || pods.iter().filter_map(Pod::report).flat_map(|report| &report.members);
     let is_removed = |name: &String| own.has_list() && lists().all(|listed| listed.name != *name);
     for other in &mut candidates {
         let is_gone = |member: &String| other.stopped.contains(member) && is_removed(member);
         other.absences.retain(|absence| !is_gone(&absence.member));
-        // An Etcd without members in the cluster has no vote to take away, and the other Etcd may
-        // not know of it.
+
+        // If this Etcd has no member in the cluster, it can't take a vote away, and needs no hold
+        // from the other Etcd. That Etcd may not even know of this one.
         if !own.has_members() || other.ids.as_ref().is_some_and(|ids| own.is_removed_from(ids)) {
             other.hold = None;
         }
@@ -156,8 +162,9 @@ pub(crate) fn connected(
     candidates
 }
 
-/// Whether a joiner is deleted together with its source. The source's list drops the joiner's last
-/// member before that member's agent knows, and only the source can tell the agent.
+/// Whether `other` has joined `source`, and both are being deleted. They must stay related even
+/// when the source's list has dropped the last member of `other`: that member's agent doesn't know
+/// of its removal yet, and only the source can tell it.
 fn is_leaving_with(source: &Etcd, other: &RelatedEtcd) -> bool {
     let are_deleted = source.is_terminating && other.is_terminating;
     are_deleted && source.sources() == 0 && other.is_joiner && other.namespace == source.namespace

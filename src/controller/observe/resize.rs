@@ -22,8 +22,8 @@ use crate::etcd::desired::RESIZABLE;
 /// memory than the new limit. The pod is replaced after this time, perhaps on another node.
 const RESIZE_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
-/// The revision of a pod that is being resized. If the spec returns to the pod's original revision,
-/// the pod must not count as updated.
+/// The revision label of a pod during its resize. With its original label, the pod would count as
+/// up to date if the spec were reverted meanwhile.
 pub(crate) const RESIZING: &str = "resizing";
 
 /// What a pod needs to match the present template.
@@ -40,20 +40,21 @@ pub(crate) enum Resize {
     Done,
 }
 
-/// Requests and limits, by kind and name.
+/// A container's requests and limits, by keys such as `("limits", "cpu")`.
 type Sizes<'a> = BTreeMap<(&'static str, &'static str), &'a str>;
 
 /// Compares a pod of an earlier revision with the present template of its StatefulSet.
 pub(crate) fn resize(observed: &Observed, pod: &Pod, set: &LiveObject) -> Resize {
     let Some(live) = &pod.outdated else { return Resize::Impossible };
-    let Some(template) = set.as_set() else { return Resize::Impossible };
+    let Some(typed_set) = set.as_set() else { return Resize::Impossible };
     if pod.is_terminating || observed.inputs.write_error(SyncErrorCode::ResizeUnsupported).is_some()
     {
         return Resize::Impossible;
     }
 
     // A resize can't be followed if the kubelet reports no observed generation.
-    let Some(seen) = live.status.as_ref().and_then(|status| status.observed_generation) else {
+    let Some(seen_generation) = live.status.as_ref().and_then(|status| status.observed_generation)
+    else {
         return Resize::Impossible;
     };
     if !differs_in_resources_alone(template_of(set.json()), &live.to_json()) {
@@ -61,18 +62,18 @@ pub(crate) fn resize(observed: &Observed, pod: &Pod, set: &LiveObject) -> Resize
     }
 
     let mut needed = Vec::new();
-    for container in &template.pod_spec().containers {
+    for container in &typed_set.pod_spec().containers {
         let name = &container.name;
-        let Some(present) = live.pod_spec().containers.iter().find(|live| live.name == *name)
+        let Some(running) = live.pod_spec().containers.iter().find(|other| other.name == *name)
         else {
             return Resize::Impossible;
         };
 
         let wanted = sizes(container);
-        let present = sizes(present);
+        let present = sizes(running);
 
-        // A request or a limit can't be removed. A value that a LimitRange has added would be added
-        // to a new pod too.
+        // A resize can't remove a request or a limit, so that takes a new pod. But if a LimitRange
+        // has added values to the pod, a new pod would get them too.
         let has_defaults = live.metadata.annotation("kubernetes.io/limit-ranger").is_some();
         if !has_defaults && present.keys().any(|size| !wanted.contains_key(size)) {
             return Resize::Impossible;
@@ -84,7 +85,7 @@ pub(crate) fn resize(observed: &Observed, pod: &Pod, set: &LiveObject) -> Resize
     }
 
     if needed.is_empty() {
-        progress(live, seen, observed.inputs.now)
+        progress(live, seen_generation, observed.inputs.now)
     } else {
         Resize::Needed(needed)
     }
@@ -99,12 +100,12 @@ pub(crate) fn is_being_resized(observed: &Observed, pod: &Pod) -> bool {
     matches!(resize(observed, pod, set), Resize::UnderWay(_))
 }
 
-/// Whether the pod matches the template in all but resources. The hash shows fields that the
-/// controller doesn't render any more. Fields that others have added to the template must be in the
-/// pod too.
+/// Whether the pod has all fields of the template, except for CPU and memory. These fields include
+/// the annotation [`POD_HASH`], a hash of the rendered template. So a field that the controller
+/// doesn't render any more is a difference too.
 fn differs_in_resources_alone(template: &Value, live: &Value) -> bool {
-    /// Webhooks often rewrite these fields in a pod. The hash covers all these fields except
-    /// `resources`.
+    /// The fields of a container that aren't compared, since webhooks often rewrite them in a pod.
+    /// `POD_HASH` still covers all of them except `resources`.
     const REWRITTEN: [&str; 6] = [
         "resources",
         "image",
@@ -115,7 +116,7 @@ fn differs_in_resources_alone(template: &Value, live: &Value) -> bool {
     ];
 
     let mut wanted = template.clone();
-    // The pod's metadata has a creation time, and the template's has none.
+    // Compare only annotations and labels: a template has no creation time, for example.
     if let Some(metadata) = wanted.pointer_mut("/metadata").and_then(Value::as_object_mut) {
         metadata.retain(|name, _| ["annotations", "labels"].contains(&name.as_str()));
     }
@@ -163,9 +164,9 @@ fn is_late(condition: &PodCondition, now: Timestamp) -> bool {
     since.is_some_and(|since| now.duration_since(since) > RESIZE_TIMEOUT)
 }
 
-/// Returns how far the node is with a resize. `seen` is the pod's generation that the node has
-/// observed.
-fn progress(live: &KubernetesPod, seen: i64, now: Timestamp) -> Resize {
+/// Returns how far the node is with a resize. `seen_generation` is the pod's generation that the
+/// node has observed.
+fn progress(live: &KubernetesPod, seen_generation: i64, now: Timestamp) -> Resize {
     let find = |kind| condition(live, kind, "True");
     let generation = live.metadata.generation;
 
@@ -176,7 +177,7 @@ fn progress(live: &KubernetesPod, seen: i64, now: Timestamp) -> Resize {
             Resize::Impossible
         }
         Some(condition) => Resize::UnderWay(condition.message.clone().unwrap_or_default()),
-        None if generation.is_some_and(|generation| seen < generation) => {
+        None if generation.is_some_and(|generation| seen_generation < generation) => {
             Resize::UnderWay(String::new())
         }
         None => Resize::Done,

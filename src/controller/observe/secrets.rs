@@ -1,4 +1,7 @@
 //! Whether the members can use the Secrets that a spec names.
+//!
+//! A *binding* is a Secret that the controller writes for applications, with the address and the
+//! credentials that they need to connect.
 
 use std::collections::BTreeSet;
 
@@ -115,18 +118,19 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
         names.insert(issuer.secret(&etcd.name, Holder::Gateway.as_ref()));
     }
 
+    // The Secrets into which cert-manager writes the certificates for the bindings and the peers.
     let holders = desired.bindings().map(|binding| (Port::Clients, binding.holder()));
-    for (port, purpose) in holders.chain([(Port::Peers, Holder::Peer.as_ref().to_owned())]) {
+    for (port, holder) in holders.chain([(Port::Peers, Holder::Peer.as_ref().to_owned())]) {
         if let Some((issuer @ Issuer::CertManager(_), _)) = desired.issuer(port) {
-            names.insert(issuer.secret(&etcd.name, &purpose));
+            names.insert(issuer.secret(&etcd.name, &holder));
         }
     }
     names
 }
 
-/// Whether etcd can match none of a certificate's hosts with the address of the pod that has this
-/// name. etcd compares a wildcard only with the reverse lookup, which also has the cluster's
-/// domain.
+/// Whether etcd can match none of a certificate's `hosts` with the address of the pod that has the
+/// DNS name `pod`. etcd compares a wildcard only with the reverse lookup of the address, which ends
+/// with the cluster's domain. So `*.main-peer.ns.svc` is too short: it lacks `.cluster.local`.
 fn matches_no_pod(hosts: &[String], pod: &str) -> bool {
     let service = pod.split_once('.').map_or(pod, |(_, service)| service);
     let is_too_short =
@@ -162,8 +166,12 @@ impl<'a> Secrets<'a> {
             .ok_or_else(|| SecretError::MissingKey { secret: name.to_owned(), key: key.to_owned() })
     }
 
-    /// Returns the certificate in a Secret, with the CAs of a port.
-    fn pair(self, name: &str, trusted: &SecretNames) -> Result<KeyMaterial<'a>, SecretError> {
+    /// Returns the certificate and the key in the Secret `name`, with the CAs of `trusted`.
+    fn key_material(
+        self,
+        name: &str,
+        trusted: &SecretNames,
+    ) -> Result<KeyMaterial<'a>, SecretError> {
         let authorities = self.value(&trusted.ca, &trusted.ca_key)?;
         Ok(KeyMaterial {
             certificate: self.value(name, CERTIFICATE)?,
@@ -179,7 +187,7 @@ impl<'a> Secrets<'a> {
         names: &SecretNames,
         config: &Config,
     ) -> Result<(), SecretError> {
-        let server = self.pair(&names.server, names)?;
+        let server = self.key_material(&names.server, names)?;
         let now = self.inputs.now;
         let hosts = |ordinal| match port {
             Port::Peers => {
@@ -187,6 +195,7 @@ impl<'a> Secrets<'a> {
             }
             Port::Clients => vec![config.host(ordinal)],
         };
+        // A hibernated Etcd has no replicas, and is checked for its first member.
         let members: Vec<Vec<String>> = (0..config.replicas.max(1)).map(hosts).collect();
         server
             .check_servers(&members, now)
@@ -202,7 +211,7 @@ impl<'a> Secrets<'a> {
         }
 
         let client = names.client.as_ref().unwrap_or(&names.server);
-        self.pair(client, names)?
+        self.key_material(client, names)?
             .check_client(now)
             .map_err(|finding| SecretError::from_finding(client, names, finding))
     }
@@ -213,7 +222,7 @@ impl<'a> Secrets<'a> {
         let Inputs { etcd, now, .. } = self.inputs;
         let names = clients.secrets()?;
         if etcd.status.binding.is_some()
-            && let Ok(server) = self.pair(&names.server, names)
+            && let Ok(server) = self.key_material(&names.server, names)
             && let Err(finding @ CertificateFinding::OtherNames(_)) =
                 server.check_server(&[binding_host(etcd)], *now)
         {
@@ -231,7 +240,8 @@ impl<'a> Secrets<'a> {
         }
 
         let names = clients.secrets()?;
-        let finding = self.pair(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
+        let finding =
+            self.key_material(&names.server, names).ok()?.check_client(self.inputs.now).err()?;
         Some(format!(
             "the Secret {} {finding}, so the JSON gateway fails: issue it with clientAuth too, or \
              set spec.etcd.enableGRPCGateway to false",
@@ -247,8 +257,8 @@ impl<'a> Secrets<'a> {
         other: &SecretNames,
     ) -> Result<(), SecretError> {
         for (own, trusted) in [(one, other), (other, one)] {
-            let Ok(pair) = self.pair(&own.server, trusted) else { continue };
-            if pair.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted) {
+            let Ok(material) = self.key_material(&own.server, trusted) else { continue };
+            if material.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted) {
                 return Err(SecretError::NoMutualTrust {
                     secret: own.server.clone(),
                     ca: trusted.ca.clone(),
@@ -258,26 +268,25 @@ impl<'a> Secrets<'a> {
         Ok(())
     }
 
-    /// Whether a member that has read the CAs with these fingerprints rejects the certificate of a
-    /// port.
-    pub(crate) fn is_distrusted(self, names: &SecretNames, read: &[String]) -> bool {
-        let Ok(pair) = self.pair(&names.server, names) else { return false };
-        let all = String::from_utf8_lossy(pair.authorities);
+    /// Whether a running member rejects the certificate of a port, because the Secret has got a CA
+    /// that the member hasn't loaded. `loaded` has the fingerprints of the member's CAs.
+    pub(crate) fn is_distrusted(self, names: &SecretNames, loaded: &[String]) -> bool {
+        let Ok(material) = self.key_material(&names.server, names) else { return false };
+        let all = String::from_utf8_lossy(material.authorities);
         let (known, new): (Vec<_>, Vec<_>) =
-            fingerprints(&all).partition(|(hash, _)| read.contains(hash));
+            fingerprints(&all).partition(|(hash, _)| loaded.contains(hash));
         let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
-        let pair = KeyMaterial { authorities: known.as_bytes(), ..pair };
-        !new.is_empty() && pair.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted)
+        let as_loaded = KeyMaterial { authorities: known.as_bytes(), ..material };
+        !new.is_empty()
+            && as_loaded.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted)
     }
 
     /// Returns a text that changes with the CAs of a port, and with the issuer of the port's
     /// certificate.
     pub(crate) fn revision_of_authorities(self, names: &SecretNames) -> Option<String> {
-        let pair = self.pair(&names.server, names).ok()?;
-        Some(format!(
-            "{:.16}",
-            sha256(&[pair.authorities, &crate::base::pki::issuer(pair.certificate)].concat())
-        ))
+        let material = self.key_material(&names.server, names).ok()?;
+        let issuer = crate::base::pki::issuer(material.certificate);
+        Some(format!("{:.16}", sha256(&[material.authorities, issuer.as_slice()].concat())))
     }
 
     /// Returns a text that changes with the key that signs tokens.
@@ -314,6 +323,7 @@ impl<'a> Secrets<'a> {
             .map_err(SecretError::Password)
     }
 
+    /// Returns a short HMAC of `parts`, under the key that signs tokens.
     fn keyed_hash(self, parts: &[&[u8]]) -> Result<String, SecretError> {
         let key = hmac::Key::new(
             hmac::HMAC_SHA256,

@@ -1,4 +1,7 @@
 //! How far the members are with TLS and authentication, and what their pods get next.
+//!
+//! A port moves through the levels `Plain` < `Both` < `Tls`, one rollout for each step. During a
+//! step, a [`Side`] has the new `level`, and in `before` the level that pods may still have.
 
 use super::secrets::SecretError;
 use crate::base::member::Authentication;
@@ -11,6 +14,7 @@ use crate::etcd::desired::{Certificates, Port};
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent findings")]
 pub(crate) struct Security {
+    /// What the spec asks for.
     pub(crate) wanted: Protection,
     /// What the pod template gets.
     pub(crate) next: Protection,
@@ -24,8 +28,8 @@ pub(crate) struct Security {
     pub(crate) hazard: Option<Hazard>,
     /// Whether peers keep their scheme, since members of others would have to follow.
     pub(crate) keeps_peer_scheme: bool,
-    /// Whether no pod may start yet: a Secret is yet to be created, or the source to enable
-    /// authentication.
+    /// Whether no pod may start yet, because a Secret has yet to be created, or the source has yet
+    /// to enable authentication.
     pub(crate) is_pending: bool,
     /// Identifies the cluster and the wanted passwords, or says why the passwords can't be used.
     /// `None` if no passwords are wanted, or no cluster is known.
@@ -116,10 +120,10 @@ impl Security {
         let next = self.next.side(port);
         let wanted = self.wanted.side(port);
         let is_kept = port == Port::Peers && self.keeps_peer_scheme;
-        let is_in_step = next.level != next.before;
+        let is_step_under_way = next.level != next.before;
         let changes_ca = port == Port::Clients && self.changes_client_ca();
         let differs = next.level != wanted.level || next.certificates != wanted.certificates;
-        is_in_step || changes_ca || (differs && !is_kept)
+        is_step_under_way || changes_ca || (differs && !is_kept)
     }
 
     /// Says what is being switched on or off, and in which round of restarts. Returns `None` if no
@@ -130,12 +134,13 @@ impl Security {
             ports.iter().filter_map(|port| Some((self.switch(*port)?, port.name()))).collect();
         let change = match switches[..] {
             [] if ports.is_empty() => return None,
+            // No level changes, so only the certificates do.
             [] => {
                 let names: Vec<&str> = ports.iter().map(|port| port.name()).collect();
                 return Some(format!("the certificates for {} change", names.join(" and ")));
             }
-            [(one, first), (other, second)] if one == other => {
-                one.describe(&format!("{first} and {second}"))
+            [(switch, port), (other_switch, other_port)] if switch == other_switch => {
+                switch.describe(&format!("{port} and {other_port}"))
             }
             _ => {
                 let each = switches.iter().map(|(switch, port)| switch.describe(port));
@@ -143,7 +148,8 @@ impl Security {
             }
         };
 
-        // The client port alone may take only one step, to or from the level with both schemes.
+        // A switch of the peer port has two rounds. The client port can start or end at `Both`, so
+        // its last round may also be its first.
         let is_last = |port: &Port| self.next.side(*port).level == self.wanted.side(*port).level;
         let round = if !ports.iter().all(is_last) {
             "restart round 1 of 2"
@@ -155,7 +161,8 @@ impl Security {
         Some(format!("{change}, in {round}"))
     }
 
-    /// Returns `None` if a port keeps its level.
+    /// Returns what a port gains or loses on its way to the wanted level, or `None` if all pods are
+    /// at that level. The first arm that matches counts.
     fn switch(&self, port: Port) -> Option<Switch> {
         let Side { level, before, .. } = *self.next.side(port);
         let wanted = self.wanted.side(port).level;
@@ -168,7 +175,8 @@ impl Security {
         })
     }
 
-    /// Whether a member may still trust the client CA of a former source.
+    /// Whether the client port is changing to another CA, so that a member may still trust the
+    /// former CA.
     pub(crate) const fn changes_client_ca(&self) -> bool {
         self.changeover.is_some() || self.next.clients.overlap.is_some()
     }

@@ -74,22 +74,23 @@ impl SourceSet {
         format!("{name} -n {namespace}")
     }
 
-    /// Whether the StatefulSet's owner lets this Etcd scale the StatefulSet down.
+    /// Whether the StatefulSet's owner lets this Etcd scale the StatefulSet down. A StatefulSet of
+    /// etcd-warden never counts: its own Etcd decides its size.
     pub(crate) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
         let named = self.object.metadata.annotation(REPLACED_BY);
         named.and_then(|named| named.split_once('/')) == Some((&etcd.namespace, &etcd.name))
             && self.label(MANAGED_BY) != MANAGER
     }
 
-    /// Whether the StatefulSet's members add themselves again. Copies of Bitnami's image have other
-    /// names, and the same variable.
+    /// Whether the StatefulSet's members add themselves again after their removal. Bitnami's chart
+    /// is recognized by the variable `ETCD_ON_K8S`, since copies of its image have other names.
     pub(crate) fn rejoins(&self) -> bool {
         let containers = &self.object.pod_spec().containers;
         let mut variables = containers.iter().flat_map(|container| container.env.iter().flatten());
         self.label(MANAGED_BY) == DRUID || variables.any(|variable| variable.name == "ETCD_ON_K8S")
     }
 
-    /// Whether the StatefulSet is scaled below the member's ordinal.
+    /// Whether the StatefulSet is scaled down so far that it no longer wants the member's pod.
     pub(crate) fn has_dropped(&self) -> bool {
         let replicas =
             self.object.spec.as_ref().and_then(|spec| u64::try_from(spec.replicas?).ok());

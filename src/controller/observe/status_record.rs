@@ -1,5 +1,5 @@
-//! The part of the status that can't be observed again. Backup tools drop a status, and so can a
-//! person.
+//! Keeps a copy of the *lasting* part of the status, which can't be observed again, and restores a
+//! lost status from it. Backup tools drop a status, and so can a person.
 //!
 //! The record is an annotation of the members' ConfigMap. Unlike `<name>-cluster`, that ConfigMap
 //! exists before the cluster does, and while one cluster replaces another.
@@ -70,14 +70,17 @@ impl Inputs {
     /// Returns the recorded status, if the Etcd has lost its status.
     pub(crate) fn recall_status(&self) -> Option<OwnedStatus> {
         let etcd = &self.etcd;
-        if etcd.status.phase.is_some() || lasting_status(&etcd.status) != OwnedStatus::default() {
+        let has_status =
+            etcd.status.phase.is_some() || lasting_status(&etcd.status) != OwnedStatus::default();
+        if has_status {
             return None;
         }
 
         let record = self.status_record()?;
         let mut status = lasting_status(&read_owned(record.status).ok()?);
         if record.etcd != etcd.uid {
-            status = inherit(status, etcd, record.namespace != etcd.namespace);
+            let is_copy = record.namespace != etcd.namespace;
+            status = inherit(status, etcd, is_copy);
         }
 
         let now = format!("{:.0}", self.now);
@@ -87,7 +90,8 @@ impl Inputs {
         }
 
         for member in &mut status.members {
-            // The PodDisruptionBudget must protect the member until the member has reported.
+            // The role `Member` means a voter. Assume that until the member has reported, so that
+            // the PodDisruptionBudget protects it.
             member.role = Some("Member".to_owned());
             member.status = MemberReadiness::Unknown.to_string();
             member.last_transition_time.clone_from(&now);
@@ -96,8 +100,8 @@ impl Inputs {
     }
 }
 
-/// Returns what can't be observed again, without the messages that change meanwhile. A new field
-/// must be listed here.
+/// Returns the part of a status that can't be observed again, without messages about progress. All
+/// fields are spelled out, so that a new field doesn't compile until it is listed here.
 fn lasting_status(status: &OwnedStatus) -> OwnedStatus {
     OwnedStatus {
         conditions: status.conditions.iter().filter_map(lasting_condition).collect(),
@@ -151,7 +155,8 @@ fn lasting_operation(operation: &Operation) -> Operation {
     Operation { message, ..operation.clone() }
 }
 
-/// Returns a condition that records an event, or that the controller has created something.
+/// Returns a condition without its message and times, if it can't be observed again: it records a
+/// past event, a takeover, or that the controller has created the verification job.
 fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
     let is_lasting = match condition.kind.parse().ok()? {
         ConditionType::Bootstrapped | ConditionType::SourcesLeft | ConditionType::Left => {
@@ -173,7 +178,7 @@ fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
     })
 }
 
-/// Adds that the volumes may have been rolled back since the cluster has begun.
+/// Adds a warning to `status.dataOrigin` that the volumes may have been rolled back.
 fn note_recreation(origin: DataOrigin, etcd: &Etcd) -> DataOrigin {
     let message = format!(
         "{}. The Etcd was created again at {:.0}: if its volumes came from snapshots, later writes \
@@ -185,7 +190,7 @@ fn note_recreation(origin: DataOrigin, etcd: &Etcd) -> DataOrigin {
 }
 
 /// Returns what a restored or copied Etcd takes from the earlier Etcd: the facts about the data,
-/// and nothing that was under way.
+/// and nothing that was under way. A copy is in another namespace, and doesn't take the members.
 fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
     let has_source_left = earlier.holds(ConditionType::SourcesLeft);
     let mut status = OwnedStatus {
@@ -202,8 +207,9 @@ fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
 
     let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };
     if !has_source_left {
-        // A recorded member that the spec lacks would be removed, and admission hasn't announced
-        // such a removal for this Etcd.
+        // Keep only the source members that the spec lists, and in a copy none. The controller
+        // would remove any other recorded member from the cluster, although no person has dropped
+        // it from this Etcd's spec.
         let named = etcd.spec.source().map_or_default(|source| source.members.as_slice());
         join.members
             .retain(|member| !is_copy && named.iter().any(|other| other.name == member.name));

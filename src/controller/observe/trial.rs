@@ -1,8 +1,8 @@
 //! Checks whether a pod could be created from a template: by a dry run, by the objects that the pod
 //! refers to, and by the namespace's quotas.
 //!
-//! An untried template counts as possible here. `reconcile` tries the template before carrying out
-//! such a decision.
+//! The checks here only read the results in `Inputs::trials`. A template without a result passes.
+//! `reconcile` then runs its trial, and decides again before it writes anything.
 //!
 //! A template that fails isn't applied, so a member that is evicted meanwhile still returns.
 
@@ -161,12 +161,15 @@ impl Inputs {
         self.check_pods(template, &self.pod_specs(), count, &present)
     }
 
+    /// Checks that `count` pods of a template can be created once the pods in `gone` are deleted.
+    /// A quota that the present pods are under already may lack room, as long as a new pod demands
+    /// no more than `tolerated`.
     fn check_pods(
         &self,
         template: &Value,
         gone: &[&PodSpec],
         count: usize,
-        granted: &QuotaDemand,
+        tolerated: &QuotaDemand,
     ) -> Result<(), PodBlocker> {
         if !Safeguard::TrySuccessor.is_on() {
             return Ok(());
@@ -178,7 +181,7 @@ impl Inputs {
         let template = PodTemplateSpec::deserialize(template)
             .map_err(|why| PodBlocker::FailedTrial(TrialError::Rejected(why.to_string())))?;
         let template = template.pod_spec();
-        let (known, rooms) = match verdict {
+        let (tried_demand, rooms) = match verdict {
             PodVerdict::Admitted(pod) => {
                 (QuotaDemand::from_pod(pod), rooms(&self.quotas, pod, gone))
             }
@@ -191,10 +194,12 @@ impl Inputs {
             }
         };
 
-        let demand = self.estimate(template).merge(&known, |_, known| known);
+        // The amounts that the trial has shown replace the estimated ones.
+        let demand = self.estimate(template).merge(&tried_demand, |_, tried| tried);
         for QuotaRoom { quota, resource, free, is_new } in rooms {
             let needed = demand.get(&resource).saturating_mul(count as u64);
-            if needed > free && (is_new || demand.get(&resource) > granted.get(&resource)) {
+            if needed > free && (is_new || demand.get(&resource) > tolerated.get(&resource)) {
+                // Amounts are in thousandths.
                 let lack = needed - free;
                 let lack = if lack.is_multiple_of(1000) {
                     quantity(lack / 1000)
@@ -216,9 +221,9 @@ impl Inputs {
         gone: &[&PodSpec],
     ) -> Vec<QuotaRoom<'_>> {
         let class = |pod: &PodSpec| pod.priority_class_name.clone();
-        let is_default = self.template_spec().and_then(class).is_none();
+        let pods_have_default_class = self.template_spec().and_then(class).is_none();
         let mut expected = class(template);
-        if expected.is_none() && is_default {
+        if expected.is_none() && pods_have_default_class {
             expected = self.pod_specs().into_iter().find_map(class);
         }
 
@@ -228,13 +233,13 @@ impl Inputs {
     /// Adds to a template's demand what admission has added to the present pods: defaults and
     /// sidecars.
     fn estimate(&self, template: &PodSpec) -> QuotaDemand {
-        let least = self
+        let smallest_pod = self
             .pod_specs()
             .into_iter()
             .map(QuotaDemand::from_pod)
-            .reduce(|least, one| least.merge(&one, u64::min));
-        let present = self.template_spec().map_or_default(QuotaDemand::from_pod);
-        let added = least.unwrap_or_default().merge(&present, u64::saturating_sub);
+            .reduce(|smallest, pod| smallest.merge(&pod, u64::min));
+        let present_template = self.template_spec().map_or_default(QuotaDemand::from_pod);
+        let added = smallest_pod.unwrap_or_default().merge(&present_template, u64::saturating_sub);
         added.merge(&QuotaDemand::from_pod(template), u64::saturating_add)
     }
 }

@@ -10,14 +10,16 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::{DEFAULT_CAPACITY, IntOrText, Text};
 
 impl Inputs {
-    /// Returns the size in the spec, or else the size that the volumes have.
+    /// Returns `spec.storageCapacity`. If that is unset, returns the request of the smallest bound
+    /// PVC, or else the size in the StatefulSet's claim template, or else the default.
     pub(crate) fn written_capacity(&self) -> IntOrText<'static> {
         let kept = || {
             let bound = self.claims.values().filter(|claim| claim.capacity.is_some());
             let smallest = bound.min_by_key(|claim| claim.requested());
 
-            // Without pods, no PVC is observed. Before there is a cluster, the template may have a
-            // size that was just taken back.
+            // The claim template is needed without pods, since no PVC is observed then. It counts
+            // only once there is a cluster: before, it may have a size that a person has just
+            // removed from the spec.
             let set = self.typed_set().filter(|_| self.cluster_record().is_some());
             smallest.map(|claim| claim.requested.clone()).or_else(|| storage(set?))
         };
@@ -32,6 +34,7 @@ impl Observed {
         self.inputs.etcd.desired().storage_class()
     }
 
+    /// Returns the size that a new volume gets.
     pub(crate) fn wanted_size(&self) -> Option<Quantity> {
         Quantity::read(&self.target.storage_capacity.as_text())
     }
@@ -53,13 +56,13 @@ impl Observed {
 
         let claim = self.inputs.claims.get(pod)?;
         let is_larger = self.demanded_size().is_some_and(|wanted| claim.requested() > Some(wanted));
-        let is_elsewhere =
+        let has_other_class =
             self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
-        (is_larger || is_elsewhere).then_some(claim)
+        (is_larger || has_other_class).then_some(claim)
     }
 
-    /// Whether a StatefulSet would create claims of another class, or of a size for which `differs`
-    /// holds.
+    /// Whether a StatefulSet would create claims of another class than the wanted one, or of a size
+    /// for which `differs(size, wanted size)` holds.
     pub(crate) fn creates_other_claims(
         &self,
         set: &StatefulSet,
@@ -77,6 +80,9 @@ impl Observed {
         if !self.inputs.etcd.spec.replace_volumes || self.target.members == 0 {
             return false;
         }
+
+        // Only a size that is too large needs a new volume, since a volume can grow. Without a
+        // demanded size, any size fits.
         let is_larger =
             if self.demanded_size().is_some() { Quantity::gt } else { |_: &_, _: &_| false };
         let mut staying = self.inputs.pods.iter().filter(|pod| !self.is_to_leave(pod));

@@ -1,5 +1,5 @@
-//! A disruption whose write keeps failing. Evictions are held back for each attempt, so attempts
-//! pause to let nodes be drained.
+//! Pauses a disruptive write that keeps failing, such as the deletion of a pod. The gate holds
+//! evictions back while it attempts the write, so without pauses no node could be drained.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -7,7 +7,7 @@ use crate::controller::sync_error::{SyncError, SyncErrorCode};
 
 /// How long a write is repeated before the first pause.
 const PATIENCE: SignedDuration = SignedDuration::from_secs(20);
-/// `kubectl drain` tries an eviction every five seconds.
+/// How long a pause lasts. `kubectl drain` tries an eviction every five seconds.
 pub(crate) const PAUSE: SignedDuration = SignedDuration::from_secs(30);
 /// A write that hasn't been tried for this long isn't wanted any more.
 const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_mins(2);

@@ -28,8 +28,8 @@ impl Draft {
         Self { plan: Plan::new(&observed.inputs), proposals: Vec::new() }
     }
 
-    /// Asks the gate for a disruption. Returns the progress with a grant. Otherwise the
-    /// gate's reason replaces it.
+    /// Proposes a disruption, and returns the mechanism's progress for the case that the gate
+    /// grants it. If the gate refuses, [`Self::pass_gate`] replaces that progress with the reason.
     pub(crate) fn propose(
         &mut self,
         mechanism: Mechanism,
@@ -61,7 +61,8 @@ impl Draft {
         plan.may_delete_pod = decision.may_delete_pod;
         plan.holds_evictions = decision.holds_evictions;
 
-        // The gate's version of the budget has every other change, too.
+        // The gate's write of the budget replaces any other: it has the whole rendered budget, plus
+        // the hold on evictions.
         if let Some(budget) = decision.budget {
             plan.writes.retain(|write| {
                 !matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. })
@@ -73,7 +74,7 @@ impl Draft {
             proposers.into_iter().zip(proposals).zip(decision.answers)
         {
             let answer = answer.map_err(|why| why.after(&proposal.preface));
-            // Another attempt doesn't end a stall.
+            // A write that keeps failing stays a stall, even while the gate grants another attempt.
             let lasting_failure =
                 backoff(inputs, &proposal).and_then(|backoff| backoff.explain(inputs.now));
             if let Some(why) = lasting_failure {
@@ -86,8 +87,9 @@ impl Draft {
 
             match proposer {
                 Proposer::Mechanism(mechanism) => {
-                    let attempt = write_error.map_or(Ok(()), |why| Err(Progress::Waits(why)));
-                    note_answer(&mut plan, mechanism, answer.and(attempt));
+                    // With a grant, the mechanism still shows why its last attempt has failed.
+                    let last_attempt = write_error.map_or(Ok(()), |why| Err(Progress::Waits(why)));
+                    note_answer(&mut plan, mechanism, answer.and(last_attempt));
                 }
                 Proposer::Operation(mut entered) => {
                     if let Some(why) = write_error {

@@ -5,19 +5,19 @@
 //! Evictions bypass the gate. So before the gate takes a voter away, the `PodDisruptionBudgets` of
 //! all these Etcds must hold evictions back.
 //!
-//! The gate closes the budgets first. The budgets are then read again, before the pods, so an
-//! eviction that was admitted earlier shows in a budget or in a pod.
+//! The gate first writes this *hold* into the budget. A later reconciliation reads the budgets
+//! again, before the pods, so an eviction that was admitted earlier shows in a budget or in a pod.
 //!
 //! A proposal must pass five checks:
 //!
-//! - No other member is absent, in any Etcd of the cluster. A member counts as absent from a
-//!   request until the request's result.
+//! - No other member is absent, in any Etcd of the cluster. A member also counts as absent while
+//!   its agent has an open request from the controller, such as a task or a removal.
 //! - If a member is stopped for good, the other voters are a quorum of the present list. The same
 //!   holds for all members of an Etcd in a shared cluster, when the Etcd hibernates or is deleted.
 //!   A voter counts only while a report shows the voter.
 //! - The objects that this write needs are applied. A rejected write of another object delays
 //!   nothing.
-//! - The successor of a pod has passed its trial.
+//! - If a pod is deleted, its replacement has passed a dry run.
 //! - The data outlasts the write, on volumes that Kubernetes will keep.
 //!
 //! A budget holds evictions back by raising `minAvailable` to the number of members. The hold ends
@@ -58,8 +58,9 @@ type Unmet = BTreeMap<Need, Option<Stall>>;
 
 /// Says what a write with these needs waits for. An error comes before an update that is under way.
 pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
-    let last_error = needs.iter().filter_map(|need| all.get(need)).max_by_key(|it| it.is_some())?;
-    Some(match last_error {
+    let unmet_needs = needs.iter().filter_map(|need| all.get(need));
+    let error_if_any = unmet_needs.max_by_key(|error| error.is_some())?;
+    Some(match error_if_any {
         Some(error) => error.clone().after("the last change can't be carried out: ").into(),
         None => Progress::Waits("the objects of the Etcd are being updated".to_owned()),
     })
@@ -101,12 +102,12 @@ pub(crate) fn check_other_votes(observed: &Observed) -> Result<(), Progress> {
     Err(Stall::new(cause, keep_quorum).or(stop).into())
 }
 
-/// Knows who is absent in a cluster.
+/// The facts by which the gate decides, above all the absent members of the whole cluster.
 pub(super) struct Gate<'g> {
     observed: &'g Observed,
     unmet: &'g Unmet,
     absences: Vec<Absence>,
-    /// Whether this Etcd has an open request.
+    /// Whether an agent of this Etcd has an open request.
     has_request: bool,
     /// The members that can't join while an alarm is raised.
     await_alarm: Vec<String>,
@@ -145,19 +146,20 @@ impl<'g> Gate<'g> {
         let bearable =
             proposals.iter().enumerate().filter(|(index, _)| answers.get(*index) == Some(&Ok(())));
         let may_delete_pod = bearable.clone().any(|(_, proposal)| proposal.replaces.is_some());
-        let first =
+        let chosen =
             bearable.min_by_key(|(_, proposal)| (self.has_failed(proposal), proposal.priority));
 
         let present = present_hold(&self.observed.inputs);
         let hold =
-            present.map(|present| self.next_hold(present, first.map(|(_, proposal)| proposal)));
+            present.map(|present| self.next_hold(present, chosen.map(|(_, proposal)| proposal)));
         let changes_hold = hold != present;
         let budget = match (hold, rendered) {
             (Some(hold), Ok(rendered)) if changes_hold => self.budget_write(hold, rendered),
             _ => None,
         };
 
-        if let Some((first, proposal)) = first {
+        // The chosen proposal may still have to wait. All other bearable proposals wait for it.
+        if let Some((chosen_index, proposal)) = chosen {
             let wait = self
                 .unmet(proposal)
                 .or_else(|| self.await_budgets(proposal, changes_hold, rendered.as_ref().err()))
@@ -167,7 +169,7 @@ impl<'g> Gate<'g> {
             for (index, answer) in
                 answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok())
             {
-                if index != first {
+                if index != chosen_index {
                     *answer = Err(Progress::Waits(format!("{title} comes first")));
                 } else if let Some(wait) = &wait {
                     *answer = Err(wait.clone());
@@ -202,8 +204,9 @@ impl<'g> Gate<'g> {
             return unmet(self.unmet, &Need::ALL);
         }
 
-        // A member that doesn't serve, or is about to stop, loses no clients.
-        if proposal.priority <= Priority::Remedy {
+        // An urgent proposal doesn't wait for the Services: its member doesn't serve, or is about
+        // to stop, and so loses no clients.
+        if proposal.priority.is_urgent() {
             needs.retain(|need| *need != Need::Addresses);
         }
         unmet(self.unmet, &needs)
@@ -213,8 +216,9 @@ impl<'g> Gate<'g> {
     /// away.
     fn await_clients(&self, proposal: &Proposal) -> Option<Progress> {
         let observed = self.observed;
-        // A proposal that may proceed although a member is absent removes or replaces that member.
-        let is_repair = proposal.priority <= Priority::Remedy
+        // If a proposal has come this far although a member is absent, it removes or replaces that
+        // member.
+        let is_repair = proposal.priority.is_urgent()
             || !self.absences.is_empty()
             || observed.inputs.has_alarm(CORRUPT);
         if proposal.cost != Cost::Voter || is_repair {
@@ -254,6 +258,7 @@ impl<'g> Gate<'g> {
             .or_else(|| Some(Stall::from_sync_error(self.observed, render_error?)));
         match error {
             None => Some(Progress::Waits("node drains are being paused".to_owned())),
+            // A succession goes on even without the hold: it is about to stop all members anyway.
             Some(_) if proposal.priority == Priority::Succession => None,
             Some(error) => Some(error.after("evictions can't be held back: ").into()),
         }
@@ -289,6 +294,7 @@ impl<'g> Gate<'g> {
             return Err(unmet);
         }
 
+        // The pod's replacement is checked only once the StatefulSet has its next template.
         if let Some(pod) = &proposal.replaces
             && !self.unmet.contains_key(&Need::Template)
         {
@@ -302,7 +308,7 @@ impl<'g> Gate<'g> {
 
     /// Checks that a proposal needn't wait for a succession, or for an absent member.
     fn check_absences(&self, proposal: &Proposal) -> Result<(), Progress> {
-        // The controller can't repair a voter of another owner.
+        // The wait is a stall if a voter of another owner is down: the controller can't repair it.
         let wait = |why: String| match Stall::find_down_voters(self.observed, &why) {
             Some(stall) => Progress::Stalled(stall),
             None => Progress::Waits(why),
@@ -321,7 +327,8 @@ impl<'g> Gate<'g> {
     }
 
     fn must_wait_for(&self, proposal: &Proposal, absence: &Absence) -> bool {
-        // A remedy never waits for a member that waits for the remedy.
+        // A `Remedy` clears the alarm of a full database. It must not wait for a member that can't
+        // join until the alarm is cleared.
         let awaits_remedy = |member: &String| {
             proposal.priority == Priority::Remedy && self.await_alarm.contains(member)
         };
@@ -342,19 +349,21 @@ impl<'g> Gate<'g> {
         }
     }
 
-    /// Whether a proposal needn't wait for a source member that is down, and only stays for its
-    /// data. Repairs and the cancellation of a migration needn't wait, if the other voters are a
-    /// quorum.
+    /// Whether a proposal needn't wait for `member`: a source member that is down, and that the
+    /// spec no longer lists. It may stay in the cluster for long, until its removal is approved.
+    /// Repairs and the cancellation of a migration go ahead, if the other voters are a quorum.
     fn can_do_without(&self, proposal: &Proposal, member: &str) -> bool {
         let observed = self.observed;
         let removes =
             matches!(proposal.write, Write::RequestRemoval(..) | Write::RequestEviction(..));
+        // The first excused member is the one that the proposal takes away.
         let leaving = proposal.excused.first().map(String::as_str);
 
-        // etcd may refuse a successor while a voter is down, so a healthy member isn't replaced.
+        // A removal counts as a repair only if its member is broken: while a voter is down, etcd
+        // may refuse to add the member again.
         let is_broken = leaving
             .is_some_and(|name| !observed.inputs.pod_of(name).is_some_and(Pod::proves_quorum));
-        let is_repair = proposal.priority <= Priority::Remedy || (removes && is_broken);
+        let is_repair = proposal.priority.is_urgent() || (removes && is_broken);
         let is_cancellation = removes && observed.inputs.etcd.is_terminating;
 
         let is_exempt = (is_repair && observed.held_and_down_sources().contains(&member))
@@ -365,8 +374,11 @@ impl<'g> Gate<'g> {
         let Some(VoterCount { available, all }) = count_voters(observed, leaving) else {
             return false;
         };
-        available.saturating_sub(usize::from(leaving.is_none()))
-            >= quorum(all - usize::from(removes))
+
+        // `available` already lacks `leaving`. If no member is named, assume that any one goes.
+        let available_after = available.saturating_sub(usize::from(leaving.is_none()));
+        let voters_after = all - usize::from(removes);
+        available_after >= quorum(voters_after)
     }
 
     /// Checks the quorum before a source member stops. A stopped member stays a voter until the
@@ -379,8 +391,9 @@ impl<'g> Gate<'g> {
             return Ok(());
         }
 
-        // Each new voter adds to both numbers. An even size would tolerate no further failure.
+        // With `n` new voters, a quorum needs `2 * (remaining + n) > all + n`.
         let lacking = u32::try_from((all + 1).saturating_sub(2 * remaining)).unwrap_or_default();
+        // Round up to an odd size: an even size tolerates no more failures than the one below.
         let replicas = (self.observed.target.members + lacking) | 1;
         let raise = WayOut::edit(&self.observed.inputs.etcd, Edit::Scale(replicas))
             .saying(format!("Raise spec.replicas until {member} has left"));
@@ -390,13 +403,14 @@ impl<'g> Gate<'g> {
     /// Returns the hold that the budget should have, given the proposal that is next.
     fn next_hold(&self, present: Hold, next: Option<&Proposal>) -> Hold {
         let observed = self.observed;
-        // An eviction would release a volume with the last data.
+        // Evicting a pod on a deleted PVC would destroy data that the cluster can't spare.
         if !observed.irreplaceable_pods().is_empty() {
             return Hold::Own;
         }
 
-        // The members that remain after an eviction may not reach each other. A restart of one such
-        // member proves nothing yet.
+        // With a broken link, the members that remain after an eviction may not reach each other.
+        // A confirmed link begins a hold. An unconfirmed link only keeps it, since a restart of one
+        // end makes a broken link unconfirmed again.
         if observed
             .inputs
             .broken_links()
@@ -405,6 +419,8 @@ impl<'g> Gate<'g> {
         {
             return Hold::Own;
         }
+
+        // While the proposal waits for other writes, the hold neither begins nor ends.
         if next.is_some_and(|proposal| self.unmet(proposal).is_some()) {
             return present;
         }
@@ -429,8 +445,8 @@ impl<'g> Gate<'g> {
 
     /// Whether an earlier grant still needs evictions to be held back.
     fn is_disruption_under_way(&self, present: Hold) -> bool {
-        // An agent that finds its request later checks for itself that the other voters are a
-        // quorum.
+        // The hold ends if a request stays open for too long. That is safe: an agent that finds its
+        // request later checks for itself that the other voters are a quorum.
         let requested_since = self.observed.inputs.waits.requested_since;
         let is_overdue = requested_since
             .is_some_and(|since| self.observed.inputs.now.duration_since(since) >= RETURNS_WITHIN);
@@ -441,8 +457,9 @@ impl<'g> Gate<'g> {
             return true;
         }
 
-        // A container that restarts would repeat a task until the request is revoked.
-        let is_revoking = self.unmet.get(&Need::Requests) == Some(&None);
+        // Until a finished request is revoked, a container that restarts would repeat the task. The
+        // hold lasts while that write is pending, unless it has an error.
+        let is_revoking = self.unmet.get(&Need::Requests).is_some_and(Option::is_none);
         present == Hold::Own && (is_revoking || self.expects_return())
     }
 
@@ -451,11 +468,12 @@ impl<'g> Gate<'g> {
         let observed = self.observed;
         let mut down = (0..observed.target.members)
             .filter(|ordinal| observed.inputs.pod(*ordinal).is_none_or(is_unready_voter));
-        down.any(|ordinal| self.has_recently_changed(&observed.inputs.etcd.member(ordinal)))
+        down.any(|ordinal| self.has_just_gone_down(&observed.inputs.etcd.member(ordinal)))
     }
 
-    /// Whether the status still shows a member that is down as ready, or has only just changed.
-    fn has_recently_changed(&self, name: &str) -> bool {
+    /// Whether a member that is down now has gone down only recently: the status still shows it as
+    /// ready, or its entry has changed within [`RETURNS_WITHIN`].
+    fn has_just_gone_down(&self, name: &str) -> bool {
         let observed = self.observed;
         let mut entries =
             observed.inputs.etcd.status.members.iter().filter(|member| member.name == name);

@@ -82,8 +82,8 @@ pub(super) enum DeletionStage {
 }
 
 impl Plan {
-    /// Returns a plan with only these writes, which must precede all others. The deadlines go on,
-    /// since the writes may never succeed.
+    /// Returns a plan with only these writes, which must precede all others. It keeps the times of
+    /// the waits, since the writes may never succeed.
     pub(super) fn replaced_by(self, first: Vec<Write>) -> Self {
         let mut plan = Self { waits: self.waits, ..Self::default() };
         plan.write(first);
@@ -130,7 +130,7 @@ impl Plan {
         }
     }
 
-    /// Records that a need isn't met, perhaps because of an error.
+    /// Records that a need isn't met, perhaps because of an error. The first error stays.
     pub(super) fn lack(&mut self, need: Need, error: Option<Stall>) {
         let known = self.unmet.entry(need).or_default();
         if known.is_none() {
@@ -138,7 +138,7 @@ impl Plan {
         }
     }
 
-    /// Says what has to be written before something with these needs.
+    /// Says what a step with these needs waits for. Returns `None` if all are met.
     pub(super) fn unmet(&self, needs: &[Need]) -> Option<Progress> {
         gate::unmet(&self.unmet, needs)
     }
@@ -148,7 +148,8 @@ impl Plan {
         Gate::new(observed, &self.unmet).check(proposal).map_err(|why| why.after(&proposal.preface))
     }
 
-    /// Asks the gate at once, for a mechanism that acts alone and keeps the budget itself.
+    /// Checks a proposal, and adds its write at once. This is for a takeover and a deletion: no
+    /// other mechanism proposes meanwhile, and the gate doesn't manage their `PodDisruptionBudget`.
     pub(super) fn pass(&mut self, observed: &Observed, proposal: Proposal) -> Result<(), Progress> {
         self.check(observed, &proposal)?;
         self.may_delete_pod |= proposal.replaces.is_some();
@@ -156,9 +157,10 @@ impl Plan {
         Ok(())
     }
 
-    /// Records a mechanism's progress. While the controller writes Secrets, no person is asked to
-    /// correct one: the write may do that, and the next reconciliation shows whether it has.
+    /// Records a mechanism's progress.
     pub(super) fn note(&mut self, mechanism: Mechanism, mut progress: Progress) {
+        // While the controller writes Secrets, a stall about a Secret is only a wait: the write may
+        // correct the Secret, and the next reconciliation shows whether it has.
         if let Progress::Working(work) = self.progress(Mechanism::Secrets)
             && progress.stall().is_some_and(Stall::is_about_secret)
         {

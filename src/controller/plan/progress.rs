@@ -57,8 +57,8 @@ pub(crate) enum Mechanism {
 pub(crate) enum Progress {
     Done,
     Working(String),
-    /// The mechanism waits for something that normally happens by itself. `waits` has its deadline,
-    /// and the way out afterwards.
+    /// The mechanism waits for something that normally happens by itself. The module `waits` has
+    /// the deadline, and the way out afterwards.
     Waits(String),
     /// The mechanism waits for something that probably needs a person.
     Stalled(Stall),

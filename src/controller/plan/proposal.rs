@@ -10,7 +10,8 @@ pub(crate) struct Proposal {
     pub(crate) priority: Priority,
     /// The members that needn't be healthy, since the disruption repairs or removes these members.
     pub(crate) excused: Vec<String>,
-    /// The pod that is deleted by the write or afterwards. The pod's successor must be possible.
+    /// The pod that is deleted by the write or afterwards. The gate checks that the StatefulSet can
+    /// create it again.
     pub(crate) replaces: Option<String>,
     /// Precedes the gate's reason if the proposal has to wait.
     pub(crate) preface: String,
@@ -44,12 +45,20 @@ pub(crate) enum Priority {
     Operation,
 }
 
+impl Priority {
+    /// Whether this is `Remedy`, or a higher priority.
+    pub(super) fn is_urgent(self) -> bool {
+        self <= Self::Remedy
+    }
+}
+
 /// What a disruption costs the cluster, and so what the disruption waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cost {
     /// No vote. The proposal waits for nothing.
     Nothing,
-    /// Load on all members. The proposal waits until no request is open.
+    /// No vote, but load on all members. The proposal waits its turn: until no agent has an open
+    /// request.
     Turn,
     /// A voter, for a while or for good. The proposal also waits until all voters are healthy, and
     /// evictions are held back.

@@ -1,5 +1,9 @@
 //! Times whatever keeps an Etcd from being ready and done. The mechanisms have no part in the
 //! timing, so no mechanism can forget a deadline, or the way out afterwards.
+//!
+//! A wait that passes its deadline without progress becomes a stall. A stall that a mechanism
+//! reports itself is timed too: the condition `Stalled` is `Unknown` at first, and turns `True` if
+//! the stall lasts. All times are kept in memory, and restart at each new [`milestone`].
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -16,7 +20,8 @@ use crate::etcd::operation::OpStage;
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, Reason};
 
 impl Mechanism {
-    const fn wait(self) -> Wait {
+    /// Returns the kind of this mechanism's waits, which decides their deadline.
+    const fn wait_kind(self) -> Wait {
         match self {
             Self::Takeover
             | Self::Secrets
@@ -55,7 +60,7 @@ impl Mechanism {
                     .saying("Correct that, or remove spec.backup.verificationSchedule");
                 return Stall::new(cause, repair);
             }
-            // An unhealthy cluster explains all other waits best.
+            // For each mechanism below, an unhealthy cluster is the most likely cause.
             _ if let Some(stall) = Stall::from_cluster_state(observed, cause) => return stall,
             Self::Takeover => WayOut::repair(Cause::Manual("takeover.md")),
             Self::Secrets | Self::Tls | Self::Authentication => WayOut::repair(Cause::Secret),
@@ -109,17 +114,22 @@ impl Plan {
 
         let kinds: Vec<Wait> = open.iter().map(|wait| wait.kind).collect();
         let mut waits = inputs.waits.next(&kinds, milestone(inputs), inputs.now);
+
+        // A restart of the controller loses the times, and must not end or postpone a stall. So
+        // take what the status still shows.
         if was_overdue_before_restart(inputs) {
             waits.expire_shortest();
         }
-
-        if let Some(since) = hindered_before_restart(inputs) {
-            waits.stalls.note(true, since);
+        if let Some(since) = stall_start_before_restart(inputs) {
+            waits.stalls.begin_at(since);
         }
 
-        let is_hindered = self.stalls().next().is_some() || obstacle.is_some();
-        waits.stalls.note(is_hindered, inputs.now);
-        waits.failures.note(self.progress(Mechanism::Return).is_stalled(), inputs.now);
+        let has_stall = self.stalls().next().is_some() || obstacle.is_some();
+        waits.stalls.update(has_stall, inputs.now);
+
+        // `Mechanism::Return` waits for the members to start in their pods.
+        let has_failed_start = self.progress(Mechanism::Return).is_stalled();
+        waits.failures.update(has_failed_start, inputs.now);
 
         let has_request =
             absences(observed).iter().any(|absence| absence.cause == Indication::Request);
@@ -138,13 +148,16 @@ impl Plan {
         self.waits = waits;
     }
 
+    /// Lists a wait for each mechanism that isn't done, and for a failing condition.
     fn open_waits<'a>(&'a self, observed: &'a Observed) -> Vec<OpenWait<'a>> {
-        // Clients are given time to change their certificates.
+        // While a CA changes, clients get a time that the administrator chooses to load the new CA.
         let changes_client_ca = observed.security.changeover.is_some();
         let rotates_cas =
             self.status.active_operations().any(|operation| operation.is_at(&[OpStage::Overlap]));
-        // Everything else may have to wait for a member that works on its data.
-        let least =
+
+        // Any wait may be due to a member that works on its data, so none gets a shorter deadline
+        // than that work. The kinds are ordered by their deadlines.
+        let shortest_kind =
             if observed.inputs.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
         let mut open = Vec::new();
         for (mechanism, progress) in self.open() {
@@ -153,18 +166,20 @@ impl Plan {
                 Mechanism::Tls | Mechanism::Operation if changes_client_ca || rotates_cas => {
                     Wait::Schedule
                 }
-                _ => mechanism.wait(),
+                _ => mechanism.wait_kind(),
             };
-            open.push(OpenWait { kind: kind.max(least), why, mechanism: Some(mechanism) });
+            open.push(OpenWait { kind: kind.max(shortest_kind), why, mechanism: Some(mechanism) });
         }
 
         if let Some(failing) = find_failing_condition(observed) {
-            open.push(OpenWait { kind: least, why: &failing.message, mechanism: None });
+            open.push(OpenWait { kind: shortest_kind, why: &failing.message, mechanism: None });
         }
         open
     }
 }
 
+/// Whether a member does work that takes longer with more data: a restore, a learner's copy, a
+/// task, a snapshot, or a comparison that has read some keys.
 fn works_on_data(pod: &Pod) -> bool {
     let Some(report) = pod.report() else { return false };
     match pod.wait_reason() {
@@ -195,7 +210,7 @@ fn find_failing_condition(observed: &Observed) -> Option<&OwnedCondition> {
     ];
     let mut conditions = kinds.into_iter().filter_map(|kind| status.find(kind));
 
-    // The mechanism behind a change has its own deadline.
+    // Skip the reason `Changing`: the mechanism behind the change has its own deadline.
     conditions.find(|condition| {
         condition.status != ConditionStatus::True && condition.reason != Reason::Changing
     })
@@ -204,6 +219,7 @@ fn find_failing_condition(observed: &Observed) -> Option<&OwnedCondition> {
 /// Returns the ways out for a cluster that isn't ready, although no mechanism is at work.
 fn explain_unready(observed: &Observed, cause: &str) -> Stall {
     let failing = find_failing_condition(observed);
+    // etcd has authentication enabled, although the spec doesn't ask for it.
     if failing.is_some_and(|failing| failing.reason == Reason::NotInSpec) {
         let steps = WayOut::repair(Cause::Manual("users.md#authentication"));
         let set =
@@ -223,24 +239,31 @@ fn explain_unready(observed: &Observed, cause: &str) -> Stall {
     Stall::from_cluster(observed, cause)
 }
 
-/// Returns since when the status has shown an obstacle, if the controller has just started.
-fn hindered_before_restart(inputs: &Inputs) -> Option<Timestamp> {
+/// Whether the controller has timed this Etcd since it started.
+fn remembers_times(inputs: &Inputs) -> bool {
+    inputs.waits != Waits::default()
+}
+
+/// Returns when a stall began that was still too young for `Stalled` to be `True` when the
+/// controller restarted. The condition is `Unknown` during such a stall.
+fn stall_start_before_restart(inputs: &Inputs) -> Option<Timestamp> {
     let stalled = inputs.etcd.status.find(ConditionType::Stalled)?;
-    if inputs.waits != Waits::default() || stalled.status != ConditionStatus::Unknown {
+    if remembers_times(inputs) || stalled.status != ConditionStatus::Unknown {
         return None;
     }
     stalled.last_transition_time.parse().ok()
 }
 
-/// The times are lost when the controller restarts. A restart alone must not end a stall.
+/// Whether a wait had passed its deadline when the controller restarted, and the spec is unchanged.
 fn was_overdue_before_restart(inputs: &Inputs) -> bool {
     let etcd = &inputs.etcd;
-    inputs.waits == Waits::default()
+    !remembers_times(inputs)
         && etcd.status.observed_generation == Some(etcd.generation)
         && etcd.status.has_reason(ConditionType::Stalled, Reason::DeadlineExceeded)
 }
 
-/// Returns a number that changes with each step of any change.
+/// Returns a hash of how far the spec, the pods and the operations are. A value that wasn't seen
+/// before counts as progress.
 fn milestone(inputs: &Inputs) -> u64 {
     let etcd = &inputs.etcd;
     let mut hasher = DefaultHasher::new();

@@ -45,7 +45,8 @@ pub(crate) enum Write {
     },
     /// Records which cluster was formed or joined.
     RecordCluster(ClusterId),
-    /// Stores what the status alone would know, in the members' ConfigMap with this UID.
+    /// Stores a copy of the part of the status that can't be observed again, in the members'
+    /// ConfigMap with this UID.
     RecordStatus {
         uid: String,
         text: String,
@@ -74,7 +75,8 @@ pub(crate) enum Write {
         pod: Option<VersionedRef>,
         by_force: bool,
     },
-    /// Deletes the StatefulSet without its pods, and creates a successor that adopts the pods.
+    /// Deletes the StatefulSet without its pods. If there is a `successor`, creates that
+    /// StatefulSet, which adopts the pods.
     OrphanPods {
         uid: String,
         successor: Option<Value>,
@@ -106,6 +108,7 @@ pub(crate) enum Write {
     ApplyCertificate(Value),
     /// Applies the `CronJob` that verifies backups. The UID is that of the existing `CronJob`.
     ApplyJob(Value, Option<String>),
+    /// Deletes the `CronJob` with this UID.
     DeleteJob(String),
 }
 
@@ -121,7 +124,7 @@ pub(crate) enum Risk {
     Disruptive,
 }
 
-/// The objects that must be as rendered before a dependent write.
+/// A group of objects that must be up to date before a write that depends on them is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
     /// The StatefulSet.
@@ -130,9 +133,9 @@ pub(crate) enum Need {
     Configuration,
     /// The members' `ServiceAccount` and RBAC.
     Access,
-    /// The Services for peers and clients, and a budget.
+    /// The Services for peers and clients. A `PodDisruptionBudget` must exist too, in any state.
     Addresses,
-    /// The requests in the pods' annotations.
+    /// The pods' annotations, from which obsolete requests to the agents must be revoked.
     Requests,
 }
 
@@ -170,12 +173,13 @@ impl Write {
         Self::Delete { kind: object.kind, name: object.name.clone(), uid: object.uid.clone() }
     }
 
-    /// Returns the write that an object needs, even if the existing object has another owner.
+    /// Returns the apply that an object needs, or `None` if it is up to date. Doesn't check who
+    /// owns the existing object.
     pub(crate) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
         let live = inputs.object(wanted.kind, &wanted.name);
         if let Some(live) = live {
-            // Any other terminating object keeps its effect for as long as a finalizer holds the
-            // object.
+            // A terminating StatefulSet creates no pods, so an apply is useless. Any other
+            // terminating object is still applied: it keeps its effect while a finalizer holds it.
             let is_terminating_set = live.is_terminating && live.kind == Kind::StatefulSet;
             if is_terminating_set || inputs.adjustments.is_applied(&wanted.object, live.json()) {
                 return None;
@@ -197,6 +201,7 @@ impl Write {
             Self::AddFinalizer => (Reversible, SyncErrorCode::Finalizer),
             Self::RemoveFinalizer => (Irreversible, SyncErrorCode::Finalizer),
             Self::ClearQuorumLossPermission => (Reversible, SyncErrorCode::PatchEtcd),
+            // The change of an existing budget may let an eviction through.
             Self::Apply { kind: kind @ Kind::PodDisruptionBudget, uid: Some(_), .. } => {
                 (Disruptive, SyncErrorCode::Sync(*kind))
             }

@@ -96,8 +96,10 @@ fn destination(render: Render<'_>) -> Destination<'_> {
     }
 }
 
-/// Returns the URL of a store with this prefix, as the container sees it.
+/// Returns the URL of a store with this prefix, as the container sees it. For a `Local` store, that
+/// is the mount path: the mount already selects the bucket and the prefix.
 fn store_url(store: &OwnedStore, scheme: &str, prefix: &str) -> String {
+    // The spec calls the bucket a container.
     let container = store.container.as_deref().unwrap_or_default();
     if scheme == "file" {
         LOCAL_STORE_DIRECTORY.to_owned()
@@ -174,6 +176,9 @@ pub(crate) fn restore_request(etcd: &Etcd) -> Result<Option<RestoreRequest>, Res
     }
 
     let store = store_with_prefix(etcd, restored_prefix)?;
+
+    // `latest-or-empty` allows an empty start if there is no backup, and only for the Etcd's own
+    // prefix. An agent that is asked to restore gets plain `latest`.
     if moment != LATEST_OR_EMPTY {
         Ok(Some(store.request(moment)))
     } else if etcd.annotations.contains_key(RESTORE_PREFIX) {
@@ -191,7 +196,7 @@ impl BackupStore {
             store: self.url,
             endpoint_url: self.endpoint_url,
             credentials,
-            // An agent of an earlier release reads only this spelling.
+            // An agent of an earlier release reads only spaces, as in `revision 9 of 1f`.
             moment: match moment.parse::<Moment>().map(|parsed| parsed.target) {
                 Ok(Target::Before(_) | Target::Revision(_)) => moment.replace([':', '='], " "),
                 _ => moment.to_owned(),
@@ -210,11 +215,11 @@ pub(super) fn restore_mounts(render: Render<'_>) -> Vec<VolumeMount> {
     }
 }
 
-/// Returns the variables or mounts of `spec.backup` while the container of etcd may restore a
-/// backup, and otherwise nothing.
-pub(super) fn needed_for_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [Value] {
+/// Returns `entries`, which are the variables or mounts of `spec.backup`, while the container of
+/// etcd may restore a backup. Otherwise that container needs none of them.
+pub(super) fn needed_for_restore<'a>(render: Render<'_>, entries: &'a [Value]) -> &'a [Value] {
     if render.target.restores && matches!(destination(render), Destination::Store(..)) {
-        further
+        entries
     } else {
         &[]
     }
@@ -339,7 +344,7 @@ fn store_mounts(
     }
 
     if scheme == "file" {
-        // The kubelet creates this directory.
+        // The prefix is mounted as a `subPath`, which the kubelet creates if it is missing.
         let sub_path = prefix.trim_matches('/');
         mounts.push(VolumeMount {
             sub_path: (!sub_path.is_empty()).then(|| sub_path.to_owned()),

@@ -1,6 +1,9 @@
 //! Leaves an Etcd of etcd-druid alone, takes it over in place, or hands it back. No other mechanism
 //! acts on the Etcd meanwhile. Each stage follows from the observed objects, and the condition
-//! `TakenOver` only stores the direction.
+//! `TakenOver` only stores the direction: forward in a takeover, or the *way back* to etcd-druid.
+//!
+//! etcd-druid *marks* an Etcd by adding its finalizer. Its pods and PVCs aren't watched, so they
+//! are read into an [`Inventory`] for each decision.
 
 mod back;
 mod checks;
@@ -76,7 +79,7 @@ struct TakeoverStage {
 }
 
 impl TakeoverStage {
-    /// Returns `None` once nothing is left to write.
+    /// Returns a stage that sends these writes, or `None` if there are none: the stage is done.
     fn writing(message: &str, writes: impl IntoIterator<Item = Write>) -> Option<Self> {
         let writes: Vec<Write> = writes.into_iter().collect();
         if writes.is_empty() {
@@ -101,7 +104,7 @@ struct Takeover<'a> {
     observed: &'a Observed,
 }
 
-/// Keeps the number of members until the takeover is complete.
+/// Keeps the target at the present number of members while a takeover is in progress.
 pub(crate) fn shape(observed: &mut Observed) {
     let Some(inventory) = &observed.inputs.inventory else { return };
     if TakeoverState::from_etcd(&observed.inputs.etcd) != Some(TakeoverState::InProgress) {
@@ -121,8 +124,9 @@ pub(crate) struct AwaitedMark {
     pub(crate) time_left: Duration,
 }
 
-/// Keeps both operators from beginning a new Etcd at once. Anyone can give a pod etcd-druid's
-/// label, so the pod alone causes only this short wait.
+/// Returns the wait of a new Etcd while a pod of etcd-druid runs, so that the two operators don't
+/// both create its objects. Anyone can give a pod etcd-druid's label, so the pod alone causes only
+/// this short wait.
 pub(crate) fn await_mark(inputs: &Inputs) -> Option<AwaitedMark> {
     let etcd = &inputs.etcd;
     let pod = inputs.inventory.as_ref()?.druid.as_ref()?;
@@ -130,7 +134,7 @@ pub(crate) fn await_mark(inputs: &Inputs) -> Option<AwaitedMark> {
         return None;
     }
 
-    // The API server's clock may be ahead.
+    // The difference is negative if the API server's clock is ahead.
     let age = inputs.now.duration_since(etcd.created?).unsigned_abs();
     if age >= MARKS_WITHIN {
         return None;
@@ -168,7 +172,7 @@ pub(crate) fn next(observed: &Observed) -> Option<(TakeoverState, Plan)> {
 pub(crate) struct TakeoverPreview {
     pub(crate) forward: Vec<TakeoverCheck>,
     pub(crate) back: Vec<TakeoverCheck>,
-    /// What a takeover writes into the spec. `forward` and `config` count on it.
+    /// What a takeover writes into the spec. `forward` and `config` assume that it is written.
     pub(crate) kept_forward: Vec<KeptSetting>,
     /// What a hand-back writes into the spec.
     pub(crate) kept_back: Vec<KeptSetting>,
@@ -183,6 +187,8 @@ pub(crate) fn preview(inputs: Inputs) -> TakeoverPreview {
         Takeover { etcd: &observed.inputs.etcd, inventory: &inventory, observed: &observed };
 
     let kept_forward = takeover.kept_in_takeover();
+
+    // Check the takeover against the spec as it will be with these settings.
     let mut object = json!({"spec": observed.inputs.etcd.spec});
     for setting in &kept_forward {
         setting.add_to(&mut object);
@@ -222,7 +228,8 @@ fn wants_back(etcd: &Etcd) -> bool {
 }
 
 /// Returns the name of the Role and the `RoleBinding` that agents have until etcd-druid's Role can
-/// be changed. The controller can't write a Role with the permissions of both old and new pods.
+/// be changed. They are separate objects, because the controller can't write a Role with the
+/// permissions of both old and new pods.
 fn interim_role(etcd: &str) -> String {
     format!("{}:takeover", role_name(etcd))
 }
@@ -253,15 +260,17 @@ fn relabel<'v, K: kube::Resource + 'v>(
     manager: &str,
 ) -> Vec<Write> {
     let patch = json!({"metadata": {"labels": {MANAGED_BY: manager}}});
-    let others =
+    let mislabelled =
         all.into_iter().map(K::meta).filter(|object| object.label(MANAGED_BY) != Some(manager));
-    others
+    mislabelled
         .map(|object| Write::HandOver(MergePatch::for_object(resource, object, patch.clone())))
         .collect()
 }
 
 impl<'a> Takeover<'a> {
-    /// Returns the next state and stage. A state is stored before the state's first write.
+    /// Returns the next state and stage, or `None` for an Etcd without the condition `TakenOver`
+    /// that needs none. A direction begins with a stage without writes, so that its state is stored
+    /// before anything changes.
     fn next(self, plan: &mut Plan) -> Option<(TakeoverState, TakeoverStage)> {
         let before = TakeoverState::from_etcd(self.etcd);
         if before == Some(TakeoverState::HandingBack)
@@ -275,19 +284,21 @@ impl<'a> Takeover<'a> {
             return Some(self.continue_takeover(plan));
         }
 
-        let is_own = self.observed.inputs.stateful_set().is_some() || self.record().is_some();
-        if goes_back && is_own {
+        let is_run_by_controller =
+            self.observed.inputs.stateful_set().is_some() || self.record().is_some();
+        if goes_back && is_run_by_controller {
             return Some(self.begin_way_back(before));
         }
 
-        let is_druids =
-            !is_own && self.observed.inputs.objects.iter().any(|object| self.is_druids(object));
-        if !is_druids {
-            if let Some(stall) = self.find_other_operator() {
+        let is_run_by_druid = !is_run_by_controller
+            && self.observed.inputs.objects.iter().any(|object| self.is_druids(object));
+        if !is_run_by_druid {
+            if let Some(stall) = self.explain_running_druid() {
                 let stage = TakeoverStage::without_writes(stall.into());
                 return Some((TakeoverState::DruidRuns, stage));
             }
-            return before.is_some().then(Self::complete);
+            let has_condition = before.is_some();
+            return has_condition.then(Self::complete);
         }
 
         let is_requested = self.etcd.annotations.contains_key(TAKEOVER) && !wants_back(self.etcd);
@@ -299,7 +310,7 @@ impl<'a> Takeover<'a> {
 
     /// Returns the stall of an Etcd that a running etcd-druid has marked. The finalizer alone may
     /// have come with a restored manifest, and the pod alone may be anyone's.
-    fn find_other_operator(self) -> Option<Stall> {
+    fn explain_running_druid(self) -> Option<Stall> {
         let pod = self.inventory.druid.as_ref()?;
         if !has_druid_finalizer(self.etcd) || self.etcd.is_terminating {
             return None;
@@ -328,6 +339,8 @@ impl<'a> Takeover<'a> {
     }
 
     fn continue_takeover(self, plan: &mut Plan) -> (TakeoverState, TakeoverStage) {
+        // Until the cluster is recorded, only the annotation names it. A person can withdraw the
+        // takeover by removing the annotation.
         let Some(cluster) = self.cluster() else {
             return (
                 TakeoverState::ManagedByDruid,
@@ -372,6 +385,7 @@ impl<'a> Takeover<'a> {
         object.label(MANAGED_BY) == Some(DRUID) && object.label(PART_OF) == Some(&self.etcd.name)
     }
 
+    /// Finds the Etcd's own ConfigMap `<name>-cluster`, which records the cluster.
     fn record(self) -> Option<&'a LiveObject> {
         self.observed
             .inputs

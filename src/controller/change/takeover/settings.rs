@@ -91,7 +91,7 @@ impl<'a> Takeover<'a> {
     }
 
     /// Drops the settings for which a person has chosen a value. The CRD's defaults don't count.
-    fn unstated(self, mut settings: Vec<KeptSetting>) -> Vec<KeptSetting> {
+    fn without_chosen_settings(self, mut settings: Vec<KeptSetting>) -> Vec<KeptSetting> {
         let object = json!({"spec": self.etcd.spec});
         settings.retain(|KeptSetting { field, .. }| {
             let written = at(&object, field);
@@ -100,7 +100,8 @@ impl<'a> Takeover<'a> {
         settings
     }
 
-    /// Says which setting a takeover would change.
+    /// Says which settings a takeover would change, or that etcd-druid's settings can't be read.
+    /// Returns `None` if the takeover keeps all settings.
     pub(super) fn changed_setting(self) -> Option<String> {
         if self.druid_config().is_none() {
             return Some(format!(
@@ -163,16 +164,19 @@ impl<'a> Takeover<'a> {
             ours.freelist_type.into(),
         );
 
+        // The schedule isn't compared: it is kept whenever the spec states none.
         let schedule = self.druid_flag("--defragmentation-schedule");
         let schedule = schedule.unwrap_or(defaults::DEFRAGMENTATION_SCHEDULE);
         differing.push(KeptSetting::new("spec.etcd.defragmentationSchedule", schedule));
         if self.has_store() {
-            differing.extend(self.differing_backup_settings());
+            differing.extend(self.backup_settings_of_druid());
         }
-        self.unstated(differing)
+        self.without_chosen_settings(differing)
     }
 
-    fn differing_backup_settings(self) -> Vec<KeptSetting> {
+    /// Lists the backup settings of etcd-druid's sidecar. The garbage collection's two settings are
+    /// listed only if they differ from the spec.
+    fn backup_settings_of_druid(self) -> Vec<KeptSetting> {
         let backup = &self.etcd.spec.backup;
         let schedule = self.druid_flag("--schedule").unwrap_or(defaults::FULL_SNAPSHOT_SCHEDULE);
         let retention = self.druid_flag("--delta-snapshot-retention-period");
@@ -225,7 +229,9 @@ impl<'a> Takeover<'a> {
     /// Lists the settings of the controller's members that etcd-druid would change.
     pub(super) fn kept_on_way_back(self) -> Vec<KeptSetting> {
         let set = self.observed.inputs.object(Kind::StatefulSet, &self.etcd.name);
-        if set.is_some_and(|set| self.is_druids(set)) || !self.pods().all(has_agent) {
+        let is_partly_druids =
+            set.is_some_and(|set| self.is_druids(set)) || !self.pods().all(has_agent);
+        if is_partly_druids {
             return Vec::new();
         }
 
@@ -241,14 +247,15 @@ impl<'a> Takeover<'a> {
             settings.push(KeptSetting::new("spec.storageCapacity", size));
         }
 
-        // Each release of etcd-druid reads only one of the two fields.
-        let former = self.etcd.spec.etcd.additional_advertise_peer_urls.iter();
+        // Copy the additional peer URLs from their older field to the newer one. Each release of
+        // etcd-druid reads only one of the two fields.
+        let entries = self.etcd.spec.etcd.additional_advertise_peer_urls.iter();
         let members: Vec<Value> =
-            former.map(|entry| json!({"name": entry.member_name, "urls": entry.urls})).collect();
+            entries.map(|entry| json!({"name": entry.member_name, "urls": entry.urls})).collect();
         if !members.is_empty() {
             settings.push(KeptSetting::new(Port::Peers.urls_field(), json!({"members": members})));
         }
-        self.unstated(settings)
+        self.without_chosen_settings(settings)
     }
 
     /// Returns the size that the smallest PVC requests.

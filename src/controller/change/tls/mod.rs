@@ -39,6 +39,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let security = &observed.security;
     let switch = security.describe_switch();
     if switch.is_some() {
+        // Without pods, there is no restart to wait for.
         if observed.inputs.pods.is_empty() {
             return Progress::Done;
         }
@@ -57,12 +58,14 @@ pub(super) fn next(observed: &Observed) -> Progress {
 /// members of other owners.
 pub(crate) fn why_not_joinable(source: &Etcd) -> Option<String> {
     let Etcd { name, namespace, status, .. } = source;
-    let is_to_enable = match status.find(ConditionType::AuthenticationReady) {
+    let has_yet_to_enable = match status.find(ConditionType::AuthenticationReady) {
+        // The revision is written once the users have been set up.
         Some(_) => status.authentication_revision.is_none(),
+        // The condition may be missing only because the present spec wasn't reconciled yet.
         None => status.observed_generation != Some(source.generation),
     };
     let can_enable = status.other_voters.is_empty();
-    if source.desired().root_password().is_none() || !is_to_enable || !can_enable {
+    if source.desired().root_password().is_none() || !has_yet_to_enable || !can_enable {
         return None;
     }
 
@@ -82,7 +85,8 @@ pub(crate) fn failed_handshake(observed: &Observed) -> Option<String> {
         observed.inputs.pods.iter().partition(|pod| has_former_tls(&observed.inputs, pod));
     let peers = &observed.security.next.peers;
 
-    // After a change is reverted, the only member with other settings is the failing member.
+    // If a person has reverted the change, the failing member is the only one in `former`. Its
+    // restart is the repair, and must not be held up.
     let is_taken_back = peers.before == TlsLevel::Tls
         && matches!(former[..], [pod] if pod.failed_handshake().is_some());
     if peers.level != TlsLevel::Tls
@@ -101,10 +105,14 @@ pub(crate) fn failed_handshake(observed: &Observed) -> Option<String> {
 }
 
 impl Security {
+    /// Derives the settings that the pods get next, and what hinders them.
     fn from_observed(observed: &Observed) -> Self {
         let inputs = &observed.inputs;
         let etcd = &inputs.etcd;
         let stored = observed.target.frozen.as_ref().map(|frozen| &frozen.protection);
+
+        // An `authSecretRef` is dormant if it was set while releases still ignored the field. It
+        // stays without effect, since the clients may have no user.
         let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
             || stored_dormancy::reports_dormant_reference(&etcd.status);
         let is_dormant = was_dormant
@@ -116,7 +124,8 @@ impl Security {
             wanted.authentication = None;
         }
 
-        // An operation is admitted by the stored status, which follows the member list later.
+        // The source counts until the stored status shows that it has left, even if the member list
+        // shows that earlier: operations are admitted by the stored status.
         let has_others = observed.target.others.all > 0 || etcd.sources() > 0;
         let has_related_members = inputs
             .related_etcds
@@ -144,29 +153,30 @@ impl Security {
         let clients = security.next_side(&switch(Port::Clients));
         security.next.peers = peers;
         security.next.clients = clients;
-        security.next_credentials(observed);
+        security.set_next_credentials(observed);
 
-        let is_same = stored.is_some_and(|stored| stored.hash() == security.next.hash());
+        let keeps_pod_settings = stored.is_some_and(|stored| stored.hash() == security.next.hash());
         if security.hazard.is_none() {
-            security.hazard = security.distrust(observed);
+            security.hazard = security.find_distrust(observed);
         }
 
-        // Other Secrets in the spec put an end to a rejection.
-        if security.hazard.is_none() && is_same {
+        // Certificates that an up-to-date member has rejected are a hazard too, unless the pods are
+        // about to get other settings, such as other Secrets.
+        if security.hazard.is_none() && keeps_pod_settings {
             let mut current =
                 inputs.pods.iter().filter(|pod| !inputs.differs_in(pod, SECURITY_HASH));
             security.hazard = current.find_map(Pod::rejected_certificates).map(Hazard::Unusable);
         }
 
         security.is_changed = stored.is_some_and(|stored| *stored != security.next);
-        security.is_rolled_out = was_rolled_out && is_same;
+        security.is_rolled_out = was_rolled_out && keeps_pod_settings;
         security
     }
 
     /// Says that the running members would reject a member that starts with the present peer
     /// Secret. The agents detect that too, but only when the kubelet has synced the Secret, which
     /// can take longer than a restart.
-    fn distrust(&self, observed: &Observed) -> Option<Hazard> {
+    fn find_distrust(&self, observed: &Observed) -> Option<Hazard> {
         let inputs = &observed.inputs;
         let peers = &self.next.peers;
         let secrets = Secrets::from_inputs(inputs)?;
@@ -175,41 +185,48 @@ impl Security {
             return None;
         }
 
-        let is_of_user = !inputs.etcd.desired().has_own_bundle(Port::Peers);
-        let distrusts = |pod: &&Pod| distrusts_certificate(pod, secrets, names, is_of_user);
+        let is_user_supplied = !inputs.etcd.desired().has_own_bundle(Port::Peers);
+        let distrusts = |pod: &&Pod| distrusts_certificate(pod, secrets, names, is_user_supplied);
 
         let serving = inputs.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
-        // If only one member of a cluster distrusts the certificate, restarting that member is the
-        // remedy.
-        let is_alone_with_others = self.is_shared && inputs.pods.len() == 1;
-        let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
+        // One member that distrusts the certificate is tolerated, since restarting that member is
+        // the remedy. The exception is an Etcd's only pod in a shared cluster: its peers don't
+        // report here.
+        let is_only_pod_in_shared_cluster = self.is_shared && inputs.pods.len() == 1;
+        let tolerated = usize::from(!is_only_pod_in_shared_cluster);
+        let pod = serving.filter(distrusts).nth(tolerated)?;
 
         Some(Hazard::Distrusted { pod: pod.name.clone(), secret: names.server.clone() })
     }
 
-    fn next_credentials(&mut self, observed: &Observed) {
-        let secrets = Secrets::from_inputs(&observed.inputs).ok_or(SecretError::Unreadable);
-        let key = secrets.clone().and_then(Secrets::revision_of_token_key);
-        let Some(PodCredentials { root, .. }) = self.wanted.authentication.clone() else {
-            // Agents need the key until authentication is known to be disabled.
-            let status = &observed.inputs.etcd.status;
-            let is_off = self.authentication == Some(Authentication::Disabled)
-                && status.authentication_revision.is_none();
+    /// Takes the credentials from the pods, once authentication is known to be disabled and no
+    /// agent works on a task. Until then, the agents need the key that signs their tokens.
+    fn drop_unused_credentials(&mut self, inputs: &Inputs) {
+        let is_off = self.authentication == Some(Authentication::Disabled)
+            && inputs.etcd.status.authentication_revision.is_none();
+        let has_open_task = inputs.pods.iter().any(|pod| pod.open_task().is_some());
+        if is_off && !has_open_task {
+            self.next.authentication = None;
+        }
+    }
 
-            let is_at_work = observed.inputs.pods.iter().any(|pod| pod.open_task().is_some());
-            if is_off && !is_at_work {
-                self.next.authentication = None;
-            }
+    /// Sets the credentials that the pods get next, and the revision of the wanted passwords.
+    fn set_next_credentials(&mut self, observed: &Observed) {
+        let secrets = Secrets::from_inputs(&observed.inputs).ok_or(SecretError::Unreadable);
+        let key_revision = secrets.clone().and_then(Secrets::revision_of_token_key);
+        let Some(PodCredentials { root, .. }) = self.wanted.authentication.clone() else {
+            self.drop_unused_credentials(&observed.inputs);
             return;
         };
 
-        self.is_pending |= key.is_err();
-        if let Ok(revision) = &key {
+        self.is_pending |= key_revision.is_err();
+        if let Ok(revision) = &key_revision {
             self.next.authentication =
                 Some(PodCredentials { root: root.clone(), revision: revision.clone() });
         }
 
-        let passwords = key.and(secrets).and_then(|secrets| secrets.revision_of_passwords(&root));
+        let passwords =
+            key_revision.and(secrets).and_then(|secrets| secrets.revision_of_passwords(&root));
         self.passwords = match passwords {
             Ok(passwords) => observed.cluster().map(|cluster| Ok(format!("{cluster}/{passwords}"))),
             Err(why) => Some(Err(why)),
@@ -217,20 +234,20 @@ impl Security {
     }
 }
 
-/// Whether a pod's member would reject the peer certificate in the Secrets. With `is_of_user`, a
-/// user supplies these Secrets.
+/// Whether a pod's member would reject the peer certificate in the Secrets. `is_user_supplied` says
+/// that the Secrets are a user's own, not issued for the Etcd.
 fn distrusts_certificate(
     pod: &Pod,
     secrets: Secrets<'_>,
     names: &SecretNames,
-    is_of_user: bool,
+    is_user_supplied: bool,
 ) -> bool {
     let Some(report) = pod.report() else { return false };
     let Some(security) = pod.security() else { return false };
 
     // A user's certificate can chain to a CA that the Secret doesn't have any more. The agent then
     // accepts the certificate.
-    let has_accepted = is_of_user && report.ca_changed && security.rejected.is_none();
+    let has_accepted = is_user_supplied && report.ca_changed && security.rejected.is_none();
     !has_accepted
         && !security.peer_cas.is_empty()
         && secrets.is_distrusted(names, &security.peer_cas)

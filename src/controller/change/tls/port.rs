@@ -1,4 +1,8 @@
 //! The next step of one port: its level, and its certificates.
+//!
+//! The levels are ordered: `Plain` < `Both` < `Tls`. A [`Side`] has one port's settings. While a
+//! step is rolled out, its `level` is the new level, and `before` is the level that pods may still
+//! have.
 
 use std::cmp::Ordering;
 
@@ -16,12 +20,15 @@ impl Side {
     /// reverted.
     fn advance(&mut self, target: TlsLevel) {
         let direction = target.cmp(&self.level);
-        if self.level == self.before {
+        let is_last_step_complete = self.level == self.before;
+        let leads_back = direction == self.before.cmp(&self.level);
+        if is_last_step_complete {
+            // The way between `Plain` and `Tls` leads through `Both`.
             self.level = match (direction, self.level) {
                 (Ordering::Equal, _) | (_, TlsLevel::Both) => target,
                 _ => TlsLevel::Both,
             };
-        } else if direction == self.before.cmp(&self.level) {
+        } else if leads_back {
             std::mem::swap(&mut self.level, &mut self.before);
         }
     }
@@ -33,10 +40,13 @@ pub(super) struct PortSwitch<'a> {
     pub(super) port: Port,
     /// `None` if the Secrets can't be read, or the members' configuration can't be rendered.
     pub(super) secrets: Option<(Secrets<'a>, &'a Config)>,
+    /// Whether all members are healthy, and run with the stored settings.
     pub(super) was_rolled_out: bool,
 }
 
 impl PortSwitch<'_> {
+    /// Checks that the members can use a side's Secrets. Passes if the side has no Secrets, or if
+    /// they can't be read.
     fn check(&self, side: &Side) -> Result<(), SecretError> {
         let Some(names) = side.secrets() else { return Ok(()) };
         let Some((secrets, config)) = self.secrets else { return Ok(()) };
@@ -54,7 +64,8 @@ impl PortSwitch<'_> {
         }
     }
 
-    /// Checks that bindings which work keep working.
+    /// Checks that applications which connect by a binding Secret accept the wanted certificate.
+    /// Passes if they can't use the present certificate either.
     fn check_bindings(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         let Some((secrets, _)) = self.secrets else { return Ok(()) };
         let Some(why) = secrets.rejected_by_bindings(wanted) else { return Ok(()) };
@@ -63,8 +74,9 @@ impl PortSwitch<'_> {
         if work_now { Err(why) } else { Ok(()) }
     }
 
-    /// Checks that peers accept each other while they change over. Peers have nothing to lose if
-    /// their present Secrets don't work, or aren't used by all peers yet.
+    /// Checks that peers with the present and with the wanted certificates accept each other. Skips
+    /// the check if peers have nothing to lose: they still listen without TLS, their present
+    /// Secrets don't work, or the quorum is lost.
     fn check_mutual_trust(&self, present: &Side, wanted: &Side) -> Result<(), SecretError> {
         let has_both = present.certificates.is_some() && wanted.certificates.is_some();
         let is_broken = || self.check(present).is_err() || has_lost_quorum(self.observed);
@@ -72,6 +84,7 @@ impl PortSwitch<'_> {
             return Ok(());
         }
 
+        // A side with certificates and without Secrets has etcd's automatic TLS.
         let present = present.secrets().ok_or(SecretError::MixedWithAutomaticTls)?;
         let wanted = wanted.secrets().ok_or(SecretError::MixedWithAutomaticTls)?;
         let Some((secrets, _)) = self.secrets else { return Ok(()) };
@@ -88,7 +101,8 @@ impl PortSwitch<'_> {
         secrets.revision_of_authorities(side.secrets()?)
     }
 
-    /// Whether members are being registered with the present peer URLs, by a permit or a join.
+    /// Whether members are being registered with the present peer URLs: a bootstrap or a join has
+    /// begun, and the cluster isn't recorded yet.
     fn is_forming(&self) -> bool {
         let observed = self.observed;
         let has_begun =
@@ -115,6 +129,8 @@ impl Security {
         let wanted = self.wanted.side(port).clone();
         let mut side = self.next.side(port).clone();
 
+        // The wanted Secrets are *valid* if members can run with them, and *usable* if the port can
+        // also change over to them from its present Secrets.
         let is_issued = etcd.desired().issuer(port).is_some();
         let valid = if is_issued && switch.secrets.is_none() {
             Err(SecretError::Unreadable)
@@ -122,6 +138,8 @@ impl Security {
             switch.check(&wanted)
         };
         self.is_pending |= is_issued && valid.is_err();
+
+        // While the client port trusts two CAs, no step can be decided without the Secrets.
         if side.overlap.is_some() && switch.secrets.is_none() {
             return side;
         }
@@ -132,8 +150,9 @@ impl Security {
 
         let usable = valid.clone().and_then(|()| switch.check_changeover(&side, &wanted));
         let target = self.next_level(switch, &side, valid.is_ok(), usable.is_ok());
-        // Without pods, no two levels meet. Peer URLs stay registered, so peers still need their
-        // steps.
+
+        // Without pods, the client port jumps to the wanted level. The peer port takes each step
+        // even then, since the peer URLs stay registered.
         if port == Port::Clients && switch.observed.inputs.pods.is_empty() && target == wanted.level
         {
             side.level = target;
@@ -141,6 +160,7 @@ impl Security {
         }
         side.advance(target);
 
+        // During a change to another CA, `client_ca` decides the client port's certificates.
         if port == Port::Clients
             && usable.is_ok()
             && let Some((secrets, config)) = switch.secrets
@@ -171,6 +191,9 @@ impl Security {
         if is_complete || is_unused || side.level == TlsLevel::Plain {
             side.overlap = None;
         }
+
+        // A new `revision` restarts the pods, so that etcd reads the CAs again. Only a bundle of
+        // CAs that the controller decides has a revision.
         if side.level == TlsLevel::Plain {
             side.certificates = None;
             side.revision.clear();
@@ -183,6 +206,7 @@ impl Security {
             side.revision = revision;
         }
 
+        // Only usable, wanted Secrets are known to let a member start. Check any others.
         if self.hazard.is_none() && (!has_wanted || usable.is_err()) {
             let error = switch.check_restart(&side).err();
             self.hazard = error.map(|error| Hazard::Unusable(error.to_string()));
@@ -201,6 +225,9 @@ impl Security {
     ) -> TlsLevel {
         let wanted = self.wanted.side(switch.port);
         let is_peers = switch.port == Port::Peers;
+
+        // The peer port keeps its level while the cluster forms. In a shared cluster it begins no
+        // switch, since the members of other owners would have to follow.
         let is_at_rest = side.level == side.before && side.level != TlsLevel::Both;
         let is_pinned = (self.is_shared && is_at_rest) || switch.is_forming();
         if is_peers && side.level != wanted.level && is_pinned {
