@@ -330,3 +330,21 @@ fn change_waits_as_long_as_its_snapshot_may_take() {
         assert_eq!(snapshot_time(&etcd), seconds, "{timeout}");
     }
 }
+
+#[test]
+fn downgrade_goes_on_after_the_advised_snapshot() {
+    let mut world = backed_up_world();
+    world.etcd.spec.etcd.allow_downgrade = true;
+    world.etcd.spec.etcd.image = Some("etcd:v3.5.26".to_owned());
+    world.tasks = Some(vec![OpsTask::named("main-before-etcd-3.5-2-5d1c", world.now, true)]);
+    world.settle();
+    let downgrade = |world: &World| world.etcd.status.operations[0].clone();
+    assert!(downgrade(&world).message.contains("backup now"), "{:?}", downgrade(&world));
+
+    world.pass(1);
+    world.request("a", &full());
+    let (_, request) = ask(&mut world).unwrap();
+    answer(&mut world, 1, &request.request_id, false);
+
+    assert_eq!(downgrade(&world).parameter("minor").as_deref(), Some("3.5"));
+}

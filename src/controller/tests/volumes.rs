@@ -147,6 +147,12 @@ fn driver_that_grows_only_unmounted_volumes_gets_another_pod() {
         [Write::ReplacePod { pod, because }]
             if pod.name == "main-2" && because.contains("mounted again")
     );
+
+    // The leader is the last one. It awaits no changed CA.
+    for follower in [1, 2] {
+        claim_of(&mut world, follower).awaits_node = None;
+    }
+    assert_writes!(world.decide().writes, [Write::ReplacePod { pod, .. }] if pod.name == "main-0");
 }
 
 /// Returns a running cluster whose pods have 1 CPU and 1Gi, and whose spec has changed since.
