@@ -1,4 +1,5 @@
-//! Runs the long part of a task while the agent keeps reporting.
+//! Runs the long part of a task while the agent keeps reporting. A *task* is work that the
+//! controller requests of one member, such as a defragmentation.
 
 use std::error::Error;
 use std::future::pending;
@@ -37,7 +38,7 @@ impl From<LastEntry> for TaskSuccess {
 /// The result of a successful task, or the cause of its failure. Most results are only a message.
 pub(super) type TaskOutcome<T = String> = Result<T, TaskError>;
 
-/// The part of a task that needs nothing of the agent.
+/// The long part of a task. It borrows nothing from the agent, so it can be spawned.
 pub(super) type DetachedWork<T = String> = BoxFuture<'static, TaskOutcome<T>>;
 
 /// A task that has begun. Dropping this value abandons the task, which begins again after etcd's
@@ -77,13 +78,13 @@ impl RunningTask {
     }
 }
 
-/// The pod's last request for a task on the volume, and the work on that request until the work is
-/// done.
+/// The state of the last requested task that works on the volume's files.
 #[derive(Default)]
 pub(super) struct VolumeTask {
     pub(super) request: Option<TaskRequest>,
+    /// `None` once the task has finished.
     pub(super) running: Option<RunningTask>,
-    /// How far the running task is with a backup.
+    /// The progress of the running task, if it recovers a backup.
     pub(super) progress: watch::Sender<Option<Progress>>,
 }
 

@@ -20,8 +20,7 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(8);
 const API_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Agent {
-    /// Transfers leadership to a healthy voter, if there is one. The newest pod is the least likely
-    /// to be replaced next.
+    /// Transfers leadership to a healthy voter, if there is one.
     pub(super) async fn hand_over(&mut self, own: MemberId, config: &Config) {
         if let Ok(Some(transferee)) =
             timeout(HANDOVER_TIMEOUT, self.transfer_leadership(own, config)).await
@@ -41,6 +40,8 @@ impl Agent {
         };
 
         let mut live = seen.ok()?.live.clone();
+        // `transferee` takes the first of equally good voters. Put the newest pod first, since a
+        // rollout is the least likely to replace it next.
         live.members.sort_by_key(|member| Reverse(pods.created.get(&member.name)));
         let transferee = leave::transferee(&live, own, &pods.config)?;
 

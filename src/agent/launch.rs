@@ -19,7 +19,7 @@ use crate::agent::membership::progress_deadline::ProgressDeadline;
 use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::{preflight, reach};
 use crate::agent::process::child::Child;
-use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_further};
+use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_extra_settings};
 use crate::agent::report::meter::Meter;
 use crate::agent::state::{AfterStep, Agent};
 use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
@@ -28,9 +28,9 @@ use crate::agent::volume::v2_store::Watched;
 use crate::etcd::Release;
 use crate::etcd::settings::{adds_hash_check, entries, with_defaults};
 
-/// How long a joining etcd waits for each peer URL that doesn't answer, one after the other, before
-/// etcd knows the cluster.
-const PRIVATE_URL_DELAY: Duration = Duration::from_secs(10);
+/// How long a joining etcd waits for a peer URL that doesn't answer. It tries the URLs one after
+/// the other to get the member list.
+const SILENT_URL_DELAY: Duration = Duration::from_secs(10);
 
 impl Agent {
     /// Runs etcd until etcd exits or must be stopped.
@@ -58,10 +58,12 @@ impl Agent {
         }
 
         self.context.volume.record().write(&record)?;
+        // Store the PVC's UID, if it is known. Another UID at a later start reveals a restore.
         if let Some(Some(claim)) = self.claim.get() {
             self.context.volume.note_claim(Some(claim))?;
         }
 
+        // etcd is about to write, so the cached end of its WAL becomes stale.
         self.log_end = None;
         self.note_member(&record);
         tracing::info!(release = %binary.release, starts = record.starts, ?begin, "starts etcd");
@@ -116,20 +118,24 @@ impl Agent {
     ) -> Option<Blocker> {
         if matches!(begin, StartMode::Existing { .. })
             && let Some(live) = facts.live()
-            && let Some(blocker) = preflight::versions(live, own)
+            && let Some(blocker) = preflight::check_versions(live, own)
         {
             return Some(blocker);
         }
 
         // An earlier release matters only for the data that it has written.
-        let before = facts.identity().and_then(|_| record.release.as_ref()?.parse().ok());
-        let cluster = match record.membership.cluster() {
+        let has_wal = facts.identity().is_some();
+        let recorded = record.release.as_ref().and_then(|release| release.parse().ok());
+        let previous_release = if has_wal { recorded } else { None };
+        let cluster_version = match record.membership.cluster() {
             Some(cluster) => reach::version_of(&self.context.mounted, facts, cluster).await,
             None => None,
         };
-        preflight::blocker_of_start(own, before, cluster, &self.context.volume.stored_cluster())
+        let stored = self.context.volume.stored_cluster();
+        preflight::blocker_of_start(own, previous_release, cluster_version, &stored)
     }
 
+    /// Starts to watch the progress of the join, if etcd starts as a learner.
     fn pending_join(&self, facts: &Facts, record: &Record) -> Option<PendingJoin> {
         let live = facts.live()?;
         let identity = record.membership.identity()?;
@@ -138,8 +144,9 @@ impl Agent {
             return None;
         }
 
+        // In the worst case, etcd waits for every peer URL before the join shows any progress.
         let urls: usize = live.members.iter().map(|member| member.peer_urls.len()).sum();
-        let private = PRIVATE_URL_DELAY.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
+        let start_delay = SILENT_URL_DELAY.saturating_mul(u32::try_from(urls).unwrap_or(u32::MAX));
         let copy = CopyWatch::start(
             self.observer.clone(),
             OwnCluster::Member(identity),
@@ -151,12 +158,12 @@ impl Agent {
             id,
             copy: Some(copy),
             reported_at: None,
-            deadline: ProgressDeadline::new(self.context.patience + private),
+            deadline: ProgressDeadline::new(self.context.patience + start_delay),
         })
     }
 
-    /// Whether the cluster has voters of others. Without a member list, it may have those of a
-    /// source that isn't known to have left.
+    /// Whether the cluster may have voters outside this Etcd. Without a member list, that is
+    /// assumed until the source is known to have left.
     fn may_share_cluster(&self, facts: &Facts) -> bool {
         match &facts.cluster {
             Ok(live) => has_foreign_voter(facts, live),
@@ -164,6 +171,7 @@ impl Agent {
         }
     }
 
+    /// Returns the content of etcd's configuration file.
     fn render_settings(
         &self,
         facts: &Facts,
@@ -184,12 +192,15 @@ impl Agent {
             begin,
         };
 
-        let closed_to = self.is_closed().then(|| self.context.local.address());
-        let content =
-            settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
-        let further = with_defaults(&self.settings, release, self.may_share_cluster(facts));
-        let entries = entries(&further, release.minor).map_err(unusable)?;
-        let content = with_further(content, &self.settings, entries);
+        // A member that has sent its clients away listens only where the agent calls it.
+        let only_client_address = self.is_closed().then(|| self.context.local.address());
+        let content = settings
+            .file_for(mounted, only_client_address)
+            .map_err(|error| unusable(error.to_string()))?;
+
+        let extra = with_defaults(&self.settings, release, self.may_share_cluster(facts));
+        let entries = entries(&extra, release.minor).map_err(unusable)?;
+        let content = with_extra_settings(content, &self.settings, entries);
         Ok(format!("{content:#}\n"))
     }
 }

@@ -1,7 +1,8 @@
 //! Logs in with the password in each Secret, as applications do.
 //!
-//! Every agent logs in when the revision of the wanted users or etcd's auth revision changes.
-//! `AuthenticationReady` follows from the latest result, and so does who gets a certificate.
+//! Every agent logs in again when the controller's list of wanted users changes, or etcd's *auth
+//! revision*, its count of the changes to users and roles. From the latest result, the controller
+//! derives the condition `AuthenticationReady`, and which users get a client certificate.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use crate::base::member::security::{Logins, ROOT};
 use crate::etcd_client::{Endpoint, EtcdError, LoginResult, UNKNOWN_AUTH_REVISION};
 
 /// A rejected password is tried again after this time: the Secret may have been changed back before
-/// the controller noticed. So is every password of a cluster that has no auth revision.
+/// the controller noticed. All passwords are tried this often if the auth revision can't be read.
 const RETRY_INTERVAL: Duration = Duration::from_mins(1);
 /// An API server that doesn't answer must not delay the agent's other checks for longer.
 const API_SERVER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -36,7 +37,8 @@ enum LoginCheckError {
 #[derive(Debug, Default)]
 pub(super) struct LoginCheck {
     last: Logins,
-    retry: Option<Instant>,
+    /// When to repeat the check even without a change.
+    retry_at: Option<Instant>,
     roles: KnownRoles,
 }
 
@@ -50,7 +52,7 @@ impl LoginCheck {
     ) -> Logins {
         if Some(self.last.auth_revision) != auth_revision {
             self.last = Logins::default();
-            self.retry = None;
+            self.retry_at = None;
         }
 
         if let Some(auth_revision) = auth_revision
@@ -58,6 +60,7 @@ impl LoginCheck {
         {
             tracing::warn!(fault = error.to_string(), "can't check the passwords");
         }
+        // etcd checks permissions only when a watch begins, so a watch outlives lost access.
         Logins { has_stale_watches: self.roles.is_access_lost, ..self.last.clone() }
     }
 
@@ -71,8 +74,8 @@ impl LoginCheck {
             .await
             .map_err(|_| LoginCheckError::ApiServerTimeout)?;
         let Some(users) = users? else { return Ok(()) };
-        if users.revision == self.last.revision && self.retry.is_none_or(|due| Instant::now() < due)
-        {
+        let is_retry_due = || self.retry_at.is_some_and(|due| Instant::now() >= due);
+        if users.revision == self.last.revision && !is_retry_due() {
             return Ok(());
         }
 
@@ -81,6 +84,7 @@ impl LoginCheck {
         self.roles.update(&present, &users);
         let names = || users.declared.iter().map(|user| user.name.clone());
         let absent_users = Some(names().filter(|name| !present.has_user(name)).collect());
+        // A foreign user has a declared name, but was created by a person.
         let foreign_users = names().filter(|name| present.is_foreign(name)).collect();
 
         let mut rejected = None;
@@ -99,7 +103,7 @@ impl LoginCheck {
         }
 
         let may_change_unnoticed = rejected.is_some() || auth_revision == UNKNOWN_AUTH_REVISION;
-        self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY_INTERVAL);
+        self.retry_at = may_change_unnoticed.then(|| Instant::now() + RETRY_INTERVAL);
         self.last = Logins {
             revision: users.revision,
             auth_revision,
@@ -107,6 +111,7 @@ impl LoginCheck {
             is_root_passwordless,
             absent_users,
             foreign_users,
+            // `run` sets this.
             has_stale_watches: false,
         };
         Ok(())

@@ -1,4 +1,6 @@
-//! Collects what the decision about a restored volume needs.
+//! Collects the facts for `decide::restored`, which decides whether etcd may start on a restored
+//! volume. A volume counts as restored if its PVC has another UID than at etcd's last start, or if
+//! it was found to be rolled back. A *claim* here is such a UID.
 
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::peer::PeerMember;
@@ -10,16 +12,19 @@ use crate::base::member::stamp::RestoredVolume;
 use crate::base::member::{Config, MemberId, WaitReason};
 
 impl Agent {
-    /// Returns the step that replaces a decided start of etcd on a restored volume.
+    /// Decides again if `step` would start etcd on a restored volume. Returns `None` if `step`
+    /// stands.
     pub(super) async fn check_restored(
         &mut self,
         facts: &Facts,
         step: &Step,
     ) -> Result<Option<Step>, Blocker> {
-        let last = self.context.volume.last_claim();
+        let last_claim = self.context.volume.last_claim();
         let claim = self.claim.get().cloned().flatten();
+        // Take this out of the report: `decide` below puts it back if etcd still can't start.
+        // Reusing it saves reading the WAL again.
         let known = self.reporter()?.stamp().volume.restored.take();
-        let has_new_claim = last.is_some() && claim.is_some() && last != claim;
+        let has_new_claim = last_claim.is_some() && claim.is_some() && last_claim != claim;
         let is_restored = has_new_claim || was_rolled_back(facts);
         if *step != Step::Start || !is_restored {
             return Ok(None);
@@ -44,14 +49,15 @@ impl Agent {
 
         let step = restored.decide(facts, self.reporter()?.stamp());
         if step == Step::Start {
-            // The older volumes must find themselves in the stamp as soon as the cluster answers.
+            // Store the report before etcd starts. As soon as the cluster answers, the pods with
+            // older volumes must find their claims in its `older_claims`.
             self.confirm_report().await?;
         }
         Ok(Some(step))
     }
 
-    /// Reports how many pods the voters in the stored data need, if the Etcd has another number and
-    /// no cluster answers.
+    /// Reports the replica count that the database's member list implies. It is set only while no
+    /// cluster answers, if all voters belong to this Etcd, and if it differs from the spec.
     pub(super) fn report_stored_replicas(&mut self, facts: &Facts, stored: &[PeerMember]) {
         let members = if facts.live().is_none() { stored } else { &[] };
         let voters = members.iter().filter(|member| !member.learner);
@@ -88,14 +94,19 @@ fn count_voters(members: &[PeerMember], config: &Config) -> StoredVoters {
     let mut voters = Vec::new();
     for voter in members.iter().filter(|member| !member.learner) {
         match config.ordinal_of(&voter.name) {
-            // The snapshot is from before the Etcd was scaled in.
+            // Skip a voter that has no pod: the snapshot is from before the Etcd was scaled in.
             Some(ordinal) if ordinal >= config.replicas => {}
-            ordinal => voters.push((voter.id, ordinal.is_some() || voter.name.is_empty())),
+            ordinal => {
+                // A voter without a name hasn't started yet, and counts as this Etcd's.
+                let is_own = ordinal.is_some() || voter.name.is_empty();
+                voters.push((voter.id, is_own));
+            }
         }
     }
 
     if members.is_empty() {
-        voters.extend((0..config.replicas).map(|ordinal| (u64::from(ordinal), true)));
+        let is_own = true;
+        voters.extend((0..config.replicas).map(|ordinal| (u64::from(ordinal), is_own)));
     }
     StoredVoters::count(&voters)
 }

@@ -1,5 +1,6 @@
-//! Keeps out of every file of a bug report what the audit log's filter removes from the Etcd. The
-//! controller copies those values into objects, and conditions, events and logs quote them.
+//! Redacts the files of a bug report. The audit log's filter removes the values that may be secret
+//! from the Etcd. The same values are then replaced in every other file, since the controller
+//! copies them into objects, and conditions, events and logs quote them.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -12,7 +13,8 @@ use crate::base::util::tree::Tree;
 use crate::etcd::image::{after_login, resembles_image};
 use crate::webhook::audit::Redacted;
 
-/// A shorter value counts only as a whole word, so that `info` spares `information`.
+/// From this length on, a value is replaced even inside a word. A shorter value is replaced only as
+/// a whole word, so that removing `info` leaves `information` intact.
 const ANYWHERE_BYTES: usize = 8;
 
 /// The removed values, the longest first.
@@ -20,8 +22,8 @@ const ANYWHERE_BYTES: usize = 8;
 pub(super) struct Withheld(Vec<String>);
 
 impl Withheld {
-    /// Filters what people write into an Etcd, as the audit log does. Its status stays, since a
-    /// report needs the controller's messages.
+    /// Redacts an Etcd's metadata and spec in place, as the audit log does, and returns the removed
+    /// values. The status stays, since a report needs the controller's messages.
     pub(super) fn from_etcd(etcd: &mut Value) -> Self {
         let mut written = json!({"metadata": etcd["metadata"], "spec": etcd["spec"]});
         if let Some(metadata) = written.get_mut("metadata").and_then(Value::as_object_mut) {
@@ -34,11 +36,12 @@ impl Withheld {
             whole.extend(filtered);
         }
 
-        // A member's report and its configuration are JSON within JSON.
+        // Also search for each value escaped once and twice: a member's report and its
+        // configuration are JSON within JSON.
         let mut all = Vec::new();
         for value in redacted.list_removed() {
-            let once = in_json(&value);
-            all.extend([in_json(&once), once, value]);
+            let escaped = escape_for_json(&value);
+            all.extend([escape_for_json(&escaped), escaped, value]);
         }
         all.sort_by_key(|value| (Reverse(value.len()), value.clone()));
         all.dedup();
@@ -55,7 +58,8 @@ impl Withheld {
                     let before = clean.get(..range.start).and_then(|it| it.chars().next_back());
                     let after = clean.get(range.end..).and_then(|it| it.chars().next());
                     let is_key = clean.get(range.end..).is_some_and(|it| it.starts_with("\":"));
-                    is_repeated(value, [before, after]) && !(is_key && is_field_name(value))
+                    let is_ordinary_key = is_key && is_field_name(value);
+                    is_real_occurrence(value, [before, after]) && !is_ordinary_key
                 })
                 .collect();
             if !found.is_empty() {
@@ -71,28 +75,35 @@ fn is_field_name(value: &str) -> bool {
     value.len() < ANYWHERE_BYTES && value.bytes().all(|byte| byte.is_ascii_lowercase())
 }
 
-/// Removes the login before each image. Events and pods outlive the spec that had it.
+/// Removes `user:password` from each image such as `user:password@registry/etcd`. Old events and
+/// pods may have such a login even if the present spec has none.
 fn without_image_logins(text: &str) -> Cow<'_, str> {
     let mut start = 0;
     let mut logins = Vec::new();
     for word in text.split([' ', '\n', '"', '\\']) {
-        let rest = after_login(word).filter(|_| !word.contains("://"));
-        if let Some(rest) = rest.filter(|rest| rest.contains('/') && resembles_image(rest)) {
-            logins.push(start..start + word.len() - rest.len());
+        let is_url = word.contains("://");
+        if let Some(image) = after_login(word)
+            && !is_url
+            && image.contains('/')
+            && resembles_image(image)
+        {
+            logins.push(start..start + word.len() - image.len());
         }
         start += word.len() + 1;
     }
     replace_ranges(text, &logins, REMOVED)
 }
 
-fn in_json(text: &str) -> String {
+/// Returns a text as it appears between the quotes of a JSON string.
+fn escape_for_json(text: &str) -> String {
     let quoted = Value::from(text).to_string();
     quoted.get(1..quoted.len() - 1).unwrap_or_default().to_owned()
 }
 
-/// Whether a value between these characters is that value, and no chance. What JSON also has outside
-/// its strings, such as a port or a brace, counts only as a whole string.
-fn is_repeated(value: &str, around: [Option<char>; 2]) -> bool {
+/// Whether a match of a value is no coincidence, judging by the characters before and after it. A
+/// value that JSON also has outside its strings, such as `2379` or `true`, counts only if it is a
+/// whole string. Mere punctuation, such as `{}`, never counts if it is shorter than four bytes.
+fn is_real_occurrence(value: &str, around: [Option<char>; 2]) -> bool {
     let is_common = value.len() < 4
         || ["true", "false", "null"].contains(&value)
         || value.parse::<u16>().is_ok_and(|number| number < 10_000);

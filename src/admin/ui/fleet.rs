@@ -1,4 +1,4 @@
-//! Watches all Etcds, and keeps one row for each.
+//! Watches all Etcds, and keeps a row for each in the overview table of the web page.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -90,7 +90,8 @@ impl Fleet {
 
     /// Returns the rows, the troubled ones first, or `null` while they are being listed.
     pub(super) async fn to_json(&self) -> Result<Value, PageError> {
-        // A watch notices a dead connection only after minutes.
+        // List one object only to fail if the API server doesn't answer. The watch notices a dead
+        // connection only after minutes, and the page would show stale rows until then.
         let target = Target::list(DEFINITION, self.namespace.as_deref());
         target
             .call(self.api.list_metadata(&ListParams::default().limit(1)))
@@ -101,9 +102,8 @@ impl Fleet {
         match &*self.rows() {
             FleetRows::Pending => Ok(Value::Null),
             FleetRows::Current(rows) => {
-                Ok(json!(ranked(rows.values().cloned(), |namespace| lease
-                    .as_ref()?
-                    .absence(namespace))))
+                let missing_controller = |namespace: &str| lease.as_ref()?.absence(namespace);
+                Ok(json!(ranked(rows.values().cloned(), missing_controller)))
             }
             FleetRows::Failed(error) => Err(Arc::clone(error).into()),
         }

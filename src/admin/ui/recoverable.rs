@@ -1,4 +1,6 @@
-//! Describes what can be recovered from a store, and the requests over time.
+//! Provides the data of the web page about backups: the periods that a store can restore, and a
+//! chart of the writes and deletions in the backed-up WAL. Each column of the chart covers one
+//! *step* of time.
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -33,29 +35,34 @@ impl Window {
         Some(Self { until: (until != 0).then_some(until), length: (length != 0).then_some(length) })
     }
 
-    /// Steps begin at multiples of their length, so that the steps stay the same while the backup
-    /// grows.
+    /// Divides the window into steps, for a backup from `start` to `end`. Steps begin at multiples
+    /// of their length, so that they stay the same while the backup grows.
     fn steps(self, start: Timestamp, end: Timestamp) -> Steps {
-        let end = self.until.unwrap_or(i64::MAX).min(end.as_second()).max(start.as_second());
-        let whole = (end - start.as_second()).min(self.length.unwrap_or(i64::MAX));
-        let length = whole.unsigned_abs().div_ceil(COLUMNS).max(1).cast_signed();
+        let until = self.until.unwrap_or(i64::MAX).min(end.as_second()).max(start.as_second());
+        let shown_seconds = (until - start.as_second()).min(self.length.unwrap_or(i64::MAX));
+        let step_seconds = shown_seconds.unsigned_abs().div_ceil(COLUMNS).max(1).cast_signed();
 
-        let first = (end - whole) / length;
-        let last = end / length;
-        Steps { from: first * length * 1000, length: length * 1000, count: last - first + 1 }
+        let first_step = (until - shown_seconds) / step_seconds;
+        let last_step = until / step_seconds;
+        let step_millis = step_seconds * 1000;
+        let count = last_step - first_step + 1;
+        Steps { from: first_step * step_millis, length: step_millis, count }
     }
 }
 
-/// How commands name the store.
+/// Writes the `etcd-warden` commands that the page offers for a column.
 #[derive(Clone, Copy)]
 pub(super) struct Commands<'a> {
+    /// The arguments that name the store.
     pub(super) store: &'a [String],
+    /// Whether these arguments name an Etcd, whose spec has the store.
     pub(super) is_etcd: bool,
 }
 
 impl Commands<'_> {
-    /// Returns the commands for the state before a request.
-    fn before(self, index: RaftIndex, timeline: &str) -> Value {
+    /// Returns the commands for the state before the request with this index. `flags` select the
+    /// timeline.
+    fn before(self, index: RaftIndex, flags: &str) -> Value {
         let store = self.store.iter().map(|word| in_shell(word)).collect::<Vec<_>>().join(" ");
         let restore = if self.is_etcd {
             format!("restore {store}")
@@ -64,9 +71,9 @@ impl Commands<'_> {
         };
 
         json!({
-            "diff": format!("etcd-warden backup diff {store} --from before:{index} {timeline}"),
-            "undo": format!("etcd-warden backup undo {store} --from before:{index} {timeline}"),
-            "restore": format!("etcd-warden {restore} --before {index} {timeline}"),
+            "diff": format!("etcd-warden backup diff {store} --from before:{index} {flags}"),
+            "undo": format!("etcd-warden backup undo {store} --from before:{index} {flags}"),
+            "restore": format!("etcd-warden {restore} --before {index} {flags}"),
         })
     }
 }
@@ -99,10 +106,13 @@ impl Backups {
         let steps = window.steps(start, end);
         let activity = self.0.lock().await.count(store, &timelines, steps).await?;
         let columns = activity.steps.iter().map(|(step, (count, timeline))| {
-            let is_only =
+            let is_only_timeline =
                 timelines.iter().filter(|other| other.id.cluster == timeline.cluster).count() == 1;
-            let flags =
-                if is_only { format!("--cluster {}", timeline.cluster) } else { timeline.flags() };
+            let flags = if is_only_timeline {
+                format!("--cluster {}", timeline.cluster)
+            } else {
+                timeline.flags()
+            };
             json!({
                 "step": step,
                 "writes": count.writes,
@@ -115,7 +125,9 @@ impl Backups {
         let snapshots = timelines
             .iter()
             .flat_map(|timeline| &timeline.fulls)
-            .map(|full| full.taken.as_millisecond());
+            .map(|snapshot| snapshot.taken.as_millisecond());
+        let verified_at = timelines.last().and_then(|timeline| timeline.verified());
+        let losses = timelines.iter().flat_map(|timeline| describe_losses(timeline));
         Ok(json!({
             "store": store.location().to_string(),
             "isEtcd": commands.is_etcd,
@@ -126,8 +138,8 @@ impl Backups {
                 period.from.as_millisecond(), period.until.as_millisecond()
             ]).collect::<Vec<_>>(),
             "snapshots": snapshots.collect::<Vec<_>>(),
-            "verified": timelines.last().and_then(|timeline| timeline.verified()).map(Timestamp::as_millisecond),
-            "warnings": timelines.iter().flat_map(|timeline| describe_losses(timeline)).chain(activity.damaged.clone()).collect::<Vec<_>>(),
+            "verified": verified_at.map(Timestamp::as_millisecond),
+            "warnings": losses.chain(activity.damaged.clone()).collect::<Vec<_>>(),
             "steps": {"from": steps.from, "length": steps.length, "count": steps.count},
             "columns": columns.collect::<Vec<_>>(),
             "uncounted": activity.uncounted,

@@ -1,4 +1,5 @@
-//! Keeps the newest rejections of followed audit logs.
+//! Follows audit logs as `tail -f` does, and keeps the newest rejections and warnings for the web
+//! page. The page shows one *entry* for all records of the same request.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,9 +11,10 @@ use crate::admin::audit::query::{LogError, Reader};
 use crate::admin::audit::report::Groups;
 use crate::webhook::audit::Decision;
 
-/// Number of entries that are kept. All repeats of a request are one entry.
+/// Number of entries that are kept.
 const ENTRIES_MAX: usize = 200;
-/// After so many rejections without a pause, the page says that it is behind.
+/// After reading so many rejections without reaching the end of the logs, the page says that it is
+/// still reading.
 const BACKLOG_MIN: u64 = 500;
 
 struct CollectedRejections {
@@ -21,6 +23,7 @@ struct CollectedRejections {
     is_reading: bool,
     /// The names of the logs from which more records can come.
     watched: Vec<String>,
+    /// Number of lines that weren't records.
     skipped: u64,
     /// Why records may be missing now.
     gaps: Vec<String>,
@@ -48,7 +51,7 @@ impl Rejected {
         reader.selector.add_crd_rejections(&decisions);
 
         let rejected = Self(Arc::new(Mutex::new(CollectedRejections {
-            // An entry's size is bounded by itself.
+            // No limit in bytes is needed, since `UiRejection` bounds the size of each entry.
             groups: Groups::new(ENTRIES_MAX, usize::MAX),
             is_reading: true,
             watched: reader.watched(),
@@ -69,11 +72,12 @@ impl Rejected {
 
     fn collect(&self, mut reader: Reader) {
         loop {
-            while let Err(error) = self.add_present(&mut reader) {
+            // After an error in one log, the other logs can still be read.
+            while let Err(error) = self.read_to_end(&mut reader) {
                 self.add_error(&error);
             }
 
-            self.show_state(&reader);
+            self.copy_reader_state(&reader);
             if reader.is_over() {
                 return;
             }
@@ -84,7 +88,7 @@ impl Rejected {
     }
 
     /// Adds the rejections that the logs have now.
-    fn add_present(&self, reader: &mut Reader) -> Result<(), LogError> {
+    fn read_to_end(&self, reader: &mut Reader) -> Result<(), LogError> {
         let before = self.lock().groups.added();
         while let Some(recorded) = reader.next_record()? {
             let mut collected = self.lock();
@@ -98,8 +102,8 @@ impl Rejected {
         self.lock().errors.push(format!("Later rejections are missing: {error}"));
     }
 
-    fn show_state(&self, reader: &Reader) {
-        // This reads the file system, which must not keep a page waiting.
+    fn copy_reader_state(&self, reader: &Reader) {
+        // Do this before locking: it reads the file system, which must not keep a page waiting.
         let gaps = reader.describe_gaps();
 
         let mut collected = self.lock();
@@ -125,12 +129,13 @@ impl Rejected {
         })
     }
 
-    /// Returns all entries for a page that has seen `count` records. Only the entries that have
-    /// changed since have HTML.
+    /// Returns all entries for a page that has seen `count` records. An entry has HTML only if it
+    /// has got a later record. Records are numbered in the order in which they were read.
     pub(super) fn entries_after(&self, count: u64) -> Value {
         let collected = self.lock();
         let entries = collected.groups.newest_first().map(|((time, number), group)| {
-            let html = (group.last > count).then(|| group.newest.to_html(group.times));
+            let has_changed = group.last > count;
+            let html = has_changed.then(|| group.newest.to_html(group.times));
             json!({
                 "id": group.first,
                 "rank": [time.as_millisecond(), number],

@@ -1,4 +1,5 @@
-//! Authorizes and routes the requests of the page. No route writes anything.
+//! Authorizes and routes the requests of the web page that `etcd-warden ui` serves on loopback.
+//! Every path begins with a secret token. No route writes anything.
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use crate::admin::remote::Named;
 
 const SCRIPT_TYPE: &str = "text/javascript; charset=utf-8";
 const STYLE_TYPE: &str = "text/css; charset=utf-8";
+/// The path, content type and content of each file.
 const STATIC_FILES: [(&str, &str, &str); 9] = [
     ("", "text/html; charset=utf-8", include_str!("page/index.html")),
     ("report.css", STYLE_TYPE, crate::admin::audit::report::STYLE),
@@ -81,7 +83,8 @@ fn admit<'p>(
     path: &'p str,
     token: &str,
 ) -> Result<&'p str, (StatusCode, &'static str)> {
-    // Another site can let its own name resolve to this address. The port differs behind a tunnel.
+    // Accept only loopback names, since another site can let its own name resolve to this address
+    // (DNS rebinding). Ignore the port, which differs behind a tunnel.
     let name = host
         .rsplit_once(':')
         .filter(|(_, port)| port.parse::<u16>().is_ok())
@@ -110,6 +113,8 @@ fn admit<'p>(
 }
 
 impl Sources {
+    /// Returns the JSON for a path of the API. Returns `None` for an unknown path, and if the
+    /// command was started without the cluster, store or audit log that the path needs.
     async fn answer(&self, path: &str) -> Result<Option<Value>, PageError> {
         let segments: Vec<&str> = path.split('/').collect();
         Ok(Some(match (segments.as_slice(), &self.cluster, &self.store, &self.rejected) {
@@ -127,17 +132,17 @@ impl Sources {
                 rejected.entries_after(count)
             }
             (["api", "etcds"], Some((_, fleet)), ..) => fleet.to_json().await?,
-            (["api", "store", until, length], _, Some((store, words)), _) => {
+            (["api", "store", until, length], _, Some((store, arguments)), _) => {
                 let Some(window) = Window::parse(until, length) else { return Ok(None) };
                 self.backups
-                    .describe(store, window, Commands { store: words, is_etcd: false })
+                    .describe(store, window, Commands { store: arguments, is_etcd: false })
                     .await?
             }
-            (["api", "etcds", namespace, name, rest @ ..], Some((any, _)), ..)
+            (["api", "etcds", namespace, name, rest @ ..], Some((connected, _)), ..)
                 if is_object_name(namespace) && is_object_name(name) =>
             {
                 let named = Named {
-                    cluster: any.cluster.clone(),
+                    cluster: connected.cluster.clone(),
                     namespace: (*namespace).to_owned(),
                     name: (*name).to_owned(),
                 };
@@ -165,12 +170,12 @@ impl Sources {
             }));
         };
 
-        let words = [
+        let arguments = [
             &[named.name.clone(), "-n".to_owned(), named.namespace.clone()],
             self.cluster_flags.as_slice(),
         ]
         .concat();
-        self.backups.describe(&store, window, Commands { store: &words, is_etcd: true }).await
+        self.backups.describe(&store, window, Commands { store: &arguments, is_etcd: true }).await
     }
 }
 

@@ -1,9 +1,10 @@
-//! Watches the snapshot that a learner receives, and the leader that sends the snapshot. `transfer`
-//! has the decisions.
+//! Watches a *copy*: the transfer of the leader's database to a learner, as a Raft snapshot. The
+//! leader's database grows meanwhile. Before it would fill the leader's quota, the learner
+//! *withdraws*: it is removed from the cluster, and joins again later. `transfer` decides both.
 //!
 //! On a slow link, etcd may send one snapshot after another. After each snapshot, the leader
-//! repeats up to 1 MB of entries for every linearizable read, until the first copy arrives. These
-//! repeats can block the link until the leader has discarded the next entries.
+//! resends up to 1 MB of Raft entries for every linearizable read, until they first arrive. This
+//! can block the link until the leader has discarded the next entries, and needs a new snapshot.
 
 mod transfer;
 
@@ -25,7 +26,7 @@ use crate::etcd_client::Endpoint;
 use transfer::{SenderState, Transfer, has_room_again};
 
 const READING_INTERVAL: Duration = Duration::from_millis(500);
-/// How long the leader's writes are counted before another attempt.
+/// How long the leader's write rate is measured before a withdrawn learner may join again.
 const WRITE_COUNT_DURATION: Duration = Duration::from_secs(10);
 
 /// Watches a learner's snapshot from a separate task, since a check of an etcd that doesn't answer
@@ -33,18 +34,18 @@ const WRITE_COUNT_DURATION: Duration = Duration::from_secs(10);
 pub(crate) struct CopyWatch {
     _task: AbortOnDropHandle<()>,
     state: watch::Receiver<Option<Transfer>>,
-    /// Is cancelled once the learner has to withdraw.
+    /// Is cancelled once the learner has to withdraw. This is not one of etcd's alarms.
     pub(crate) alarm: CancellationToken,
 }
 
 impl CopyWatch {
-    /// Starts the watch. Without `spares_sender`, the watch only follows the progress, and never
-    /// raises the alarm.
+    /// Starts the watch. Unless `protects_quota` is set, the watch only follows the progress, and
+    /// never cancels `alarm`.
     pub(crate) fn start(
         observer: Observer,
         own: OwnCluster<'static>,
         volume: Volume,
-        spares_sender: bool,
+        protects_quota: bool,
     ) -> Self {
         let (publish, state) = watch::channel(None);
         let alarm = CancellationToken::new();
@@ -53,7 +54,7 @@ impl CopyWatch {
             own,
             volume,
             publish,
-            spares_sender.then(|| alarm.clone()),
+            protects_quota.then(|| alarm.clone()),
         ));
         Self { _task: AbortOnDropHandle::new(task), state, alarm }
     }
@@ -106,6 +107,8 @@ impl SnapshotSender {
     }
 }
 
+/// Publishes the progress of each snapshot that arrives. Cancels `alarm` and returns once the
+/// learner has to withdraw.
 async fn follow_snapshots(
     observer: Observer,
     own: OwnCluster<'static>,
@@ -113,19 +116,19 @@ async fn follow_snapshots(
     publish: watch::Sender<Option<Transfer>>,
     alarm: Option<CancellationToken>,
 ) {
-    // An etcd that was stopped has left an unfinished snapshot behind.
+    // Ignore the unfinished snapshots that an earlier run of etcd has left behind.
     let leftovers = volume.partial_snapshots();
 
     // A snapshot can saturate the link, so the leader is looked up before the first snapshot
     // begins.
     let mut sender = SnapshotSender::find(&observer, own).await;
-    let mut idle_at = Instant::now();
-    let mut earlier = 0;
+    let mut last_idle_at = Instant::now();
+    let mut earlier_snapshots = 0;
     loop {
         let Some(path) =
             volume.partial_snapshots().into_iter().find(|path| !leftovers.contains(path))
         else {
-            idle_at = Instant::now();
+            last_idle_at = Instant::now();
             sleep(READING_INTERVAL).await;
             continue;
         };
@@ -135,8 +138,8 @@ async fn follow_snapshots(
             .and_then(|file| file.created())
             .ok()
             .and_then(|time| time.elapsed().ok());
-        let began = age.and_then(|age| Instant::now().checked_sub(age)).unwrap_or(idle_at);
-        let mut transfer = Transfer::new(earlier, began);
+        let began = age.and_then(|age| Instant::now().checked_sub(age)).unwrap_or(last_idle_at);
+        let mut transfer = Transfer::new(earlier_snapshots, began);
         if let Some(known) = &sender
             && known.is_outdated().await
         {
@@ -150,6 +153,7 @@ async fn follow_snapshots(
                 None => sender = SnapshotSender::find(&observer, own).await,
             }
 
+            // The partial file disappears when the transfer ends.
             let Ok(file) = path.metadata() else { break };
             transfer.received = file.len();
             publish.send_replace(Some(transfer.clone()));
@@ -164,13 +168,15 @@ async fn follow_snapshots(
 
         transfer.ended = Some(Instant::now());
         publish.send_replace(Some(transfer));
+        // The leader may change before the next snapshot.
         sender = None;
-        earlier += 1;
+        earlier_snapshots += 1;
     }
 }
 
 /// Explains why a learner was withdrawn, and when the member joins again.
 pub(crate) fn explain_quota_blocker(quota_blocker: QuotaBlocker) -> Blocker {
+    // Advise a defragmentation only if it gains at least a quarter of the needed room.
     let fragmented =
         quota_blocker.fragmented_bytes.filter(|bytes| *bytes >= quota_blocker.needed_bytes / 4);
     let defragment = fragmented
@@ -186,13 +192,14 @@ pub(crate) fn explain_quota_blocker(quota_blocker: QuotaBlocker) -> Blocker {
     Blocker::new(WaitReason::Unhealthy, message)
 }
 
-/// The first reading of a measurement of the leader's write rate.
+/// Measures the leader's write rate after a withdrawal. Holds the first reading while a measurement
+/// is in progress.
 #[derive(Default)]
 pub(crate) struct WriteCount(Option<SenderState>);
 
 impl WriteCount {
-    /// Returns why no other copy may begin, or `None` once a finished count shows that one can
-    /// succeed.
+    /// Continues the measurement, and returns why the learner must not join again yet. Returns
+    /// `None` once a finished measurement shows that another copy fits into the leader's quota.
     pub(crate) async fn blocker(
         &mut self,
         observer: &Observer,
@@ -200,16 +207,17 @@ impl WriteCount {
         quota_blocker: QuotaBlocker,
     ) -> Option<Blocker> {
         let Some(leader) = seen.leader() else { return Some(explain_quota_blocker(quota_blocker)) };
-        let own = OwnCluster::Member(Identity::new(leader, seen.live.cluster));
-        let Some(now) = read_with_quota(observer, own).await else {
+        // This member isn't listed any more, so the leader's id identifies the cluster.
+        let cluster = OwnCluster::Member(Identity::new(leader, seen.live.cluster));
+        let Some(latest) = read_with_quota(observer, cluster).await else {
             let name = seen.live.member(leader).map_or("", |member| &member.name);
             return Some(explain_unread_leader(name, leader));
         };
 
-        let earlier = *self.0.get_or_insert(now);
-        if now.at - earlier.at >= WRITE_COUNT_DURATION {
+        let first = *self.0.get_or_insert(latest);
+        if latest.at - first.at >= WRITE_COUNT_DURATION {
             self.0 = None;
-            if has_room_again(quota_blocker, &earlier, &now) {
+            if has_room_again(quota_blocker, &first, &latest) {
                 return None;
             }
         }

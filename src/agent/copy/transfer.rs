@@ -1,5 +1,6 @@
-//! Decides whether a snapshot arrives before the sender's quota is full. While etcd sends a
-//! snapshot, etcd can't reuse the pages of its database, so every write takes new pages.
+//! Decides whether a learner receives its snapshot before the quota of the sender, the leader, is
+//! full. If not, the learner *withdraws*: it is removed, which ends the transfer. While etcd sends
+//! a snapshot, it can't reuse the pages that it frees, so every write takes further pages.
 //!
 //! etcd compares its quota with the size of the file. Free pages absorb writes until they run out,
 //! but a large value needs adjacent ones, and otherwise extends the file.
@@ -23,15 +24,15 @@ pub(super) struct SenderState {
     pub(super) at: Instant,
     /// The size of the file.
     pub(super) bytes: u64,
-    /// Includes the pages that only the snapshot still needs.
+    /// The bytes in use, including the pages that only the snapshot still needs.
     pub(super) in_use: u64,
     pub(super) revision: u64,
     pub(super) quota: Option<u64>,
 }
 
 impl SenderState {
-    /// Returns how many bytes the quota has left next to `taken`. A fiftieth of the quota is
-    /// reserved for a burst.
+    /// Returns the quota minus `taken` bytes, and minus 2% for a burst of writes. Returns `None` if
+    /// the quota is unknown.
     fn room(&self, taken: u64) -> Option<u64> {
         self.quota.map(|quota| (quota - quota / 50).saturating_sub(taken))
     }
@@ -62,7 +63,9 @@ pub(super) struct Transfer {
     pub(super) earlier: u32,
     began: Instant,
     pub(super) ended: Option<Instant>,
+    /// The bytes that have arrived.
     pub(super) received: u64,
+    /// The snapshot's expected size: that of the sender's file at the first reading.
     pub(super) total: Option<u64>,
     readings: VecDeque<SenderState>,
 }
@@ -72,6 +75,7 @@ impl Transfer {
         Self { earlier, began, ended: None, received: 0, total: None, readings: VecDeque::new() }
     }
 
+    /// Adds a reading, and drops those that aren't needed to cover `RATE_WINDOW`.
     pub(super) fn note(&mut self, reading: SenderState) {
         self.total.get_or_insert(reading.bytes);
         while self.readings.get(1).is_some_and(|old| reading.at - old.at >= RATE_WINDOW) {
@@ -82,40 +86,49 @@ impl Transfer {
 
     /// Whether the writes since the snapshot may still be on their way. After a snapshot, the
     /// leader repeats the first entries at each heartbeat until they arrive. The slower the link
-    /// was, the longer these repeats block the link.
+    /// was, the longer these repeats block the link, so this allows three times as long as the
+    /// snapshot took.
     pub(super) fn awaits_backlog(&self, now: Instant) -> bool {
         self.ended.is_some_and(|ended| now - ended < 3 * (ended - self.began))
     }
 
-    fn rate(&self, now: Instant) -> u64 {
+    fn bytes_per_second(&self, now: Instant) -> u64 {
         scale(self.received, now - self.began, Duration::from_secs(1))
     }
 
-    fn remaining(&self, now: Instant) -> Option<Duration> {
+    fn time_left(&self, now: Instant) -> Option<Duration> {
         let missing = self.total?.saturating_sub(self.received);
-        Some(Duration::from_secs(missing.checked_div(self.rate(now))? + 1))
+        Some(Duration::from_secs(missing.checked_div(self.bytes_per_second(now))? + 1))
     }
 
-    /// Returns what the whole copy would need, once the learner has to withdraw. If the sender no
-    /// longer answers, the database is assumed to keep growing at the same rate.
+    /// Predicts whether the quota fills before the transfer ends, and within
+    /// `WITHDRAWAL_LEAD_TIME`. If so, the learner has to withdraw, and this returns the room that
+    /// the whole transfer would need. Returns `None` otherwise, or if the quota is unknown.
+    ///
+    /// If the sender no longer answers, its database is assumed to keep growing at the same rate.
     pub(super) fn quota_blocker(&self, now: Instant) -> Option<QuotaBlocker> {
         let first = self.readings.front()?;
         let last = self.readings.back()?;
 
-        let growth = |from, to: u64, time| scale(to.saturating_sub(from), last.at - first.at, time);
-        let remaining = self.remaining(now).unwrap_or(WITHDRAWAL_LEAD_TIME);
-        let ahead = now - last.at + remaining.min(WITHDRAWAL_LEAD_TIME);
-        let runs_out_of_pages =
-            growth(first.in_use, last.in_use, ahead) > last.room(last.in_use)?;
-        let file_reaches_quota = growth(first.bytes, last.bytes, ahead) > last.room(last.bytes)?;
+        let measured = last.at - first.at;
+        let use_growth = |time| scale(last.in_use.saturating_sub(first.in_use), measured, time);
+        let file_growth = |time| scale(last.bytes.saturating_sub(first.bytes), measured, time);
+
+        let time_left = self.time_left(now).unwrap_or(WITHDRAWAL_LEAD_TIME);
+        let reading_age = now - last.at;
+        let horizon = reading_age + time_left.min(WITHDRAWAL_LEAD_TIME);
+        let runs_out_of_pages = use_growth(horizon) > last.room(last.in_use)?;
+        let file_reaches_quota = file_growth(horizon) > last.room(last.bytes)?;
         if !runs_out_of_pages && !file_reaches_quota {
             return None;
         }
 
+        // A file that grows although it has free pages is fragmented.
+        let is_fragmented = file_reaches_quota && last.free() > 0;
         Some(QuotaBlocker {
-            needed_bytes: growth(first.in_use, last.in_use, now - self.began + remaining),
+            needed_bytes: use_growth(now - self.began + time_left),
             revisions_per_minute: last.revisions_per_minute(first),
-            fragmented_bytes: Some(last.free()).filter(|free| file_reaches_quota && *free > 0),
+            fragmented_bytes: is_fragmented.then_some(last.free()),
         })
     }
 
@@ -125,10 +138,10 @@ impl Transfer {
         let mut parts = vec![format!(
             "receives a snapshot: {}{total} at {}/s",
             size(self.received),
-            size(self.rate(now))
+            size(self.bytes_per_second(now))
         )];
 
-        if let Some(left) = self.remaining(now).and_then(|left| SignedDuration::try_from(left).ok())
+        if let Some(left) = self.time_left(now).and_then(|left| SignedDuration::try_from(left).ok())
         {
             parts.push(format!("about {left:#} left"));
         }
@@ -150,18 +163,21 @@ impl Transfer {
     }
 }
 
-/// Whether another copy can succeed: the leader has a quarter more room than the present writes
-/// need. etcd commits in batches, so the need falls only once the writes have more than halved.
+/// Whether another transfer can succeed after the withdrawal that `quota_blocker` describes: the
+/// leader has a quarter more room than is needed at the write rate between two readings.
 pub(super) fn has_room_again(
     quota_blocker: QuotaBlocker,
     earlier: &SenderState,
     now: &SenderState,
 ) -> bool {
-    let before = u128::from(quota_blocker.revisions_per_minute.max(1));
-    let present = (2 * u128::from(now.revisions_per_minute(earlier))).min(before);
-    let needed = u128::from(quota_blocker.needed_bytes) * present / before;
+    // etcd commits in batches, so half the writes don't take half the pages. The present rate
+    // therefore counts double: the need falls only once the rate has more than halved.
+    let old_rate = u128::from(quota_blocker.revisions_per_minute.max(1));
+    let new_rate = (2 * u128::from(now.revisions_per_minute(earlier))).min(old_rate);
+    let needed = u128::from(quota_blocker.needed_bytes) * new_rate / old_rate;
 
-    // A defragmentation takes these pages out of the file.
+    // The free pages that the writes couldn't use count as taken, until a defragmentation has
+    // removed them from the file.
     let unusable = quota_blocker.fragmented_bytes.unwrap_or_default().min(now.free());
     now.room(now.in_use + unusable).is_some_and(|room| u128::from(room) >= needed + needed / 4)
 }

@@ -43,18 +43,20 @@ pub(crate) fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocker> {
 pub(crate) fn obstacles_to_add(live: &Live) -> impl Iterator<Item = Blocker> {
     let learners = live.members.iter().filter(|member| member.learner).map(other_learner);
     let needed = if adds_with_quorum(live) { NeededVoters::Quorum } else { NeededVoters::All };
-    // A voter needs to be healthy only once: etcd itself rejects an add that comes too early, and a
-    // rejected add costs the agent nothing.
+    // Don't wait until the voters have been healthy for `SETTLED`: etcd itself rejects an add that
+    // comes too early, and a rejected add costs the agent nothing.
+    let healthy_for = Duration::ZERO;
     learners.chain(raised_alarm(live)).chain(too_few_healthy_voters(
         live,
         None,
-        Duration::ZERO,
+        healthy_for,
         needed,
     ))
 }
 
-/// Whether etcd adds a member while a voter is down. The member that gets the request decides that,
-/// so only the voters that answer count. The other voters report no release.
+/// Whether the cluster's etcd releases accept an add with only a quorum of healthy voters. Older
+/// releases need all voters. Only the voters that answer are checked: one of them gets the request,
+/// and the release of a silent voter is unknown.
 fn adds_with_quorum(live: &Live) -> bool {
     let mut answering =
         live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
@@ -64,10 +66,12 @@ fn adds_with_quorum(live: &Live) -> bool {
 /// Returns why the agent must not remove its own member, whose data is lost, to join again. Returns
 /// `None` if nothing prevents the removal.
 ///
-/// Another learner delays the add, but must not delay the removal. etcd promotes a learner only
-/// while enough voters are healthy, and the member without data counts against that: each would
-/// wait for the other. For the same reason, a quorum is enough even if etcd needs all voters for
-/// the add: another voter may have lost its data, too.
+/// This checks less than [`obstacles_to_add`], to avoid two deadlocks:
+///
+/// - Another learner doesn't block the removal. etcd promotes that learner only while enough voters
+///   are healthy, and this member counts as an unhealthy voter until it is removed.
+/// - A quorum of healthy voters is enough, even if etcd needs all voters for the add. Two voters
+///   that have both lost their data would otherwise wait for each other.
 pub(crate) fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocker> {
     let others = without_member(live, own.id);
     if others.voters().next().is_none() {
@@ -120,7 +124,7 @@ enum NeededVoters {
 }
 
 /// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as
-/// etcd does before an add.
+/// etcd does before an add, as if the member `without` were removed already.
 fn too_few_healthy_voters(
     live: &Live,
     without: Option<MemberId>,
@@ -133,6 +137,7 @@ fn too_few_healthy_voters(
         .filter(|member| !member.learner && Some(member.id) != without)
         .collect();
     let needed = match voters.len() {
+        // A single voter may add a member, although it is no quorum of two.
         0 | 1 => voters.len(),
         number if needed_voters == NeededVoters::Quorum => quorum(number + 1),
         number => number,

@@ -1,5 +1,9 @@
-//! Rows for the first start of a new cluster, which needs the controller's permit, and for a start
-//! that left no WAL.
+//! Rows of the decision table for the first start of a new cluster, and for a start that left no
+//! WAL. Each row returns `None` if it doesn't match.
+//!
+//! A new cluster needs the controller's *permit*, whose token determines the ids of the cluster and
+//! its members. The *record* is the agent's file on the volume, and an *entry* is an item of etcd's
+//! member list. `view.formed` is the cluster that the controller has recorded for this Etcd.
 
 use super::common::wait;
 use super::facts::{Data, Facts, Live, Member};
@@ -7,9 +11,11 @@ use super::record::{MembershipState, Record, RecordState};
 use super::{Step, entry};
 use crate::base::member::{BootstrapPermit, Owner, WaitReason};
 
-/// Repeats a bootstrap that left no WAL, whatever went wrong, while the permit is valid: etcd has
-/// acknowledged nothing. If another pod had the volume before, removes the entry that the other pod
-/// added, and forgets that pod's record.
+/// Handles a volume whose record shows an attempt that left no WAL, so that etcd has acknowledged
+/// nothing.
+///
+/// - Another pod's attempt: removes the entry which that pod added, and then deletes the record.
+/// - This pod's bootstrap: repeats it while the permit is valid, and otherwise deletes the record.
 pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
     if !matches!(facts.data, Data::Half | Data::None) {
         return None;
@@ -20,7 +26,7 @@ pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
         if !record.membership.had_no_log() {
             return None;
         }
-        return Some(entry_of_another_pod(facts, record).unwrap_or(Step::Forget));
+        return Some(remove_entry_of_another_pod(facts, record).unwrap_or(Step::Forget));
     }
     let MembershipState::Bootstrapping { token } = &record.membership else { return None };
 
@@ -36,8 +42,8 @@ pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
 
 /// Returns the step that removes the entry which another pod of this Etcd added, and for which etcd
 /// never ran. Only this record shows which pod added the entry. While the entry stays in the member
-/// list, no other member can join.
-fn entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
+/// list, no other member can join. Returns `None` if there is no such entry.
+fn remove_entry_of_another_pod(facts: &Facts, record: &Record) -> Option<Step> {
     let (MembershipState::Asked { cluster } | MembershipState::Prepared { cluster, .. }) =
         record.membership
     else {
@@ -66,10 +72,12 @@ fn is_entry_of_record(facts: &Facts, record: &Record, live: &Live, member: &Memb
     }
 
     let config = &facts.config;
-    (0..config.replicas)
-        .any(|ordinal| config.pod(ordinal) == record.pod && entry::is_of(config, ordinal, member))
+    (0..config.replicas).any(|ordinal| {
+        config.pod(ordinal) == record.pod && entry::matches_ordinal(config, ordinal, member)
+    })
 }
 
+/// Bootstraps a new cluster if the volume is empty, and this pod hasn't used its permit yet.
 pub(super) fn form(facts: &Facts) -> Option<Step> {
     let view = facts.controller_view()?;
     let permit = view.permit.as_ref()?;
@@ -82,13 +90,12 @@ pub(super) fn form(facts: &Facts) -> Option<Step> {
     None
 }
 
-/// Whether this pod may bootstrap by this permit. A pod that sees the permit late finds other pods
-/// that have already bootstrapped by the permit, or even serve. Their cluster must then be the only
-/// one, and must list this member with the id that follows from the permit. Once a cluster is
-/// recorded, no permit is valid any more.
+/// Whether this pod may bootstrap with this permit. No permit is valid for an Etcd with a source,
+/// or once a cluster is recorded.
 fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
     let never_formed = facts.config.source.is_none()
         && facts.controller_view().is_some_and(|view| view.formed.is_none());
+    // A token begins with the Etcd's UID and a slash.
     let is_for_this_etcd = permit
         .token
         .strip_prefix(&facts.config.owner.uid)
@@ -100,6 +107,8 @@ fn may_bootstrap(facts: &Facts, permit: &BootstrapPermit) -> bool {
         return false;
     }
 
+    // A cluster answers already if the other pods saw the permit earlier. It must be the permit's
+    // cluster, and list this member with the id that follows from the permit.
     let Some(live) = facts.live() else { return true };
     let Some(own) = entry::own(facts, live) else { return false };
 

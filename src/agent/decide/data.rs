@@ -1,4 +1,8 @@
-//! Rows for a volume with data. etcd starts only on data that is known to be this member's.
+//! Rows of the decision table for a volume with data. etcd starts only on data that is known to be
+//! this member's. Each row returns `None` if it doesn't match, and relies on the earlier rows.
+//!
+//! `facts.identity()` has the member and cluster ids in the WAL. The *record* is the agent's file
+//! next to the data. `view.formed` is the cluster that the controller has recorded for this Etcd.
 
 use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Data, Facts};
@@ -19,6 +23,7 @@ pub(super) fn another_namespaces_data(facts: &Facts) -> Option<Step> {
     Some(wait(WaitReason::ForeignData, message))
 }
 
+/// Waits if the data belongs to another member of this cluster, as after swapping or cloning PVCs.
 pub(super) fn another_members_data(facts: &Facts) -> Option<Step> {
     let member = facts.id_in_log()?;
     let other = other_owner(facts, member)?;
@@ -63,6 +68,8 @@ fn other_owner(facts: &Facts, member: MemberId) -> Option<String> {
     Some(sibling.pod.clone())
 }
 
+/// Starts etcd if the data is this member's: by the member list or, without a list, by the record,
+/// or else by what the API server knows.
 pub(super) fn own_data(facts: &Facts) -> Option<Step> {
     let identity = facts.identity()?;
     if facts.holds_another_cluster() {
@@ -79,16 +86,20 @@ pub(super) fn own_data(facts: &Facts) -> Option<Step> {
 
 fn is_own_by_record(facts: &Facts, identity: Identity) -> bool {
     let Some(Record { etcd, membership, .. }) = facts.own_record() else { return false };
+    // The record of a bootstrap is written before etcd's start, and has no ids to compare.
     let is_bootstrapping = matches!(membership, MembershipState::Bootstrapping { .. });
     let has_same_ids = membership.identity() == Some(identity);
     *etcd == facts.config.owner.uid && (is_bootstrapping || has_same_ids)
 }
 
+/// Whether the WAL is of the recorded cluster, and this pod has reported the WAL's member before.
 fn is_own_by_api_server(facts: &Facts, identity: Identity) -> bool {
     let Some(formed) = facts.controller_view().and_then(|view| view.formed) else { return false };
     identity.id_in(formed).is_some_and(|member| facts.seen(member).is_some())
 }
 
+/// Waits if the WAL's cluster differs from the recorded cluster, the cluster that answers, or the
+/// cluster in another pod's data.
 pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
     let identity = facts.identity()?;
     let cluster = identity.cluster();
@@ -109,6 +120,9 @@ pub(super) fn another_clusters_data(facts: &Facts) -> Option<Step> {
     Some(wait(WaitReason::ForeignData, message))
 }
 
+/// Handles data that `own_data` couldn't confirm while no cluster answers, as when the Etcd was
+/// created again on its old PVCs. Starts etcd if a peer lists the member or, without a source, if
+/// the pods have enough volumes of that cluster for a quorum. Otherwise waits.
 pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     let identity = facts.identity()?;
     let cluster = identity.cluster();
@@ -132,33 +146,35 @@ pub(super) fn former_cluster(facts: &Facts) -> Option<Step> {
     }
 
     let needed = quorum(usize::try_from(facts.config.replicas).unwrap_or(usize::MAX));
-    let volumes = 1 + facts.sibling_data().filter(|(_, _, of)| *of == cluster).count();
+    let sibling_volumes = facts.sibling_data().filter(|(_, _, of)| *of == cluster).count();
+    let volumes = sibling_volumes + 1;
     if volumes >= needed {
         return Some(Step::Start);
     }
 
-    let unknown: Vec<&str> = view
+    let unreported: Vec<&str> = view
         .siblings
         .iter()
         .filter(|pod| pod.volume.is_none())
         .map(|pod| pod.pod.as_str())
         .collect();
-    let next = if unknown.is_empty() {
+    let hint = if unreported.is_empty() {
         ": if that cluster had another number of members, set spec.replicas to that".to_owned()
     } else {
-        format!(", {} not heard of yet", unknown.join(", "))
+        format!(", {} not heard of yet", unreported.join(", "))
     };
 
     let message = format!(
         "{} holds {identity}, which an earlier Etcd has run; {volumes} of {needed} volumes that a \
-         quorum needs are there{next}",
+         quorum needs are there{hint}",
         describe_pvc(facts)
     );
     Some(wait(WaitReason::DataLost, message))
 }
 
-/// Sets aside data that the cluster can do without, while the cluster answers: without a WAL, etcd
-/// has acknowledged nothing, and a learner's data is a copy.
+/// Renames a data directory that the cluster can do without, once the cluster answers. That is a
+/// directory without a WAL, for which etcd has acknowledged nothing, or a learner's unreadable
+/// data, which is only a copy.
 pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
     if facts.holds_another_cluster() {
         return None;
@@ -178,10 +194,12 @@ pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
     }
 }
 
+/// Waits for a person if the data or the record can't be read, or the data lacks a WAL.
 pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
     let error = match (&facts.data, &facts.record) {
         (Data::Unreadable(error), _) => error.clone(),
-        // If the cluster answers, an empty volume has lost its data, whatever the record contained.
+        // An unreadable record matters only while no cluster answers. With a member list, the rows
+        // for a join handle the empty volume, whatever the record contained.
         (Data::None, RecordState::Unreadable(error)) if facts.live().is_none() => {
             let message = format!(
                 "{} has no data, and its record can't be read ({error}), so it may have been a \

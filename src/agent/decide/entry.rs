@@ -1,4 +1,4 @@
-//! Finds out to which member an entry of the member list belongs.
+//! Finds out to which pod an *entry*, an item of etcd's member list, belongs.
 //!
 //! A name or a URL alone proves nothing: two namespaces may each have a `main-0`. Even both
 //! together prove nothing: two Kubernetes clusters may each have a `main-0` in a namespace `shop`.
@@ -16,7 +16,8 @@ pub(crate) fn urls<'a>(texts: impl IntoIterator<Item = &'a String>) -> BTreeSet<
     texts.into_iter().map(|text| MemberUrl::read(text)).collect()
 }
 
-/// Parses URLs for a comparison without their schemes, which members change one after the other.
+/// Parses URLs for a comparison that ignores the scheme, since members switch between `http` and
+/// `https` one after the other.
 pub(crate) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
     texts.iter().map(|text| MemberUrl::read(&Scheme::Http.applied_to(text))).collect()
 }
@@ -29,9 +30,9 @@ pub(crate) fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
         return Some(recorded);
     }
 
-    let looks_own = |member: &&Member| is_of(&facts.config, facts.ordinal, member);
-    // The name and URL must match as well: a pod that had another pod's volume for a while has
-    // reported that member's id.
+    let looks_own = |member: &&Member| matches_ordinal(&facts.config, facts.ordinal, member);
+    // Next, look for an id that this pod has reported. The name and URL must match as well: a pod
+    // that had another pod's volume for a while has reported that member's id.
     if let Some(seen) =
         live.members.iter().filter(looks_own).find(|member| facts.seen(member.id).is_some())
     {
@@ -39,7 +40,7 @@ pub(crate) fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     }
 
     let candidate = live.members.iter().find(looks_own)?;
-    let is_own = is_proved(facts, live, candidate) || is_abandoned(facts, candidate);
+    let is_own = is_provably_own(facts, live, candidate) || is_abandoned(facts, candidate);
     is_own.then_some(candidate)
 }
 
@@ -52,36 +53,39 @@ fn is_abandoned(facts: &Facts, member: &Member) -> bool {
 
 /// Returns an entry with this member's URLs whose etcd has never started, no matter who added the
 /// entry.
-pub(crate) fn added<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
-    live.members
-        .iter()
-        .find(|member| member.never_started() && is_of(&facts.config, facts.ordinal, member))
+pub(crate) fn unstarted_with_own_urls<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
+    live.members.iter().find(|member| {
+        member.never_started() && matches_ordinal(&facts.config, facts.ordinal, member)
+    })
 }
 
 /// Whether an entry that looks like this member's own can't belong to a pod of the same name in
 /// another Kubernetes cluster.
-fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
-    // The controller records a cluster only once all members of this Etcd have joined. If the
-    // controller knows this member by another id, a pod of the same name may have joined since that
-    // id was removed.
-    let is_recorded = facts
-        .controller_view()
-        .is_some_and(|view| view.formed == Some(live.cluster) && view.starts_seen.is_empty());
-    let asked = facts.own_record().is_some_and(|record| {
+fn is_provably_own(facts: &Facts, live: &Live, member: &Member) -> bool {
+    // The controller records a cluster only once all members of this Etcd have joined it. That is
+    // no proof if this pod is known by another id: a pod of the same name may have joined since
+    // that id was removed.
+    let has_joined = facts.controller_view().is_some_and(|view| {
+        let is_known_by_another_id = !view.starts_seen.is_empty();
+        view.formed == Some(live.cluster) && !is_known_by_another_id
+    });
+    let has_requested_add = facts.own_record().is_some_and(|record| {
         record.membership == MembershipState::Asked { cluster: live.cluster }
     });
     let permit = facts.controller_view().and_then(|view| view.permit.as_ref());
-    let by_permit = permit.is_some_and(|permit| {
+    let has_id_of_bootstrap = permit.is_some_and(|permit| {
         permit.cluster() == Some(live.cluster) && permit.member(&facts.name()) == Some(member.id)
     });
 
-    is_recorded || by_permit || (asked && member.name.is_empty())
+    let is_unstarted = member.name.is_empty();
+    has_joined || has_id_of_bootstrap || (has_requested_add && is_unstarted)
 }
 
 /// Whether an entry belongs to the member with this ordinal, judging by the entry's name and URLs.
-pub(crate) fn is_of(config: &Config, ordinal: u32, member: &Member) -> bool {
+pub(crate) fn matches_ordinal(config: &Config, ordinal: u32, member: &Member) -> bool {
     let entry = places(&member.peer_urls);
     let own = places(&config.peer_urls(ordinal));
+    // A member has no name until its etcd has started.
     if member.name.is_empty() {
         return entry == own;
     }
@@ -110,7 +114,7 @@ pub(crate) fn collision<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member>
 /// Returns a learner of this Etcd whose ordinal no pod will ever have.
 pub(crate) fn stray<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
     let config = &facts.config;
-    // While the Etcd has no replicas, or if this pod is one too many, the number of replicas
+    // If this pod itself is beyond `replicas`, as while the Etcd has 0 replicas, that number
     // doesn't tell which pods there will be.
     if facts.ordinal >= config.replicas {
         return None;
@@ -118,13 +122,13 @@ pub(crate) fn stray<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
 
     live.members.iter().filter(|member| member.learner).find(|member| {
         let ordinal = ordinal_of(config, member).filter(|ordinal| *ordinal >= config.replicas);
-        ordinal.is_some_and(|ordinal| is_of(config, ordinal, member))
+        ordinal.is_some_and(|ordinal| matches_ordinal(config, ordinal, member))
     })
 }
 
 /// Whether an entry belongs to any member of this Etcd.
 pub(crate) fn is_sibling(config: &Config, member: &Member) -> bool {
-    ordinal_of(config, member).is_some_and(|ordinal| is_of(config, ordinal, member))
+    ordinal_of(config, member).is_some_and(|ordinal| matches_ordinal(config, ordinal, member))
 }
 
 /// Whether the cluster has a member that doesn't belong to this Etcd.
@@ -135,17 +139,18 @@ pub(crate) fn has_other_members(config: &Config, live: &Live) -> bool {
 /// Whether an entry belongs to a member of this Etcd that is to leave the cluster.
 pub(crate) fn is_to_leave(config: &Config, member: &Member) -> bool {
     ordinal_of(config, member)
-        .is_some_and(|ordinal| !config.wants(ordinal) && is_of(config, ordinal, member))
+        .is_some_and(|ordinal| !config.wants(ordinal) && matches_ordinal(config, ordinal, member))
 }
 
-/// Returns the ordinal at the end of an entry's name. A member that has never started has no name,
-/// so the ordinal is taken from the URLs that replace a pod's own, or else from the first host
-/// below a peer Service.
+/// Returns the ordinal that an entry would have in this Etcd: 2 for the name `main-2`.
+///
+/// A member that has never started has no name. Its ordinal is that of the pod for which the spec
+/// advertises the entry's URLs, or else comes from a host such as `main-2.main-peer.shop.svc`.
 fn ordinal_of(config: &Config, member: &Member) -> Option<u32> {
     let pod = if member.name.is_empty() {
         let names = config.endpoints.advertised.keys();
         let mut ordinals = names.filter_map(|name| config.ordinal_of(name));
-        if let Some(ordinal) = ordinals.find(|ordinal| is_of(config, *ordinal, member)) {
+        if let Some(ordinal) = ordinals.find(|ordinal| matches_ordinal(config, *ordinal, member)) {
             return Some(ordinal);
         }
 

@@ -1,5 +1,8 @@
 //! Defines the facts from which an agent decides. This module sends no requests and changes
 //! nothing.
+//!
+//! The *record* is the agent's file next to etcd's data. The *recorded cluster* is the one that the
+//! controller has stored in the ConfigMap `<name>-cluster`. A *sibling* is another pod of the Etcd.
 
 use std::time::Duration;
 
@@ -76,8 +79,8 @@ pub(crate) struct ControllerView {
     pub used_permit: Option<String>,
     /// The controller's request to remove a member.
     pub removal_request: Option<RemovalRequest>,
-    /// How often etcd was started for this pod's members, as observed by the controller and as this
-    /// pod itself reported earlier.
+    /// The member id, number of starts and committed index that this pod has reported. Has up to
+    /// two items: from the pod's last report, and from the controller's copy of an earlier one.
     pub starts_seen: Vec<SeenStarts>,
     /// What the other pods report about their volumes.
     pub siblings: Vec<Sibling>,
@@ -215,8 +218,8 @@ impl Member {
     }
 }
 
-/// Names the voters that haven't been healthy for `time` yet. This pod can't tell a member that is
-/// down from a broken link.
+/// Names the voters that haven't been healthy for `time` yet. Suggests checking the network too,
+/// since this pod can't tell a member that is down from a broken link.
 pub(crate) fn describe_awaited(voters: &[&Member], time: Duration) -> String {
     let mut awaited = voters.iter().filter(|voter| !voter.is_healthy_for(time));
     let troubles: Vec<String> = awaited.clone().map(|voter| voter.trouble()).collect();
@@ -235,6 +238,7 @@ impl Facts {
     /// over a volume of etcd-druid.
     pub(crate) fn came_from_elsewhere(&self) -> bool {
         let is_recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
+        // An agent writes a record before it starts etcd, and etcd-druid writes none.
         let is_taken_over = is_recorded && self.record().is_none();
         self.config.source.is_some() || is_taken_over
     }
@@ -321,15 +325,15 @@ impl Facts {
         self.data != Data::None && self.cluster_of_etcd().is_some_and(|own| own != held)
     }
 
-    /// Returns the id in the WAL, unless the WAL is another cluster's. The bare ids that the
-    /// controller sends are those of the Etcd's cluster.
+    /// Returns the member id in the WAL, or `None` if the WAL is known to be of another cluster
+    /// than this Etcd's. The result may be compared with the ids in the controller's requests.
     pub(crate) fn id_in_log(&self) -> Option<MemberId> {
         let identity = self.identity()?;
         identity.id_in(self.cluster_of_etcd().unwrap_or_else(|| identity.cluster()))
     }
 
-    /// Returns what the controller or this pod itself has observed of a member with this id in this
-    /// pod. If both have, returns the higher numbers.
+    /// Returns the highest number of starts and committed index that this pod has reported for a
+    /// member id. Returns `None` if the API server shows no such report.
     pub(crate) fn seen(&self, id: MemberId) -> Option<SeenStarts> {
         let seen =
             self.controller_view()?.starts_seen.iter().filter(|seen| seen.member == id).copied();
@@ -354,6 +358,7 @@ impl Facts {
             }),
             rolled_back: None,
             release: before.and_then(|record| record.release.clone()),
+            // The record keeps the source's URLs after the configuration has dropped the source.
             source_urls: match (&self.config.source, before) {
                 (Some(source), _) => source.peer_urls(),
                 (None, Some(before)) => before.joined_urls(),

@@ -1,4 +1,8 @@
 //! Property tests: no row of the decision table takes a harmful step, whatever the facts are.
+//!
+//! The agent under test is that of the pod `main-0`, in an Etcd with three replicas and the UID
+//! `uid-1`. So `main-9` is beyond the replicas, and `uid-2` is another Etcd. An *entry* is an item
+//! of etcd's member list, and the *record* is the agent's file on the volume.
 
 use std::time::Duration;
 
@@ -27,6 +31,8 @@ fn permit(token: &str) -> BootstrapPermit {
     }
 }
 
+/// Draws from few ids, so that they often coincide, and includes the id that a permit gives this
+/// member.
 fn id() -> impl Strategy<Value = MemberId> {
     let own = permit("uid-1/2").member("main-0").unwrap();
     prop_oneof![4 => (1_u64..5).prop_map(MemberId), 1 => Just(own)]
@@ -63,7 +69,11 @@ fn record_state() -> impl Strategy<Value = RecordState> {
         etcd.clone_into(&mut record.etcd);
         RecordState::Record(Box::new(record))
     });
-    prop_oneof![2 => Just(RecordState::None), 3 => of_pod, 1 => Just(RecordState::Unreadable("broken".to_owned()))]
+    prop_oneof![
+        2 => Just(RecordState::None),
+        3 => of_pod,
+        1 => Just(RecordState::Unreadable("broken".to_owned())),
+    ]
 }
 
 fn member() -> impl Strategy<Value = Member> {
@@ -179,8 +189,8 @@ fn facts() -> impl Strategy<Value = Facts> {
     })
 }
 
-fn learners(live: &Live, without: MemberId) -> usize {
-    live.members.iter().filter(|member| member.learner && member.id != without).count()
+fn count_learners(live: &Live) -> usize {
+    live.members.iter().filter(|member| member.learner).count()
 }
 
 /// Asserts that a bootstrap is safe: this member's etcd has acknowledged nothing, the permit wasn't
@@ -249,9 +259,11 @@ fn assert_removes_own_entry(facts: &Facts, id: MemberId) {
     assert!(count * 2 >= voters.count(), "{count} are well");
 }
 
-/// Asserts that the removed entry is a learner beyond the replicas, or one that never started:
-/// since another pod of this Etcd added it, according to this volume's record; or since it has this
-/// member's URL, and no pod of the same name runs it.
+/// Asserts that the removed entry is one of these learners:
+///
+/// - one beyond the replicas;
+/// - one that never started, while the record shows an add by another pod of this Etcd;
+/// - this member's own, which no pod of the same name runs.
 fn assert_removes_stray_entry(facts: &Facts, id: MemberId) {
     let live = facts.live().unwrap();
     let member = live.member(id).unwrap();
@@ -287,7 +299,7 @@ fn assert_add_is_safe(facts: &Facts) {
     assert_eq!((facts.config.wants(0), &facts.data), (true, &Data::None));
     assert!(entry::own(facts, live).is_none());
     assert!(entry::collision(facts, live).is_none());
-    assert_eq!((learners(live, MemberId(0)), live.alarms.len()), (0, 0));
+    assert_eq!((count_learners(live), live.alarms.len()), (0, 0));
 }
 
 /// Asserts that a member leaves at the controller's request, or that it is out of the cluster
@@ -307,14 +319,18 @@ fn assert_leaves_as_planned(facts: &Facts, own: Identity) {
     assert!(facts.live().unwrap().has_removed(own));
 }
 
-/// Asserts that the volume's past may be forgotten: there was never a log; or the member left its
-/// cluster, and is wanted again, or the Etcd is another one that joins a source cluster, so that it
-/// bootstraps none; or the member leaves, and the list has it by another id than the volume.
+/// Asserts that the record may be deleted, and the data set aside. One of these must hold:
+///
+/// - The member has to leave, and the list has it under another id than the volume.
+/// - The member has left its cluster, and is wanted again.
+/// - The member has left with an earlier Etcd, and this Etcd joins a source, so can't bootstrap.
+/// - The volume has no WAL.
 fn assert_forget_is_safe(facts: &Facts) {
     if let Some((member, live)) =
         own_cluster(facts).filter(|(member, live)| live.member(*member).is_none())
     {
-        let is_listed = live.members.iter().any(|other| entry::is_of(&facts.config, 0, other));
+        let is_listed =
+            live.members.iter().any(|other| entry::matches_ordinal(&facts.config, 0, other));
         let asked = facts.controller_view().and_then(|view| view.removal_request.as_ref());
         let is_departed = facts.config.departed.get("main-0") == Some(&member);
         let has_to_leave = asked.is_some_and(|asked| asked.member == member)
@@ -355,7 +371,8 @@ proptest! {
     fn decide_takes_no_harmful_step(facts in facts()) {
         let (_, step) = decide(&facts);
         assert!(facts.controller_view.is_ok() || matches!(step, Step::Start | Step::Wait(_)));
-        let removal = facts.controller_view().and_then(|view| view.removal_request.as_ref()).map(|asked| asked.member);
+        let request = facts.controller_view().and_then(|view| view.removal_request.as_ref());
+        let removal = request.map(|request| request.member);
         match &step {
             Step::Bootstrap(permit) => assert_bootstrap_is_safe(&facts, permit),
             Step::RemoveOwn(id) => {

@@ -1,5 +1,9 @@
-//! Rows for a member without data, which joins its cluster for the first time or again. Each row
-//! relies on the earlier rows.
+//! Rows of the decision table for a member without data, which joins its cluster for the first time
+//! or again. The rows are in the table's order: each returns `None` if it doesn't match, and relies
+//! on the earlier rows.
+//!
+//! An *entry* is an item of etcd's member list. `facts.seen(id)` and `view.starts_seen` show what
+//! this pod has reported earlier, and so outlast a lost volume.
 
 use super::acceptance::{blocker_of_add, blocker_of_replacement};
 use super::common::{describe_pvc, wait};
@@ -18,8 +22,9 @@ fn cluster_to_join(facts: &Facts) -> Option<&Live> {
     if has_to_join(facts) { facts.live() } else { None }
 }
 
-/// Prevents joins of members that aren't wanted any more. The controller relies on this: a member
-/// that reports this reason has no entry in the member list and won't add itself later.
+/// Prevents the join of a member that isn't wanted any more, after a deletion or a scale-in. The
+/// controller relies on this: a member that reports `Terminating` has no entry in the member list,
+/// and won't add itself later.
 pub(super) fn ending(facts: &Facts) -> Option<Step> {
     if facts.config.wants(facts.ordinal) || !has_to_join(facts) {
         return None;
@@ -27,7 +32,8 @@ pub(super) fn ending(facts: &Facts) -> Option<Step> {
 
     if let Some(live) = facts.live() {
         let has_own_entry = entry::own(facts, live).is_some_and(|own| !answers_elsewhere(own));
-        if has_own_entry || entry::added(facts, live).is_some() {
+        // Later rows deal with an entry that is, or may be, this member's.
+        if has_own_entry || entry::unstarted_with_own_urls(facts, live).is_some() {
             return None;
         }
     }
@@ -43,6 +49,7 @@ pub(super) fn ending(facts: &Facts) -> Option<Step> {
     Some(wait(WaitReason::Terminating, message))
 }
 
+/// Waits while the cluster returns no member list, and says whether data was lost.
 pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     if !has_to_join(facts) {
         return None;
@@ -52,15 +59,16 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     let view = facts.controller_view()?;
 
     let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
-    let all =
+    let knows_all_pods =
         view.siblings.len() + 1 == usize::try_from(facts.config.replicas).unwrap_or(usize::MAX);
-    if facts.config.source.is_none() && all && view.siblings.iter().all(empty) {
+    if facts.config.source.is_none() && knows_all_pods && view.siblings.iter().all(empty) {
         let message = "every member of this Etcd has lost its data. Unless a retained PV or a \
                        joined Etcd still has it, restore a backup; or delete the Etcd and create \
                        it again, to start empty";
         return Some(wait(WaitReason::DataLost, message));
     }
 
+    // The volume was lost if this pod has reported a member, and the volume's record names none.
     let lost = match view.starts_seen.iter().max_by_key(|seen| seen.starts) {
         Some(lost) if facts.recorded_identity().is_none() => lost,
         _ => return Some(wait(error.why, error.message.clone())),
@@ -82,6 +90,7 @@ pub(super) fn unreachable(facts: &Facts) -> Option<Step> {
     Some(wait(WaitReason::DataLost, message))
 }
 
+/// Waits if the cluster that answers isn't the one that the controller or the volume has recorded.
 pub(super) fn another_cluster_answers(facts: &Facts) -> Option<Step> {
     let live = cluster_to_join(facts)?;
     let formed =
@@ -121,19 +130,22 @@ pub(super) fn runs_elsewhere(facts: &Facts) -> Option<Step> {
     Some(wait(WaitReason::Collision, message))
 }
 
-/// Whether a member runs that this pod, without data, can't be running.
+/// Whether this member's entry has started and is healthy. This pod has no data, so another pod
+/// must be answering.
 const fn answers_elsewhere(own: &Member) -> bool {
     own.healthy_for.is_some() && !own.never_started()
 }
 
-/// Starts a member that was added and has never run. If the entry votes, or a start was observed,
-/// the member had data, and the volume was rolled back to the moment before the first start.
+/// Starts a member that was added and has never run.
 pub(super) fn own_entry_prepared(facts: &Facts) -> Option<Step> {
     let (_, own) = entry_without_data(facts)?;
+    // The record alone can't prove that: the volume may have been rolled back to the moment before
+    // the first start. A promotion or a reported start reveals this.
     let was_started = !own.learner || facts.seen(own.id).is_some_and(|seen| seen.starts > 0);
     (facts.is_prepared(own.id) && !was_started).then_some(Step::StartExisting(own.id))
 }
 
+/// Removes this member's entry if it is a learner, to join again.
 pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
     let (live, own) = entry_without_data(facts)?;
     if !own.learner {
@@ -141,11 +153,12 @@ pub(super) fn own_entry_learner(facts: &Facts) -> Option<Step> {
     }
 
     let is_known = facts.recorded_id(live) == Some(own.id) || facts.seen(own.id).is_some();
-    // A pod of the same name in another Kubernetes cluster may have added the entry, and may still
-    // start its etcd. So the entry's id doesn't become this member's.
+    // `RemoveOwn` records the id as this member's, and `RemoveStray` doesn't. An unknown id may be
+    // that of a pod of the same name in another Kubernetes cluster, which may still start its etcd.
     Some(if is_known { Step::RemoveOwn(own.id) } else { Step::RemoveStray(own.id) })
 }
 
+/// Removes the entry of a voter whose disk was lost, once the cluster would accept a replacement.
 pub(super) fn own_entry_voter(facts: &Facts) -> Option<Step> {
     let (live, own) = entry_without_data(facts)?;
     match blocker_of_replacement(facts, live, own) {
@@ -169,7 +182,7 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
     let name = facts.name();
     let title = other.title();
 
-    if other.never_started() && entry::is_of(&facts.config, facts.ordinal, other) {
+    if other.never_started() && entry::matches_ordinal(&facts.config, facts.ordinal, other) {
         return format!(
             "{title} has this member's URL, and nothing shows who added it: an earlier pod whose \
              volume is lost, or an Etcd of that name in another Kubernetes cluster. It is removed \
@@ -178,7 +191,7 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
         );
     }
 
-    if entry::is_of(&facts.config, facts.ordinal, other) {
+    if entry::matches_ordinal(&facts.config, facts.ordinal, other) {
         return format!(
             "{title} has this member's name and URL, and nothing shows that it was this Etcd's: an \
              Etcd of that name in another Kubernetes cluster may have joined. If so, delete this \
@@ -203,6 +216,7 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
     )
 }
 
+/// Removes a learner of this Etcd whose ordinal no pod will have, since it blocks every add.
 pub(super) fn stray_learner(facts: &Facts) -> Option<Step> {
     let live = cluster_to_join(facts)?;
     entry::stray(facts, live).map(|stray| Step::RemoveStray(stray.id))

@@ -1,6 +1,15 @@
 //! Decides what an agent does next. The decision is a pure function: the first matching row of a
 //! table determines the step. If no row matches, the agent waits. While etcd runs, the table in
 //! `running` decides.
+//!
+//! | term | meaning |
+//! |---|---|
+//! | entry | an item of etcd's member list |
+//! | log | etcd's WAL |
+//! | permit | the controller's permission to bootstrap a new cluster |
+//! | record | the agent's file on the volume, with the history of the volume's member |
+//! | recorded cluster | the cluster that the controller has stored as this Etcd's |
+//! | set aside | rename the data directory, and keep it |
 
 pub(crate) mod acceptance;
 mod bootstrap;
@@ -48,7 +57,7 @@ pub(crate) enum Step {
     /// Rename the data directory, whose content is of no use any more.
     SetAside,
     /// Rename the data directory, if there is one, and delete the record. The record is from a
-    /// start that never had a WAL, or from a member of an earlier Etcd that left.
+    /// start that never had a WAL, or from a member that the cluster no longer lists.
     Forget,
     /// Remove this member's own entry by this id, to join again.
     RemoveOwn(MemberId),
@@ -139,10 +148,19 @@ pub(crate) fn decide_by<'a>(
     facts: &Facts,
 ) -> (&'static str, Step) {
     let matched = rows.into_iter().find_map(|(name, row)| Some((*name, row(facts)?)));
-    let Err(error) = &facts.controller_view else {
-        return matched.unwrap_or_else(|| ("no_row", no_row()));
-    };
+    match &facts.controller_view {
+        Ok(_) => matched.unwrap_or_else(|| ("no_row", no_row())),
+        Err(error) => limit_without_api_server(matched, facts, error),
+    }
+}
 
+/// Limits the matched row's step while the API server fails with `error`. Without what the API
+/// server knows, only waiting and a delayed start on existing data are safe.
+fn limit_without_api_server(
+    matched: Option<(&'static str, Step)>,
+    facts: &Facts,
+    error: &str,
+) -> (&'static str, Step) {
     match matched {
         Some((_, Step::Start)) if facts.unanswered_for < START_WITHOUT_API_SERVER => {
             let message = format!(
@@ -153,8 +171,7 @@ pub(crate) fn decide_by<'a>(
             ("api_server", wait(WaitReason::ApiServer, message))
         }
         Some(row @ (_, Step::Start | Step::Wait(_))) => row,
-        // Only a start on existing data is safe without what the API server knows.
-        _ => ("api_server", wait(WaitReason::ApiServer, error.clone())),
+        _ => ("api_server", wait(WaitReason::ApiServer, error)),
     }
 }
 

@@ -17,30 +17,33 @@ pub(crate) struct StoredCluster {
 
 /// Adds the observations to a report that describes the volume already.
 pub(crate) fn add_observations(report: &mut Report, facts: &Facts, stored: &StoredCluster) {
-    let origin = facts.record.copied_from(&facts.config.owner.namespace);
+    let copied_from = facts.record.copied_from(&facts.config.owner.namespace);
     let is_foreign = is_foreign(facts);
 
     let volume = &mut report.stamp.volume;
-    volume.copied_from = origin.map(str::to_owned);
+    volume.copied_from = copied_from.map(str::to_owned);
     volume.is_foreign = is_foreign;
-    volume.source_left = origin.is_none() && has_source_left(facts, stored);
+    volume.source_left = copied_from.is_none() && has_source_left(facts, stored);
     report.stamp.cluster.cluster_version =
         cluster_version(facts, stored).map(|version| version.to_string());
-    report.stamp.cluster.misnames_source = facts.identity().is_none()
+    let is_yet_to_join = facts.identity().is_none();
+    report.stamp.cluster.misnames_source = is_yet_to_join
         && facts.live().is_some_and(|live| blocker_in_source(&facts.config, live).is_some());
 
-    // A copy has the id of the original's member.
-    if origin.is_some() || is_foreign {
+    // Don't report the id in a copy from another namespace, or in foreign data: it isn't the id of
+    // this pod's member.
+    if copied_from.is_some() || is_foreign {
         report.id = None;
     }
+    // `report.left` means that the member has left this Etcd's cluster, not another one.
     report.stamp.volume.has_left_elsewhere = is_foreign && report.left;
     if is_foreign {
         report.left = false;
     }
 }
 
-/// Whether the volume's member isn't known to be in this Etcd's cluster. While the source doesn't
-/// answer, that holds for all data that this Etcd has never run.
+/// Whether the data is of another cluster than this Etcd's, or may be: an Etcd that joins doesn't
+/// know its cluster until the source has answered.
 fn is_foreign(facts: &Facts) -> bool {
     let is_unproved = facts.config.source.is_some()
         && facts.identity().is_some()
@@ -48,24 +51,28 @@ fn is_foreign(facts: &Facts) -> bool {
     facts.holds_another_cluster() || is_unproved
 }
 
-/// Whether an earlier Etcd has completed the migration that the configuration asks for. The member
-/// list alone can't prove that: a cluster that has never had a source lists only its own members
-/// too.
+/// Whether the volume shows that the configured source was joined and has left, as when an Etcd is
+/// created again from its old manifest after the migration.
 fn has_source_left(facts: &Facts, stored: &StoredCluster) -> bool {
     let Some(source) = &facts.config.source else { return false };
     let Some(record) = facts.own_record() else { return false };
+    // The member list alone proves no migration: a cluster that has never had a source also lists
+    // only its own members. So the agent's record must share a peer URL with the source.
     let has_joined = !places(&record.joined_urls()).is_disjoint(&places(&source.peer_urls()));
 
     let mut voters = stored.members.iter().filter(|member| !member.learner);
     let is_voter = voters.clone().any(|voter| voter.name == facts.name());
     let is_own = |name: &str| facts.config.ordinal_of(name).is_some();
-    let is_alone = voters.all(|voter| is_own(&voter.name));
+    let has_only_own_voters = voters.all(|voter| is_own(&voter.name));
 
-    // The volume may be from a rehearsal. A source that was created again can have the same id.
+    // The volume may be from a trial migration, after which the source was created again. That
+    // source can have the same cluster id, so also look for its voters in the list that answers.
     let mut answering = facts.live().into_iter().flat_map(|live| &live.members);
     let is_source_back = facts.holds_another_cluster()
         || answering.any(|member| !member.learner && !is_own(&member.name));
-    has_joined && facts.identity().is_some() && is_voter && is_alone && !is_source_back
+
+    let has_wal = facts.identity().is_some();
+    has_joined && has_wal && is_voter && has_only_own_voters && !is_source_back
 }
 
 /// Returns the version of this Etcd's cluster: from the member's own data, or else from the members

@@ -16,7 +16,7 @@ use crate::base::member::{ClusterId, Identity, MemberId, Starts, Volume, WaitRea
 pub(crate) struct CheckedLists<T>(T);
 
 impl<T> CheckedLists<T> {
-    /// Adds what the members in the checked list report.
+    /// Derives another value from the checked lists, such as the lists with their members' status.
     pub(crate) fn map<U>(self, add: impl FnOnce(T) -> U) -> CheckedLists<U> {
         CheckedLists(add(self.0))
     }
@@ -42,7 +42,7 @@ pub(crate) struct ListAnswer<E> {
     pub(crate) endpoint: E,
 }
 
-/// What an agent knows about its own cluster.
+/// The evidence by which an agent recognises a member list of its own cluster.
 #[derive(Clone, Copy)]
 pub(crate) enum OwnCluster<'a> {
     /// This member is in the cluster. A running etcd is such a member, since it exits when it is
@@ -62,19 +62,21 @@ pub(crate) enum OwnCluster<'a> {
 }
 
 impl OwnCluster<'_> {
-    /// Keeps the answers that may come from the agent's own cluster, and that list the same members.
-    /// Returns `None` if there is no answer.
+    /// Keeps the answers that may come from the agent's own cluster, and that list the same members
+    /// as the first of them. Fails if all answers are of other clusters, or several clusters are
+    /// left. Returns `None` if `answers` is empty.
     pub(crate) fn select<E>(
         self,
         mut answers: Vec<ListAnswer<E>>,
     ) -> Option<Result<CheckedLists<Vec<ListAnswer<E>>>, MemberListError>> {
         let mut rejection = None;
         answers.retain(|answer| {
-            let Some(message) = self.explain_stranger(&answer.live) else { return true };
+            let Some(message) = self.explain_foreign_list(&answer.live) else { return true };
             rejection.get_or_insert(MemberListError { why: WaitReason::Unreachable, message });
             false
         });
 
+        // Prefer the known cluster id, and then the lists that have this member.
         prefer(&mut answers, |live| Some(live.cluster) == self.cluster());
         prefer(&mut answers, |live| self.id_in(live).is_some_and(|own| live.lists(own)));
         let clusters: BTreeMap<ClusterId, &str> =
@@ -108,6 +110,7 @@ impl OwnCluster<'_> {
         }
     }
 
+    /// Returns this member's id, if it is known and belongs to the list's cluster id.
     fn id_in(self, live: &Live) -> Option<MemberId> {
         match self {
             Self::Member(identity) => identity.id_in(live.cluster),
@@ -118,7 +121,7 @@ impl OwnCluster<'_> {
     }
 
     /// Returns why a member list must be ignored, or `None` if the list counts.
-    fn explain_stranger(self, live: &Live) -> Option<String> {
+    fn explain_foreign_list(self, live: &Live) -> Option<String> {
         match self {
             Self::Member(_) if self.id_in(live).is_some_and(|own| live.lists(own)) => None,
             Self::Member(identity) => Some(format!(
@@ -127,7 +130,7 @@ impl OwnCluster<'_> {
                 live.cluster
             )),
             Self::Volume { facts, starts, is_removed } => {
-                explain_stranger_by_volume(facts, live, starts, is_removed)
+                explain_foreign_list_by_volume(facts, live, starts, is_removed)
             }
             #[cfg(test)]
             Self::Id(_) => None,
@@ -142,7 +145,8 @@ fn prefer<E>(answers: &mut Vec<ListAnswer<E>>, has_property: impl Fn(&Live) -> b
     }
 }
 
-fn explain_stranger_by_volume(
+/// Returns why an agent whose etcd doesn't run must ignore a member list, or `None` if it counts.
+fn explain_foreign_list_by_volume(
     facts: &Facts,
     live: &Live,
     starts: &Starts,
@@ -150,20 +154,23 @@ fn explain_stranger_by_volume(
 ) -> Option<String> {
     let has_sibling =
         live.members.iter().any(|member| facts.config.ordinal_of(&member.name).is_some());
-    let is_stranger = match facts.identity() {
-        // A cluster never lists a member again that it has removed.
+    let is_another_cluster = match facts.identity() {
+        // The WAL has the same cluster id. The list is still another cluster's if it lacks this
+        // member, and has one that the volume knows as removed: a removed id never returns.
         Some(held) if held.cluster() == live.cluster => {
             live.has_removed(held) && live.members.iter().any(|listed| is_removed(listed.id))
         }
-        // A cluster with members of this Etcd may have succeeded the volume's in a recovery.
+        // A list with members of this Etcd counts: a recovery may have replaced the WAL's cluster.
         _ if has_sibling => false,
+        // The WAL has another cluster id. Trust the WAL if the controller has recorded the WAL's
+        // cluster, or if the API server doesn't answer.
         Some(held) => {
             facts.controller_view().is_none_or(|view| view.formed == Some(held.cluster()))
         }
         None => return explain_unconfirmed_cluster(facts, live, starts),
     };
 
-    is_stranger.then(|| {
+    is_another_cluster.then(|| {
         format!(
             "waits for the other members: only another cluster answers, with the id {}, at the \
              address of a former source",
@@ -172,11 +179,15 @@ fn explain_stranger_by_volume(
     })
 }
 
-/// Explains why a member without data must not join yet: other pods may have the real cluster.
+/// Explains why a member without data must not join the cluster that answers yet: that cluster
+/// lists no member of this Etcd, and other pods may have the data of the real one. Returns `None`
+/// if the list counts.
 fn explain_unconfirmed_cluster(facts: &Facts, live: &Live, starts: &Starts) -> Option<String> {
+    // Without the API server, the decision table allows no join anyway.
     let view = facts.controller_view()?;
     let is_rejoin = view.formed == Some(live.cluster) && facts.config.wants(facts.ordinal);
-    // A first join goes to the source that the spec names, and a deletion needs the list.
+    // With a source, only a rejoin is checked. A first join goes to the cluster that the spec
+    // names, and a member that is no longer wanted needs the list in order to leave.
     if facts.config.source.is_some() && !is_rejoin {
         return None;
     }
@@ -188,8 +199,10 @@ fn explain_unconfirmed_cluster(facts: &Facts, live: &Live, starts: &Starts) -> O
         return None;
     }
 
-    // A member that has removed its own entry must not wait for a pod that may never run.
-    let is_under_way = facts.own_record().is_some_and(|record| {
+    // Wait for each pod that may hold a member of the real cluster. A pod with unknown data counts
+    // only until the rejoin has begun: a member that has removed itself from the list must not wait
+    // for a pod that may never run.
+    let has_rejoin_begun = facts.own_record().is_some_and(|record| {
         matches!(
             record.membership,
             MembershipState::Rejoining { .. } | MembershipState::Asked { .. }
@@ -199,7 +212,8 @@ fn explain_unconfirmed_cluster(facts: &Facts, live: &Live, starts: &Starts) -> O
         Some(Volume::Data { cluster, .. }) => cluster == live.cluster,
         Some(Volume::Empty) => false,
         Some(Volume::Unreadable(_)) | None => {
-            is_rejoin && !is_under_way && starts.of(&sibling.pod).is_some()
+            let has_had_member = starts.of(&sibling.pod).is_some();
+            is_rejoin && !has_rejoin_begun && has_had_member
         }
     };
     let pods: Vec<&str> =

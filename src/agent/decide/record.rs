@@ -19,8 +19,8 @@ pub struct Record {
     /// The state of the volume's member.
     #[serde(rename = "life")]
     pub membership: MembershipState,
-    /// The last id that the member gave up in order to join again. The member asked for this
-    /// removal itself, however late the removal takes effect.
+    /// The last id that the member gave up in order to join again. If that removal takes effect
+    /// late, this shows that the member itself requested it, and not a person.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub given_up: Option<MemberId>,
     /// The member whose volume was found to be rolled back to an older state.
@@ -39,8 +39,8 @@ pub struct Record {
 }
 
 impl Record {
-    /// Returns the peer URLs of the source that the member has joined. Up to 0.7.0, only the
-    /// configuration had them, until etcd's first start after the join.
+    /// Returns the peer URLs of the source that the member has joined. Prefers those in the stored
+    /// configuration, since the records of etcd-warden up to 0.7.0 have no `source_urls`.
     pub(crate) fn joined_urls(&self) -> Vec<String> {
         let configured = self.config.as_ref().and_then(|config| config.source.as_ref());
         configured.map_or_else(|| self.source_urls.clone(), Source::peer_urls)
@@ -57,8 +57,8 @@ pub enum MembershipState {
         /// The permit's token.
         token: String,
     },
-    /// The member has asked to be added to this cluster, and has no answer yet. An entry that never
-    /// started may be this member's.
+    /// The member has asked to be added to this cluster, and has no answer yet. So a listed learner
+    /// that never started may be this member.
     #[serde(rename = "asked")]
     Asked {
         /// The cluster.
@@ -145,9 +145,9 @@ pub enum RecordState {
 }
 
 impl RecordState {
-    /// Takes back a departure that the WAL disproves. Up to 0.7.0, an agent could record that the
-    /// WAL's member had left a cluster which that member was never in. The Etcd and the source in
-    /// such a record have nothing to do with the data either.
+    /// Repairs a record that a bug of etcd-warden up to 0.7.0 has written: it says that the WAL's
+    /// member has `Left`, but names another cluster than the WAL does. The state becomes `Running`
+    /// again. The record's Etcd and source are cleared, since they don't belong to the data either.
     pub(crate) fn without_false_departure(mut self, in_log: Option<Identity>) -> Self {
         if let Self::Record(record) = &mut self
             && let Some(held) = in_log

@@ -1,4 +1,9 @@
-//! Rows for a member that leaves its cluster, or was removed.
+//! Rows of the decision table for a member that leaves its cluster, or was removed. Each row
+//! returns `None` if it doesn't match.
+//!
+//! The *record* is the agent's file on the volume, an *entry* is an item of etcd's member list, and
+//! *log* means the WAL. `Step::SetAside` renames the data directory, so that the member can join
+//! again. `Step::Forget` also deletes the record.
 
 use super::common::{describe_pvc, own_cluster, wait};
 use super::facts::{Data, Facts, Live};
@@ -6,6 +11,7 @@ use super::record::{MembershipState, Record};
 use super::{Step, entry};
 use crate::base::member::{ClusterId, Identity, MemberId, WaitReason};
 
+/// Handles a member that has left already, or follows the controller's request to remove it.
 pub(super) fn leave(facts: &Facts) -> Option<Step> {
     if let Some(&MembershipState::Left { id, cluster }) =
         facts.own_record().map(|record| &record.membership)
@@ -22,8 +28,9 @@ pub(super) fn leave(facts: &Facts) -> Option<Step> {
     }
 }
 
-/// Returns the record of a member that has left on request, if no member list can show the removal
-/// any more: the cluster may be shut down right afterwards. etcd's own database is the proof then.
+/// Returns a new record in the state `Left`, if a requested removal has taken effect and there is
+/// no member list to show it: the cluster may be shut down right after the removal. `is_removed`
+/// looks the proof up in etcd's own database.
 pub(crate) fn note_of_removal(
     facts: &Facts,
     is_removed: impl FnOnce(MemberId) -> bool,
@@ -41,6 +48,7 @@ pub(crate) fn note_of_removal(
     if is_latest_id && is_removed(id) { facts.record_of_departure(identity) } else { None }
 }
 
+/// Leaves if the requested id is this member's, according to the record or the member list.
 fn follow_request_without_log(facts: &Facts, requested: MemberId) -> Option<Step> {
     let requested = Identity::new(requested, facts.cluster_of_etcd()?);
     let listed = |live| Some(Identity::new(entry::own(facts, live)?.id, live.cluster));
@@ -54,8 +62,8 @@ fn follow_request_with_log(facts: &Facts, member: MemberId) -> Option<Step> {
         return None;
     }
 
-    // A cluster that doesn't answer may have no quorum without this very member. So the member runs
-    // until the others can spare its vote.
+    // Without a member list, this row doesn't match, and a later row may start etcd: the cluster
+    // may have no quorum without this very member.
     let (_, live) = own_cluster(facts)?;
     Some(leave_with_data(facts, live, member))
 }
@@ -76,12 +84,15 @@ fn is_member_of_another_etcd(facts: &Facts, member: MemberId) -> bool {
 /// listed id next.
 fn leave_with_data(facts: &Facts, live: &Live, member: MemberId) -> Step {
     let has_another_id = !live.lists(member)
-        && live.members.iter().any(|other| entry::is_of(&facts.config, facts.ordinal, other));
+        && live
+            .members
+            .iter()
+            .any(|other| entry::matches_ordinal(&facts.config, facts.ordinal, other));
     if has_another_id { Step::Forget } else { Step::Leave(Identity::new(member, live.cluster)) }
 }
 
 /// Decides for a member that has left its cluster: the member stays down. If the member is wanted
-/// again, or if a new Etcd of the same name got the PVC, the pod starts over once the member list
+/// again, or if a new Etcd with a source got the PVC, the pod starts over once the member list
 /// shows that the member is gone.
 fn after_leaving(facts: &Facts, id: MemberId, cluster: ClusterId) -> Step {
     let left = Identity::new(id, cluster);
@@ -120,6 +131,8 @@ fn forget_once_unlisted(facts: &Facts, left: Identity, message_while_listed: Str
         Ok(live) if live.cluster == left.cluster() => {
             wait(WaitReason::Removed, message_while_listed)
         }
+        // From here on, another cluster answers. Its list proves nothing about this member, so only
+        // a volume without data may start over.
         Ok(_) if facts.data == Data::None => Step::Forget,
         Ok(live) => wait(
             WaitReason::ForeignData,
@@ -128,9 +141,9 @@ fn forget_once_unlisted(facts: &Facts, left: Identity, message_while_listed: Str
     }
 }
 
-/// Sets aside a WAL with the id of a removed entry. etcd was started for the entry that was added
-/// last, but asked a lagging peer, and so took the id of the entry that was removed before. No
-/// member owns that WAL, and the new entry has never been used.
+/// Sets aside a WAL that etcd wrote under the wrong id. During a rejoin, the member's old id is
+/// removed and a new one added. If the starting etcd then asks a lagging peer for the member list,
+/// it takes the old id. No member owns that WAL, and the new id has never been used.
 pub(super) fn took_a_removed_id(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let added = facts.recorded_id(live).filter(|id| *id != member)?;
@@ -138,10 +151,11 @@ pub(super) fn took_a_removed_id(facts: &Facts) -> Option<Step> {
     (is_learner && !live.lists(member)).then_some(Step::SetAside)
 }
 
-/// Records that a member has left which wasn't wanted at that time. Another member has removed this
-/// member, or the agent was stopped before recording the removal.
+/// Completes the departure of a member that a scale-in or a deletion has removed. Either another
+/// member's agent did that, or this agent was stopped before recording the removal.
 pub(super) fn removed_as_planned(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
+    // `departed` keeps the id of a member that was scaled in, even if its pod is wanted again.
     let is_planned = !facts.config.wants(facts.ordinal)
         || facts.config.departed.get(&facts.pod()) == Some(&member);
     if !is_planned || live.lists(member) {
@@ -166,6 +180,7 @@ fn is_removing_itself(facts: &Facts) -> bool {
     })
 }
 
+/// Sets aside the data of an id that this member has removed in order to join again.
 pub(super) fn removed_itself(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     let record = facts.own_record()?;
@@ -173,6 +188,8 @@ pub(super) fn removed_itself(facts: &Facts) -> Option<Step> {
     (is_own_removal && !live.lists(member)).then_some(Step::SetAside)
 }
 
+/// Waits after a removal that no earlier row explains, such as a person's `etcdctl member remove`.
+/// Joining again would undo that removal.
 pub(super) fn removed_by_somebody(facts: &Facts) -> Option<Step> {
     let (member, live) = own_cluster(facts)?;
     if live.lists(member) {

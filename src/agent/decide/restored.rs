@@ -4,6 +4,10 @@
 //! volume, that quorum would write other entries at indices that the newest volume has committed.
 //! So only the newest volumes start, and no more than a quorum needs. Their leader needs every
 //! vote, and so has the newest WAL.
+//!
+//! The pods coordinate through the `Stamp` in their reports. A waiting pod publishes where its WAL
+//! ends (`restored`), and a starting pod lists the PVCs that are older than its own
+//! (`older_claims`).
 
 use super::Step;
 use super::common::{describe_pvc, own_cluster, wait};
@@ -25,6 +29,7 @@ pub(crate) struct Restored {
 /// The voters that a volume's data lists.
 #[derive(Debug)]
 pub(crate) struct StoredVoters {
+    /// The number of voters of this Etcd.
     own: usize,
     /// The number of voters of other Etcds, or of no Etcd.
     others: usize,
@@ -50,22 +55,31 @@ impl StoredVoters {
     /// quorum of their cluster. If the other Etcd has too few volumes with data for its share, all of
     /// those start, and this Etcd makes up the rest.
     fn share(&self) -> usize {
-        let breaks_tie =
+        // Each Etcd starts half of its voters, rounded up. That is one short of a quorum if both
+        // numbers are even, so the Etcd with the lowest member id starts a majority of its voters.
+        // So does an Etcd that is alone.
+        let starts_majority =
             self.others == 0 || (self.others.is_multiple_of(2) && self.is_lowest_id_own);
-        let half = if breaks_tie { quorum(self.own) } else { self.own.div_ceil(2).max(1) };
-        half.max(quorum(self.own + self.others).saturating_sub(self.others - self.empty))
+        let half = if starts_majority { quorum(self.own) } else { self.own.div_ceil(2).max(1) };
+
+        let others_with_data = self.others - self.empty;
+        let missing_for_quorum = quorum(self.own + self.others).saturating_sub(others_with_data);
+        half.max(missing_for_quorum)
     }
 }
 
-/// Whether a volume's data shows that its member votes. Early in a join, the data has no members at
-/// all, or not yet the learner. A founding member's WAL has entries before its database has voters.
+/// Whether a volume's data shows that its member is a voter. `voters` are those in the database,
+/// and `last_index` is the end of the WAL.
+///
+/// A database without voters is either a learner's, early in a join, or a founding member's. Only
+/// the founding member's WAL has entries at that time.
 pub(crate) fn shows_vote(member: Option<MemberId>, voters: &[MemberId], last_index: u64) -> bool {
     if voters.is_empty() { last_index > 0 } else { member.is_some_and(|id| voters.contains(&id)) }
 }
 
 impl Restored {
-    /// Returns the step that replaces a start, and notes in the stamp what the other members need
-    /// for their decision.
+    /// Decides whether etcd starts, waits, or sets the data aside. Notes in this pod's stamp what
+    /// the other pods need for their decision.
     pub(crate) fn decide(&self, facts: &Facts, stamp: &mut Stamp) -> Step {
         let step = self.step(facts);
         if step != Step::Start {
@@ -82,12 +96,14 @@ impl Restored {
 
     fn step(&self, facts: &Facts) -> Step {
         let fact = format!("{} was restored", describe_pvc(facts));
+        // The cluster already has a quorum. This volume may follow only if a pod that started has
+        // found it older, so that it has no entry which the cluster lacks.
         if let Some((member, live)) = own_cluster(facts) {
-            let fits = self
+            let is_known_as_older = self
                 .siblings
                 .iter()
                 .any(|(_, stamp)| stamp.volume.older_claims.contains(&self.volume.claim));
-            if fits {
+            if is_known_as_older {
                 return Step::Start;
             }
 

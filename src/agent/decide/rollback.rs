@@ -1,4 +1,6 @@
-//! The row for a volume that was put back to an older state.
+//! The row of the decision table for a volume that was put back to an older state, as from a volume
+//! snapshot. The agent compares the volume with what this pod has reported earlier (`facts.seen`).
+//! The *record* is the agent's own file on the volume.
 
 use super::Step;
 use super::acceptance::blocker_of_replacement;
@@ -8,8 +10,7 @@ use super::record::Record;
 use crate::base::member::{MemberId, Owner, Volume, WaitReason};
 
 /// Prevents a member from running on an older copy of its volume. The member has forgotten what it
-/// acknowledged, and could help to lose an acknowledged write. A missing or unreadable record
-/// proves nothing, but the WAL itself does.
+/// acknowledged, and could help to lose an acknowledged write.
 pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
     let member = facts.id_in_log()?;
     let proof = match proof_of_rollback(facts, member) {
@@ -18,13 +19,18 @@ pub(super) fn rolled_back(facts: &Facts) -> Option<Step> {
         None => return None,
     };
 
-    let age = format!("{} was put back to an older state: {proof}", describe_pvc(facts));
+    let finding = format!("{} was put back to an older state: {proof}", describe_pvc(facts));
     let Some((_, live)) = own_cluster(facts) else {
-        return Some(wait(WaitReason::RolledBack, format!("{age}; {}", rollback_remedy(facts))));
+        return Some(wait(
+            WaitReason::RolledBack,
+            format!("{finding}; {}", rollback_remedy(facts)),
+        ));
     };
-    replace_data(facts, live, member, &age)
+    replace_data(facts, live, member, &finding)
 }
 
+/// Whether the record notes a rollback that was found under this Etcd. An earlier Etcd's note
+/// doesn't count, since creating the Etcd again is how a person accepts restored volumes.
 fn is_rollback_recorded(facts: &Facts, member: MemberId) -> bool {
     let Some(record) = facts.own_record() else { return false };
     record.etcd == facts.config.owner.uid && record.rolled_back == Some(member)
@@ -37,7 +43,8 @@ pub(crate) fn was_rolled_back(facts: &Facts) -> bool {
     facts.own_record().is_some_and(|record| record.rolled_back == Some(member))
 }
 
-/// Sets a listed member's data aside, as soon as the cluster would accept the member's replacement.
+/// Returns the step that renames the data directory, so that the member joins again. Waits instead
+/// while the cluster wouldn't accept the replacement. Returns `None` if the member isn't listed.
 pub(super) fn replace_data(
     facts: &Facts,
     live: &Live,
@@ -71,9 +78,9 @@ fn proof_of_rollback(facts: &Facts, member: MemberId) -> Option<String> {
     ))
 }
 
-/// Returns the volume's record with a note that the volume was rolled back. Nothing else shows the
-/// rollback if the API server doesn't answer later. Returns `None` if the volume wasn't rolled
-/// back, has no record, or has this note already.
+/// Returns the volume's record with a note that the volume was rolled back. The proof needs the API
+/// server, and the note still works while that doesn't answer. Returns `None` if the volume wasn't
+/// rolled back, has no record, or has this note already.
 pub(crate) fn note_of_rollback(facts: &Facts) -> Option<Record> {
     let member = facts.id_in_log()?;
     let record = facts.own_record().filter(|record| record.rolled_back != Some(member))?;

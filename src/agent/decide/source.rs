@@ -1,5 +1,5 @@
-//! Detects mistakes in the client endpoints and the members of a source cluster, by what answers
-//! there and what doesn't.
+//! Detects mistakes in the spec's description of a source cluster, by comparing its client
+//! endpoints and members with the cluster that answers.
 
 use crate::base::member::{Config, Source, WaitReason};
 use crate::etcd::MemberUrl;
@@ -9,8 +9,8 @@ use crate::agent::decide::Blocker;
 use crate::agent::decide::entry::{is_sibling, urls};
 use crate::agent::decide::facts::{Live, Member, MemberListError};
 
-/// How to correct the spec before the join is complete: the admission rules freeze the part about
-/// the source cluster.
+/// The end of each message that asks for a correction. The admission rules freeze the spec's source
+/// until the join is complete, so the Etcd has to be created again.
 const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
     one, whose members and endpoints are frozen while it joins";
 
@@ -18,17 +18,18 @@ const RECREATE_ETCD: &str = ", in an Etcd that is created again: delete this \
 /// member of the spec, recognised by URL: names alone prove nothing.
 pub(crate) fn another_cluster(config: &Config, live: &Live) -> Option<Blocker> {
     let source = config.source.as_ref()?;
-    let named = urls(source.members.values().flatten());
-    let is_named = |member: &Member| !urls(&member.peer_urls).is_disjoint(&named);
+    let spec_urls = urls(source.members.values().flatten());
+    let is_in_spec = |member: &Member| !urls(&member.peer_urls).is_disjoint(&spec_urls);
 
     // A cluster that a member of this Etcd has joined is the right cluster.
     let is_source =
-        live.members.iter().any(|member| is_named(member) || is_sibling(config, member));
-    if is_source || named.is_empty() || live.members.is_empty() {
+        live.members.iter().any(|member| is_in_spec(member) || is_sibling(config, member));
+    let has_nothing_to_compare = spec_urls.is_empty() || live.members.is_empty();
+    if is_source || has_nothing_to_compare {
         return None;
     }
 
-    let has: Vec<String> = live.members.iter().map(Member::title).collect();
+    let found: Vec<String> = live.members.iter().map(Member::title).collect();
     let spec: Vec<String> =
         source.members.iter().map(|(name, urls)| format!("{name} ({})", urls.join(" "))).collect();
     let message = format!(
@@ -36,7 +37,7 @@ pub(crate) fn another_cluster(config: &Config, live: &Live) -> Option<Blocker> {
          it has {}, and the spec {}: correct clientEndpoints, or, if that is the cluster to be \
          joined, the members{RECREATE_ETCD}",
         live.cluster,
-        has.join(", "),
+        found.join(", "),
         spec.join(", ")
     );
     Some(Blocker::new(WaitReason::SourceMismatch, message))
@@ -58,9 +59,11 @@ pub(crate) fn check_source_members(config: &Config, live: &Live) -> Option<Block
 
 /// Describes what the spec has wrong about a live member.
 fn describe_member_mismatch(source: &Source, member: &Member) -> Option<String> {
-    let live = urls(&member.peer_urls);
-    let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live));
-    match (source.members.get(&member.name), by_url) {
+    let live_urls = urls(&member.peer_urls);
+    let by_url = source.members.iter().find(|(_, listed)| !urls(*listed).is_disjoint(&live_urls));
+    let by_name = source.members.get(&member.name);
+    match (by_name, by_url) {
+        // The spec can't hold a name such as `default`, and lists that member under an alias.
         (_, Some((_, listed))) if needs_alias(&member.name) => {
             describe_url_mismatch(member, listed)
         }
@@ -72,11 +75,11 @@ fn describe_member_mismatch(source: &Source, member: &Member) -> Option<String> 
     }
 }
 
-/// Describes how the spec's URLs of a member differ from the live URLs. Live URLs that the spec
-/// leaves out may be private.
+/// Describes how the spec's URLs of a member differ from the live URLs. The spec may leave live
+/// URLs out, since some may be reachable only within the source's network.
 fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
-    let live = urls(&member.peer_urls);
-    let unknown = listed.iter().find(|url| !live.contains(&MemberUrl::read(url)));
+    let live_urls = urls(&member.peer_urls);
+    let unknown = listed.iter().find(|url| !live_urls.contains(&MemberUrl::read(url)));
     match unknown {
         Some(url) => Some(format!(
             "the spec has {url} for {}, which it does not advertise: correct it",
@@ -92,6 +95,7 @@ fn describe_url_mismatch(member: &Member, listed: &[String]) -> Option<String> {
 /// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port
 /// instead of a client port.
 pub(crate) fn with_port_hint(config: &Config, error: MemberListError) -> MemberListError {
+    // With this reason, the endpoints have answered, so their ports are right.
     let has_answered = error.why == WaitReason::SourceMismatch;
     if has_answered {
         return error;
@@ -104,7 +108,7 @@ pub(crate) fn with_port_hint(config: &Config, error: MemberListError) -> MemberL
 }
 
 /// Describes the first endpoint that is a peer URL of the spec, or else the first endpoint with the
-/// port of such a URL. The endpoint of a Service has another host than the members.
+/// port of such a URL. The second case finds a Service, whose host differs from the members'.
 fn peer_port_hint(config: &Config) -> Option<String> {
     let source = config.source.as_ref()?;
     let mut peer_urls = Vec::new();
@@ -112,14 +116,14 @@ fn peer_port_hint(config: &Config) -> Option<String> {
         peer_urls.extend(urls.iter().map(|url| (name, url)));
     }
 
-    let otherwise = "and clients are answered at another port, mostly 2379";
+    let port_hint = "and clients are answered at another port, mostly 2379";
     for endpoint in &source.client_endpoints {
         let client = MemberUrl::read(endpoint);
         if let Some((name, _)) =
             peer_urls.iter().find(|(_, url)| MemberUrl::read(url).same_place(&client))
         {
             return Some(format!(
-                "{endpoint} is the peer URL of {name} in the spec, {otherwise}: write that \
+                "{endpoint} is the peer URL of {name} in the spec, {port_hint}: write that \
                  one{RECREATE_ETCD}"
             ));
         }
@@ -129,7 +133,7 @@ fn peer_port_hint(config: &Config) -> Option<String> {
         let Some(port) = port_of(endpoint) else { continue };
         if let Some((name, url)) = peer_urls.iter().find(|(_, url)| port_of(url) == Some(port)) {
             return Some(format!(
-                "{endpoint} has the port of peer URLs, such as {url} of {name}, {otherwise}: if it \
+                "{endpoint} has the port of peer URLs, such as {url} of {name}, {port_hint}: if it \
                  is a mistake, write that one{RECREATE_ETCD}"
             ));
         }

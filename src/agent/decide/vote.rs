@@ -1,7 +1,10 @@
 //! Decides which voters have wrong data: those whose keys differ from the keys of a majority.
 //!
-//! etcd's alarm `CORRUPT` only begins a vote. etcd 3.5 raises it for the member 0, and every minor
-//! lets the damaged member answer reads.
+//! A *vote* here is no Raft election. The agent compares the keys of all voters, and those outside
+//! the majority are *outvoted*.
+//!
+//! etcd's alarm `CORRUPT` only triggers a vote, since the alarm isn't enough: etcd 3.5 raises it
+//! with the member id 0, which names no member, and every minor lets a damaged member answer reads.
 
 use crate::base::member::comparison::{Comparison, Verdict};
 use crate::base::member::{Alarm, ClusterId, Identity, MemberId, quorum};
@@ -16,12 +19,14 @@ pub(crate) struct Vote {
 }
 
 impl Vote {
-    /// Whether the voters have to be compared. A disarmed alarm repairs no member.
+    /// Whether the voters have to be compared: during the alarm `CORRUPT`, and for as long as this
+    /// member is outvoted, since disarming the alarm repairs no data.
     pub(crate) fn is_needed(&self, alarms: &[Alarm]) -> bool {
         self.is_lost() || alarms.iter().any(|alarm| alarm.kind == AlarmType::Corrupt.as_str_name())
     }
 
-    /// Takes a comparison's result. One that decides nothing leaves the last result as it is.
+    /// Updates the outvoted members from a comparison. Keeps the last result if the comparison
+    /// shows no majority, or lacks a voter.
     pub(crate) fn count(
         &mut self,
         comparison: &Comparison,
@@ -33,8 +38,9 @@ impl Vote {
         self.outvoted = outvoted;
     }
 
-    /// Forgets the result, unless etcd starts as the member that has lost. A new pod knows that
-    /// member only from its volume.
+    /// Keeps the result across a start of etcd if the `starting` member is the outvoted one, and
+    /// clears it otherwise. A new pod has no result in memory, and restores it from `on_volume`,
+    /// the outvoted member that is noted on the volume.
     pub(crate) fn recall(&mut self, starting: Option<Identity>, on_volume: Option<Identity>) {
         let Some(loser) = self.loser.or(on_volume).filter(|loser| Some(*loser) == starting) else {
             *self = Self::default();
@@ -65,8 +71,10 @@ impl Vote {
 /// Returns the voters outside of the majority. Returns `None` for a tie, and if a voter hasn't
 /// answered.
 fn find_outvoted(comparison: &Comparison, voters: &[MemberId]) -> Option<Vec<MemberId>> {
-    let is_decided = matches!(comparison.verdict, Verdict::Equal | Verdict::Different);
-    if !is_decided || voters.iter().any(|voter| comparison.group_of(&[*voter]).is_none()) {
+    // A group has the members with the same hash, so a member without a hash is in no group.
+    let lacks_hash = |voter: &MemberId| comparison.group_of(&[*voter]).is_none();
+    let has_verdict = matches!(comparison.verdict, Verdict::Equal | Verdict::Different);
+    if !has_verdict || voters.iter().any(lacks_hash) {
         return None;
     }
 

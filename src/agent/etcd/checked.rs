@@ -1,5 +1,6 @@
-//! Keeps a changed Secret from a running etcd until the Secret is known to work. etcd reads copies
-//! in the pod's memory, and the agent replaces the copies.
+//! Checks a changed TLS Secret before a running etcd uses it. etcd doesn't read the mounted files,
+//! but copies in the pod's memory, behind a symlink. To *adopt* the mounted files is to replace the
+//! copies with them.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -54,6 +55,7 @@ pub(crate) enum Adoption {
     Repaired,
     /// The mounted files are valid, but the running etcd doesn't trust their CA.
     OfAnotherCa,
+    /// The mounted files are invalid, and etcd keeps the previous copies.
     Rejected(CertificateFinding),
 }
 
@@ -65,7 +67,8 @@ impl TlsContent {
     }
 
     fn authorities(&self) -> &[u8] {
-        &self.0[0]
+        let [ca, ..] = &self.0;
+        ca
     }
 
     fn check(
@@ -79,20 +82,21 @@ impl TlsContent {
         KeyMaterial { certificate: client, key: client_key, authorities }.check_client(now)
     }
 
-    /// Writes the files to a new directory, and atomically points `link` at that directory.
+    /// Writes the files to a new directory, atomically points `link` at that directory, and deletes
+    /// the previous directory.
     fn write(&self, link: &Path) -> io::Result<()> {
         let directory = link.with_extension(fastrand::u64(..).to_string());
-        let draft = link.with_extension("new");
+        let new_link = link.with_extension("new");
         fs::create_dir(&directory)?;
         for (path, content) in Paths::within(&directory).all().into_iter().zip(&self.0) {
             fs::write(path, content)?;
         }
 
-        let before = fs::read_link(link);
-        drop(fs::remove_file(&draft));
-        std::os::unix::fs::symlink(&directory, &draft)?;
-        fs::rename(&draft, link)?;
-        before.map_or(Ok(()), fs::remove_dir_all)
+        let previous_directory = fs::read_link(link);
+        drop(fs::remove_file(&new_link));
+        std::os::unix::fs::symlink(&directory, &new_link)?;
+        fs::rename(&new_link, link)?;
+        previous_directory.map_or(Ok(()), fs::remove_dir_all)
     }
 }
 
@@ -107,6 +111,7 @@ pub(super) fn adopt(
 ) -> io::Result<Adoption> {
     let new = TlsContent::read(mounted);
     let Ok(old) = TlsContent::read(&Paths::within(link)) else {
+        // There are no readable copies yet, so there is nothing to protect.
         new?.write(link)?;
         return Ok(Adoption::Adopted);
     };
@@ -115,6 +120,7 @@ pub(super) fn adopt(
     if new == old {
         return Ok(Adoption::Adopted);
     }
+    // Copies that are invalid themselves, as after their expiry, are replaced without a check.
     if old.check(old.authorities(), hosts, now).is_err() {
         new.write(link)?;
         return Ok(Adoption::Repaired);
@@ -123,6 +129,7 @@ pub(super) fn adopt(
         return Ok(Adoption::Rejected(finding));
     }
 
+    // etcd reads its CAs only at its start, so the new certificates must be valid for those too.
     let trusted = trusted.unwrap_or_else(|| old.authorities());
     if new.check(trusted, hosts, now).is_err() {
         return Ok(Adoption::OfAnotherCa);

@@ -51,15 +51,15 @@ impl AtClientPort {
         Ok(Self { status: endpoint.status().await?, endpoint })
     }
 
-    /// Tries a member's client URLs. `known` are further endpoints, which may lead to a member
-    /// whose own URLs are private.
+    /// Finds a client URL at which a member answers. First looks among `known`, the endpoints that
+    /// have answered already, since the member's advertised URLs may be unreachable from here.
     pub(super) async fn find(
         dial: &dyn Dial,
         cluster: ClusterId,
         member: &Member,
         known: &[Self],
     ) -> Result<Self, EtcdError> {
-        if let Some(found) = known.iter().find(|known| known.is_of(cluster, member)) {
+        if let Some(found) = known.iter().find(|known| known.is_answer_of(cluster, member)) {
             return Ok(found.clone());
         }
         first_answer(&member.client_urls, |url| ask_client_port(dial, url, cluster, member)).await
@@ -73,7 +73,7 @@ impl AtClientPort {
         self.endpoint.quota().await.filter(|quota| *quota > 0)
     }
 
-    fn is_of(&self, cluster: ClusterId, member: &Member) -> bool {
+    fn is_answer_of(&self, cluster: ClusterId, member: &Member) -> bool {
         self.status
             .header
             .is_some_and(|header| header.cluster_id == cluster.0 && header.member_id == member.id)
@@ -117,7 +117,8 @@ impl Contact {
     }
 
     /// Returns the hash of the member's keys up to a revision, or `None` if the member offers no
-    /// hash to this caller.
+    /// hash to this caller. Tries the peer port first, which also works for a learner and without
+    /// an etcd user.
     pub(crate) async fn hash(&self, revision: i64) -> Result<Option<Hashed>, EtcdError> {
         if let Ok(peer) = &self.peer
             && let Some(hashed) = peer.port.hash(revision).await?
@@ -132,8 +133,9 @@ impl Contact {
             }
         }
 
+        // Neither port gave a hash. A peer port that didn't answer may do so the next time, so that
+        // is an error. A rejected certificate will stay rejected, so that counts as no hash.
         match &self.peer {
-            // The port may answer the next time.
             Err(error) if !error.is(Kind::Certificate) => Err(error.clone()),
             _ => Ok(None),
         }
@@ -169,7 +171,7 @@ async fn ask_client_port(
     member: &Member,
 ) -> Result<AtClientPort, EtcdError> {
     let answer = AtClientPort::ask(dial.client(&url)?).await?;
-    if !answer.is_of(cluster, member) {
+    if !answer.is_answer_of(cluster, member) {
         return Err(EtcdError::of_answer(&url, "another member answers"));
     }
     Ok(answer)

@@ -22,12 +22,13 @@ use crate::etcd_client::{Endpoint, EtcdError, Kind, List};
 pub(crate) struct Local {
     mounted: Mounted,
     address: String,
+    /// `None` while etcd doesn't run.
     running: Mutex<Option<LocalListener>>,
     /// Whether etcd is about to restart with another peer scheme.
     is_switching: AtomicBool,
-    /// Whether clients are to use other members.
+    /// Whether the member fails its readiness probe on purpose, so that clients use other members.
     is_withdrawn: AtomicBool,
-    /// Whether a majority of the voters has other keys.
+    /// Whether this member's keys differ from those of a majority of the voters.
     is_outvoted: AtomicBool,
     /// The minimum timeout of the health check's requests.
     patience: Duration,
@@ -38,6 +39,7 @@ pub(crate) struct Local {
 struct LocalListener {
     scheme: Scheme,
     port: u16,
+    /// The name that etcd's certificate must be valid for.
     host: String,
     peer_url: String,
 }
@@ -85,8 +87,8 @@ impl Local {
     }
 
     /// Sets the configuration and ordinal that etcd runs with, or `None` once etcd has stopped.
-    pub(crate) fn runs(&self, by: Option<(&Config, u32)>) {
-        let running = by.map(|(config, ordinal)| LocalListener {
+    pub(crate) fn runs(&self, started_with: Option<(&Config, u32)>) {
+        let running = started_with.map(|(config, ordinal)| LocalListener {
             scheme: config.endpoints.client_scheme,
             port: config.endpoints.client_port,
             host: config.host(ordinal),
@@ -95,8 +97,8 @@ impl Local {
         *self.running.lock().unwrap_or_else(PoisonError::into_inner) = running;
     }
 
-    /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before
-    /// that restart, so no other member restarts.
+    /// Sets whether etcd has yet to restart to switch its peer URL between `http` and `https`. The
+    /// member stays unready until then, which keeps a rollout from restarting the next member.
     pub(crate) fn set_switching(&self, is_switching: bool) {
         self.is_switching.store(is_switching, Ordering::Relaxed);
     }
@@ -194,7 +196,7 @@ impl Local {
     }
 
     pub(crate) async fn metrics(&self) -> Result<String, EtcdError> {
-        Ok(String::from_utf8_lossy(&peer::plain(&self.metrics_url(), "/metrics").await?)
+        Ok(String::from_utf8_lossy(&peer::get_without_tls(&self.metrics_url(), "/metrics").await?)
             .into_owned())
     }
 
@@ -213,16 +215,16 @@ impl Local {
         let Some(endpoint) = self.endpoint() else { return Err(gone()) };
 
         endpoint?.confirm_quorum().await?;
-        let found = peer::ask(&self.mounted, &url).await?;
+        let answer = peer::ask(&self.mounted, &url).await?;
 
-        let members = found.members.into_iter().map(|member| Member {
+        let members = answer.members.into_iter().map(|member| Member {
             id: member.id,
             name: member.name,
             peer_urls: member.peer_urls,
             client_urls: member.client_urls,
             is_learner: member.learner,
         });
-        Ok(List { cluster: found.cluster, members: members.collect() })
+        Ok(List { cluster: answer.cluster, members: members.collect() })
     }
 }
 

@@ -1,5 +1,9 @@
-//! Observes the cluster behind the service endpoints: reads its member list, and asks each member
-//! for its status.
+//! Observes the cluster behind the *service endpoints*: this Etcd's own Service and, during a
+//! migration, the source's client endpoints.
+//!
+//! An observation has two steps. `ask_all` gets a member list from each endpoint. `complete` keeps
+//! the lists of the agent's own cluster, and asks each listed member for its status. A member of a
+//! source may advertise client URLs that this pod can't reach, so its peer port counts too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -33,7 +37,7 @@ pub(crate) struct Observer {
     /// Since when each member has been in the member list.
     listed_since: BTreeMap<MemberId, Instant>,
     /// Whether this pod has been a member before.
-    has_past: bool,
+    was_member: bool,
     /// The namespace that this pod's volume was copied from.
     copied_from: Option<String>,
     watches: WatchCounts,
@@ -42,7 +46,7 @@ pub(crate) struct Observer {
 /// What the members of a list answer.
 pub(crate) struct MemberCheck {
     pub(crate) unhealthy_voters: BTreeSet<MemberId>,
-    /// The healthy members of other owners.
+    /// The healthy members that don't belong to this Etcd.
     pub(crate) others: BTreeMap<MemberId, OtherMember>,
 }
 
@@ -64,7 +68,7 @@ impl Seen {
     }
 
     /// Returns the status that shows how far the cluster is: the leader's or, if the leader's
-    /// client URLs are private, the most advanced voter's. That voter is good enough, since the
+    /// client URLs are unreachable, the most advanced voter's. That voter is good enough, since the
     /// member that returned the list has applied all changes that were committed before.
     pub(crate) fn reference(&self) -> Option<&StatusResponse> {
         let leader = self.leader().and_then(|leader| self.statuses.get(&leader));
@@ -92,8 +96,8 @@ impl Seen {
         self.ask_in_turn(async |endpoint| endpoint.remove(member).await).await
     }
 
-    /// Whether a member's entry has changed since the cluster was observed. The observation may
-    /// have taken seconds.
+    /// Whether a member was added, removed, started or promoted since the cluster was observed. The
+    /// observation may have taken seconds.
     pub(crate) async fn has_changed(&self, id: MemberId) -> Result<bool, EtcdError> {
         let list = self.list_again().await?;
         let now = list.members.iter().find(|member| member.id == id.0);
@@ -103,7 +107,7 @@ impl Seen {
     }
 
     /// Whether a member was added or removed since the cluster was observed.
-    pub(crate) async fn has_other_size(&self) -> Result<bool, EtcdError> {
+    pub(crate) async fn has_member_count_changed(&self) -> Result<bool, EtcdError> {
         Ok(self.list_again().await?.members.len() != self.live.members.len())
     }
 
@@ -134,7 +138,7 @@ impl Seen {
         Err(rejected)
     }
 
-    /// Finds the service endpoint that leads to a member, whose own client URLs may be private.
+    /// Finds the service endpoint that leads to a member, whose own URLs may be unreachable.
     async fn endpoint_of(&self, member: MemberId) -> Option<&Endpoint> {
         for endpoint in &self.endpoints {
             let header = endpoint.status().await.ok().and_then(|status| status.header);
@@ -145,8 +149,8 @@ impl Seen {
         None
     }
 
-    /// Returns the voters whose client URLs are private, or don't answer.
-    pub(crate) fn private(&self) -> Vec<String> {
+    /// Names the voters that answer at no client URL.
+    pub(crate) fn voters_without_status(&self) -> Vec<String> {
         self.live
             .voters()
             .filter(|voter| !self.statuses.contains_key(&voter.id))
@@ -155,7 +159,7 @@ impl Seen {
     }
 }
 
-/// What an endpoint has returned, next to its answer for the check of the origin.
+/// The status and the member list that one endpoint has returned.
 struct EndpointReply {
     client: AtClientPort,
     list: List,
@@ -168,7 +172,7 @@ pub(crate) struct Replies(Vec<Result<ListAnswer<EndpointReply>, EtcdError>>);
 enum Probe {
     /// The member answers at a client URL.
     Answers(Box<StatusResponse>),
-    /// The member answers at a peer URL only. The client URLs may be private.
+    /// The member answers at a peer URL only. Its client URLs may be unreachable from this pod.
     PeerOnly(Peer),
     /// The member doesn't answer, for this reason.
     Silent(String),
@@ -210,7 +214,7 @@ impl Observer {
             mounted,
             healthy_since: BTreeMap::new(),
             listed_since: BTreeMap::new(),
-            has_past: false,
+            was_member: false,
             copied_from: None,
             watches: WatchCounts::new(),
         }
@@ -218,8 +222,8 @@ impl Observer {
 
     /// Sets whether this pod has been a member before. Only then is the Etcd's own Service expected
     /// to answer.
-    pub(crate) const fn has_past(&mut self, has_past: bool) {
-        self.has_past = has_past;
+    pub(crate) const fn has_past(&mut self, was_member: bool) {
+        self.was_member = was_member;
     }
 
     /// Sets the namespace that this pod's volume was copied from. For a copy, no endpoint is
@@ -242,9 +246,9 @@ impl Observer {
 
     /// Stops contacting the source if the list of this pod's own etcd shows that it has left. The
     /// controller concludes the same from the report of this list. Returns whether the list has
-    /// members of others.
+    /// members that don't belong to this Etcd.
     pub(crate) fn note_own_list(&mut self, config: &Config, list: &List) -> bool {
-        let is_shared = has_other_members(config, &self.describe(list, &BTreeMap::new(), &[]));
+        let is_shared = has_other_members(config, &self.describe_unprobed(list));
         self.asks_source &= is_shared;
         is_shared
     }
@@ -264,7 +268,7 @@ impl Observer {
         self.endpoints.iter().any(|url| !self.is_own_service(url))
     }
 
-    /// The Service may be listed with both schemes.
+    /// Whether a URL is that of the Etcd's own Service, which may be listed with both schemes.
     fn is_own_service(&self, url: &str) -> bool {
         let place = |url: &str| Scheme::Http.applied_to(url);
         self.endpoints.first().is_some_and(|own| place(own) == place(url))
@@ -290,7 +294,7 @@ impl Observer {
     async fn ask(&self, url: &str) -> Result<ListAnswer<EndpointReply>, EtcdError> {
         let client = AtClientPort::ask(self.dial(url)?).await?;
         let list = client.endpoint.list(client.status.version.parse().ok()).await?;
-        let live = self.describe(&list, &BTreeMap::new(), &[]);
+        let live = self.describe_unprobed(&list);
         Ok(ListAnswer {
             url: client.endpoint.url().to_owned(),
             live,
@@ -313,32 +317,33 @@ impl Observer {
 
         let errors = replies.iter().filter_map(|reply| reply.as_ref().err().cloned()).collect();
         let selected = evidence.select(replies.into_iter().flatten().collect());
-        let own = selected.unwrap_or_else(|| Err(explain_no_answer(errors, self.has_past)))?;
+        let own = selected.unwrap_or_else(|| Err(explain_no_answer(errors, self.was_member)))?;
         let list = own.first().ok_or_else(|| combine_errors(&[]))?.endpoint.list.clone();
         Ok(own.map(|own| (list, own.into_iter().map(|answer| answer.endpoint.client).collect())))
     }
 
-    /// Asks the members of the agent's own cluster for their status. For a member that is unhealthy
-    /// now, the healthy time begins again.
+    /// Completes an observation: selects the replies of the agent's own cluster, asks its members
+    /// for their status, and reads the alarms.
     pub(crate) async fn complete(
         &mut self,
         replies: Replies,
         evidence: OwnCluster<'_>,
     ) -> Result<CheckedLists<Seen>, MemberListError> {
         let own = self.select(replies, evidence)?;
-        let (list, known) = &*own;
+        let (list, clients) = &*own;
         let mut probes = self.probe_all(list).await;
-        let endpoints: Vec<Endpoint> = known.iter().map(|known| known.endpoint.clone()).collect();
+        let endpoints: Vec<Endpoint> =
+            clients.iter().map(|client| client.endpoint.clone()).collect();
         let Some(endpoint) = endpoints.first() else { return Err(combine_errors(&[])) };
 
-        for known in known {
+        for client in clients {
             // The members that returned a list are reachable, even if their advertised client URLs
             // aren't.
-            insert_status(&mut probes, known.status.clone());
+            insert_status(&mut probes, client.status.clone());
         }
 
         let alarms = endpoint.alarms().await.map_err(|error| combine_errors(&[error]))?;
-        self.remember(&probes, list);
+        self.update_since_times(&probes, list);
 
         let live = self.describe(list, &probes, &alarms);
         let answers = probes.into_iter().filter_map(|(id, probe)| match probe {
@@ -351,10 +356,10 @@ impl Observer {
     /// Returns a client of the leader, or `None` if the leader answers at no client URL.
     pub(crate) async fn find_leader(&self, evidence: OwnCluster<'_>) -> Option<AtClientPort> {
         let own = self.select(self.ask_all().await, evidence).ok()?;
-        let (list, known) = &*own;
-        let id = known.first()?.status.leader;
+        let (list, clients) = &*own;
+        let id = clients.first()?.status.leader;
         let leader = list.members.iter().find(|member| member.id == id)?;
-        AtClientPort::find(&self.mounted, list.cluster, leader, known).await.ok()
+        AtClientPort::find(&self.mounted, list.cluster, leader, clients).await.ok()
     }
 
     fn dial(&self, url: &str) -> Result<Endpoint, EtcdError> {
@@ -377,7 +382,8 @@ impl Observer {
     /// leader, if the leader can be reached.
     pub(crate) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), EtcdError> {
         let Some(leader) = seen.leader() else { return seen.promote(learner).await };
-        if self.mounted.token_key().is_none() {
+        let may_use_authentication = self.mounted.token_key().is_some();
+        if !may_use_authentication {
             return seen.promote(learner).await;
         }
         if seen.statuses.contains_key(&leader) || seen.endpoint_of(leader).await.is_some() {
@@ -386,6 +392,7 @@ impl Observer {
                 .await;
         }
 
+        // The leader can't be reached, so try a follower, and explain an unknown result.
         match seen.promote(learner).await {
             Err(error) if error.is(Kind::Unknown) => Err(EtcdError::of_answer(
                 &error.to_string(),
@@ -397,6 +404,8 @@ impl Observer {
         }
     }
 
+    /// Sends a request to each of the leader's client URLs until one succeeds, and then to the
+    /// service endpoint that leads to the leader.
     async fn ask_leader(
         &self,
         seen: &Seen,
@@ -429,6 +438,7 @@ impl Observer {
         list: &List,
     ) -> MemberCheck {
         let mut probes = self.probe_all(list).await;
+        // The silent member may be this pod's own, which may still answer over loopback.
         if probes.values().any(|probe| matches!(probe, Probe::Silent(_)))
             && let Some(Ok(status)) = own.status().await
         {
@@ -466,11 +476,12 @@ impl Observer {
         }
         self.watches.renew(&self.mounted, list.cluster, &with_client_port).await;
 
-        let leader =
+        // The status with the highest term knows the present leader.
+        let newest_status =
             probes.values().filter_map(Probe::status).max_by_key(|status| status.raft_term);
         let describe = |(id, probe): (MemberId, &Probe)| {
             let version = probe.release().map(|release| release.to_string());
-            let leads = leader.is_some_and(|status| status.leader == id.0);
+            let leads = newest_status.is_some_and(|status| status.leader == id.0);
             (id, OtherMember { version, leads, watches: self.watches.get(id) })
         };
         healthy.into_iter().map(describe).collect()
@@ -495,7 +506,8 @@ impl Observer {
         }
     }
 
-    fn remember(&mut self, probes: &BTreeMap<MemberId, Probe>, list: &List) {
+    /// Notes since when each member has been listed, and healthy without a break.
+    fn update_since_times(&mut self, probes: &BTreeMap<MemberId, Probe>, list: &List) {
         let now = Instant::now();
         let listed = list.members.iter().map(|member| MemberId(member.id));
         let since = |id| (id, self.listed_since.get(&id).copied().unwrap_or(now));
@@ -504,6 +516,11 @@ impl Observer {
         let healthy = probes.iter().filter(|(_, probe)| probe.error().is_none()).map(|(id, _)| *id);
         let since = |id| (id, self.healthy_since.get(&id).copied().unwrap_or(now));
         self.healthy_since = healthy.map(since).collect();
+    }
+
+    /// Describes a cluster by its member list, without asking the members or reading the alarms.
+    fn describe_unprobed(&self, list: &List) -> Live {
+        self.describe(list, &BTreeMap::new(), &[])
     }
 
     fn describe(&self, list: &List, probes: &BTreeMap<MemberId, Probe>, alarms: &[Alarm]) -> Live {
@@ -550,19 +567,19 @@ pub(crate) fn why_unhealthy(status: &StatusResponse) -> Option<String> {
 /// Service. The message names that error last, since no person configured the Service as an
 /// endpoint. Before the first join no member can answer there, so the Service's silence is left
 /// out.
-fn explain_no_answer(mut errors: Vec<EtcdError>, has_past: bool) -> MemberListError {
+fn explain_no_answer(mut errors: Vec<EtcdError>, was_member: bool) -> MemberListError {
     if errors.len() > 1 {
         let own = errors.remove(0);
         let is_silent = matches!(own.class(), Kind::Unreachable | Kind::Unknown);
-        if has_past || !is_silent {
+        if was_member || !is_silent {
             errors.push(own);
         }
     }
     combine_errors(&errors)
 }
 
-/// Combines the errors of all endpoints: the most telling error gives the reason, and the message
-/// lists every error.
+/// Combines the errors of all endpoints. The message lists every error. The reason is that of a
+/// certificate error, or else of an authentication error, or else `Unreachable`.
 fn combine_errors(errors: &[EtcdError]) -> MemberListError {
     const TELLING_KINDS: [Kind; 2] = [Kind::Certificate, Kind::Authentication];
 
@@ -614,11 +631,11 @@ mod tests {
     async fn reference_is_leader_or_most_advanced_voter() {
         let all = seen(&[(0x51, 0x52, 90), (0x52, 0x52, 80), (0x53, 0x52, 95)]);
         assert_eq!(all.reference().unwrap().raft_applied_index, 80);
-        assert!(all.private().is_empty());
+        assert!(all.voters_without_status().is_empty());
 
         let private = seen(&[(0x51, 0x52, 90), (0x53, 0x52, 95)]);
         assert_eq!(private.reference().unwrap().raft_applied_index, 95);
-        assert_eq!(private.private().len(), 1);
+        assert_eq!(private.voters_without_status().len(), 1);
         assert!(seen(&[]).reference().is_none());
     }
 

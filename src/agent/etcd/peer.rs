@@ -49,8 +49,8 @@ struct Header {
 /// Maximum length of an answer of a port without TLS, in bytes. etcd's metrics must fit.
 const PLAIN_BYTES_MAX: usize = 8 << 20;
 
-/// Returns the body of an answer of an HTTP port without TLS.
-pub(crate) async fn plain(url: &str, path: &str) -> Result<Vec<u8>, EtcdError> {
+/// Sends a GET request to any HTTP port without TLS, such as etcd's metrics port. Returns the body.
+pub(crate) async fn get_without_tls(url: &str, path: &str) -> Result<Vec<u8>, EtcdError> {
     let answer =
         with_timeout(url, ANSWER_TIMEOUT, PeerPort::new(url, None).get(path, PLAIN_BYTES_MAX))
             .await?;
@@ -62,14 +62,15 @@ pub(crate) async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, EtcdError>
     PeerPort::from_pod(mounted, url)?.ask().await
 }
 
-/// Whether a member of this cluster may run at a peer URL. A failed TLS handshake hides who runs
-/// there, and so counts as an answer.
+/// Whether a member of this cluster may run at a peer URL. Only a timeout, an unreachable port or
+/// an answer without this cluster's id means no. Any other failure, such as a failed TLS handshake
+/// or an unreadable certificate of this pod, hides who runs there.
 pub(super) async fn may_run_at(mounted: &Mounted, url: &str, cluster: ClusterId) -> bool {
     let Ok(port) = PeerPort::from_pod(mounted, url) else { return true };
     match timeout(ANSWER_TIMEOUT, port.send("/members", String::new(), ANSWER_BYTES_MAX)).await {
         Ok(Ok(answer)) => cluster_id_from_headers(answer.headers()) == Some(cluster),
         Ok(Err(error)) => !error.is(Kind::Unreachable),
-        Err(_) => false,
+        Err(_timed_out) => false,
     }
 }
 
@@ -117,9 +118,10 @@ impl PeerPort {
         let cluster = cluster_id_from_headers(list.headers())
             .ok_or_else(|| EtcdError::odd(&self.url, "a list of members without a cluster's id"))?;
 
-        // Since 3.6, a member tells its versions only after a defragmentation has finished. The
-        // member runs all the same.
-        let versions = timeout(ANSWER_TIMEOUT, self.versions()).await.ok().transpose()?;
+        // A timeout leaves the versions unknown, and is no error: since 3.6, `/version` blocks
+        // during a defragmentation, although the member runs.
+        let answer_in_time = timeout(ANSWER_TIMEOUT, self.versions()).await.ok();
+        let versions = answer_in_time.transpose()?;
         Ok(Peer {
             url: self.url.clone(),
             cluster,
@@ -162,8 +164,8 @@ impl PeerPort {
         serde_json::from_slice(body).map_err(|error| EtcdError::odd(&self.url, &error.to_string()))
     }
 
-    async fn get(&self, path: &str, longest: usize) -> Result<Response<Bytes>, EtcdError> {
-        let answer = self.send(path, String::new(), longest).await?;
+    async fn get(&self, path: &str, bytes_max: usize) -> Result<Response<Bytes>, EtcdError> {
+        let answer = self.send(path, String::new(), bytes_max).await?;
         if !answer.status().is_success() {
             let what =
                 format!("{path} is answered {}, which a peer URL of etcd is not", answer.status());
@@ -172,17 +174,18 @@ impl PeerPort {
         Ok(answer)
     }
 
+    /// Sends a GET request. etcd's `/members/hashkv` expects one with a body.
     async fn send(
         &self,
         path: &str,
         body: String,
-        longest: usize,
+        bytes_max: usize,
     ) -> Result<Response<Bytes>, EtcdError> {
         let url = &self.url;
         let invalid = || EtcdError::odd(url, "it is no URL of a host and a port");
         let target = Url::parse(url).and_then(|url| url.join(path)).map_err(|_| invalid())?;
 
-        let answer = self.client.send(Request::get(target.as_str()), body.into(), longest).await;
+        let answer = self.client.send(Request::get(target.as_str()), body.into(), bytes_max).await;
         answer.map_err(|error| match error {
             Http1Error::Request(_) => invalid(),
             Http1Error::Connection(cause) => EtcdError::of_peer(url, &cause),

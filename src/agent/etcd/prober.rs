@@ -1,7 +1,8 @@
-//! Probes the voters of other owners while this member doesn't serve. A recovery without these
-//! voters needs the proof that none of them runs, and only a member's pod is sure to reach them.
+//! Probes the voters outside this Etcd, such as those of a source, while this member doesn't serve.
 //!
-//! The peer and client URLs are probed until the new cluster's data is ready.
+//! The operation `recover` forms a new cluster without these voters, and so needs the proof that
+//! none of them runs. Only a member's pod is sure to reach them. Their peer and client URLs are
+//! probed until the new cluster's data is ready.
 
 use std::time::{Duration, Instant};
 
@@ -18,10 +19,11 @@ use crate::base::member::stamp::VoterProbe;
 use crate::base::member::{self, ClusterId, Config, MemberId, Report, Role, WaitReason};
 use crate::base::pb::etcdserverpb;
 
-/// The time before the first probe, which an ordinary start doesn't reach, and between two probes.
+/// The time between two probes, and before the first. An ordinary start takes less, and so causes
+/// no probe.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Runs one probe at a time in the background, since a lost machine costs a timeout.
+/// Runs one probe at a time in the background, since the probe of a lost machine takes a timeout.
 #[derive(Default)]
 pub(crate) struct Prober {
     running: Option<AbortOnDropHandle<VoterProbe>>,
@@ -58,14 +60,15 @@ impl Prober {
         self.due = Some(Instant::now() + INTERVAL);
 
         // A database that can't be read shows nothing about the other voters.
-        let mut voters = volume.stored_cluster().members;
-        if voters.is_empty() {
+        let members = volume.stored_cluster().members;
+        if members.is_empty() {
             return;
         }
-        let is_voter = voters.iter().any(|member| member.id == own.0 && !member.learner);
+        let is_voter = members.iter().any(|member| member.id == own.0 && !member.learner);
 
         // The database may have missed a promotion, so only a learner that has never started is
         // known to have no vote.
+        let mut voters = members;
         voters.retain(|member| !member.learner || !member.name.is_empty());
         voters.retain(|voter| voter.id != own.0 && config.ordinal_of(&voter.name).is_none());
 
@@ -80,8 +83,9 @@ impl Prober {
     }
 }
 
-/// Returns the ids of a member that waits, and may lack a quorum. Data that doesn't belong to this
-/// Etcd's cluster must not lead to any contact.
+/// Returns the ids of this pod's member if it has to probe: it has data and waits, so it may lack a
+/// quorum. A learner that is catching up doesn't probe. Nor does a pod whose data isn't that of a
+/// member of this Etcd's cluster, since it must not contact the voters in that data.
 pub(crate) fn member_that_probes(report: &Report) -> Option<(MemberId, ClusterId)> {
     let why = report.waiting.as_ref()?.why;
     let member::Volume::Data { member, cluster, .. } = report.volume else { return None };
@@ -95,6 +99,8 @@ pub(crate) fn member_that_probes(report: &Report) -> Option<(MemberId, ClusterId
     (!is_outside && !is_copying).then_some((member, cluster))
 }
 
+/// Sorts the voters into answering and silent ones. `is_voter` is about this pod's own member, and
+/// is only passed on to the report.
 async fn probe_voters(
     mounted: Mounted,
     cluster: ClusterId,

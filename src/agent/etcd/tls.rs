@@ -39,7 +39,7 @@ impl Authorities {
     }
 }
 
-/// The directory that the Secrets are mounted in.
+/// Gives access to the pod's mounted Secrets, and creates etcd clients with them.
 #[derive(Clone, Debug)]
 pub(crate) struct Mounted {
     root: PathBuf,
@@ -50,8 +50,8 @@ pub(crate) struct Mounted {
     clients: ClientFactory,
 }
 
-/// How a pod departs from the configuration. All pods share the configuration, but change over one
-/// after the other.
+/// The TLS and token settings that come with the pod. They aren't in the ConfigMap that all pods
+/// share, since a change must reach one member after the other.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Modes {
     pub(crate) peers: Mode,
@@ -63,8 +63,8 @@ pub(crate) struct Modes {
 /// How one endpoint of a pod uses TLS.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Mode {
-    /// Whether the endpoint has certificates, and still listens without TLS. The client port then
-    /// serves both schemes.
+    /// Whether the endpoint listens without TLS although it has certificates, as while TLS is being
+    /// switched on or off. The client port then serves both schemes.
     pub(crate) is_plain: bool,
     /// Whether etcd creates the certificates itself.
     pub(crate) is_automatic: bool,
@@ -116,6 +116,7 @@ impl Mounted {
         let is_of_etcd = own_host.is_some()
             || host == format!("{name}-client")
             || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
+        // This Etcd's members accept tokens that are signed with this pod's token key.
         let connect = if is_of_etcd { ClientFactory::connect_own } else { ClientFactory::connect };
 
         match Scheme::from_url(url) {
@@ -137,7 +138,8 @@ impl Mounted {
         self.modes.peers.is_automatic || self.paths(&TlsFiles::PEER).ca.exists()
     }
 
-    /// Copies an endpoint's files for etcd, if they are valid for one of these hosts. Returns
+    /// Updates the copies of an endpoint's files that etcd reads, unless the mounted files would
+    /// break the member: see `checked`. `running` has the CAs that a running etcd has read. Returns
     /// `None` if the pod has no such files, or no place for copies.
     pub(crate) fn adopt(
         &self,
@@ -163,6 +165,7 @@ impl Mounted {
     fn mounted(&self, files: &TlsFiles) -> Paths {
         let server = self.within(files.server);
         let client = self.within(files.client);
+        // Without a separate client certificate, the server certificate is used for both.
         let client = if client.join("tls.crt").exists() { client } else { server.clone() };
         Paths {
             ca: self.within(files.ca).join("ca.crt"),
@@ -175,11 +178,12 @@ impl Mounted {
 
     /// Reads the CA files that etcd trusts with this configuration.
     pub(crate) fn authorities(&self, config: &Config) -> Authorities {
-        let paths = self.used(config).map(|files| self.paths(&files).ca);
+        let paths = self.tls_endpoints(config).map(|files| self.paths(&files).ca);
         Authorities(paths.filter_map(|path| Some((path.clone(), fs::read(path).ok()?))).collect())
     }
 
-    /// Returns the fingerprints of the CAs for peers that a running etcd has read.
+    /// Returns the fingerprints of the CAs for peers that a running etcd has read, or none at all
+    /// if there are too many.
     pub(crate) fn peer_cas(&self, running: &Authorities) -> Vec<String> {
         // A company's whole trust store would not fit into a report.
         const CAS_MAX: usize = 16;
@@ -193,15 +197,15 @@ impl Mounted {
 
     /// Finds the certificate that expires first, if two thirds of its lifetime are over.
     pub(crate) fn expiring(&self, config: &Config, now: Timestamp) -> Option<Expiring> {
-        let paths = self.used(config).map(|files| self.paths(&files));
+        let paths = self.tls_endpoints(config).map(|files| self.paths(&files));
         let files = paths.flat_map(|paths| [paths.certificate, paths.client_certificate]);
         let certificates = files.filter_map(|file| {
             let certificate = CertificateDer::from_pem_slice(&fs::read(&file).ok()?).ok()?;
             Some((validity(&certificate)?, file))
         });
 
-        let late = certificates.filter(|(validity, _)| is_due_for_renewal(validity, now));
-        let (validity, file) = late.min_by_key(|(validity, _)| validity.not_after)?;
+        let due = certificates.filter(|(validity, _)| is_due_for_renewal(validity, now));
+        let (validity, file) = due.min_by_key(|(validity, _)| validity.not_after)?;
         let at = Timestamp::from_second(validity.not_after).ok()?.to_string();
         Some(Expiring { file: file.display().to_string(), at })
     }
@@ -217,7 +221,7 @@ impl Mounted {
     }
 
     /// Lists the endpoints that have certificates with this configuration.
-    fn used(&self, config: &Config) -> impl Iterator<Item = TlsFiles> {
+    fn tls_endpoints(&self, config: &Config) -> impl Iterator<Item = TlsFiles> {
         let endpoints = &config.endpoints;
         let mut used = Vec::new();
         if endpoints.client_scheme == Scheme::Https {

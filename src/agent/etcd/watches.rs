@@ -1,5 +1,5 @@
-//! Counts the watches at the members of other owners, so that a person sees whether clients still
-//! use a source.
+//! Counts the open watches of each member outside this Etcd, so that a person sees whether clients
+//! still use a source.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -12,9 +12,10 @@ use super::tls::Mounted;
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::pb::etcdserverpb::Member;
 
-/// Each count costs a member all its metrics, and may cause a report.
+/// The time between two counts. Each count makes a member send all its metrics, and a changed
+/// number may cause a write of the agent's report.
 const COUNT_INTERVAL: Duration = Duration::from_secs(30);
-/// The voter's own check waits for the count.
+/// The time limit for a count. It is short, since the agent's regular check waits for the count.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The last counts of watches.
@@ -57,5 +58,6 @@ async fn count(mounted: &Mounted, cluster: ClusterId, member: &Member) -> Option
     let watches = async {
         AtClientPort::find(mounted, cluster, member, &[]).await.ok()?.endpoint.watches().await
     };
-    Some((MemberId(member.id), timeout(COUNT_TIMEOUT, watches).await.ok()??))
+    let Ok(Some(watches)) = timeout(COUNT_TIMEOUT, watches).await else { return None };
+    Some((MemberId(member.id), watches))
 }

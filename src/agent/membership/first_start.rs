@@ -1,5 +1,8 @@
 //! First starts of etcd, which has no WAL yet: to bootstrap a new cluster with the controller's
 //! permit, or as a member that was added to an existing cluster.
+//!
+//! The *record* is the agent's file on the volume. The *report* is the pod's annotation that the
+//! controller reads.
 
 use std::io;
 
@@ -21,7 +24,8 @@ use crate::agent::volume::record::MembershipState;
 const FIRST_STARTS_MAX: u32 = 5;
 
 impl FirstStart {
-    /// Whether the same start is repeated. The error says what to wait for if that isn't known yet.
+    /// Whether to try the first start again: etcd has left no WAL, the member is still a learner
+    /// and isn't asked to leave, and tries are left. Fails while there is no member list.
     pub(crate) fn is_repeated(self, facts: &Facts) -> Result<bool, Blocker> {
         let removal_requested =
             facts.controller_view().is_some_and(|view| view.removal_request.is_some());
@@ -49,16 +53,18 @@ impl Agent {
     ) -> io::Result<AfterStep> {
         // Whatever can be checked is checked before the permit is used up.
         let Ok(binary) = &self.context.binary else { return Ok(self.no_binary()) };
-        if let Some(blocker) = preflight::own_release(binary.release) {
+        if let Some(blocker) = preflight::check_own_release(binary.release) {
             return Ok(blocker.into());
         }
 
+        // A permit may name a backup, which is restored into a separate directory first.
         let recovered = if let Some(request) = &permit.restore {
             match self.recover(facts, &permit, request, shutdown).await? {
                 RecoveryState::Ready(recovered) => Some(recovered),
                 RecoveryState::NotYet(next) => return Ok(next),
             }
         } else {
+            // Delete what a restore for an earlier permit has left.
             self.context.volume.end_recovery()?;
             None
         };
@@ -115,8 +121,8 @@ impl Agent {
         };
         let record = facts.next_record(MembershipState::Running { id, cluster: live.cluster });
 
-        // If the volume is lost a moment later, only the report shows whose entry in the member
-        // list this is.
+        // Store the report with the new member id before etcd starts. If the volume is lost a
+        // moment later, only the report shows that the listed member is this pod's.
         if let Err(blocker) = self.confirm_report().await {
             self.first_start = Some(first);
             return Ok(blocker.into());
@@ -127,7 +133,8 @@ impl Agent {
     }
 
     /// Starts etcd once more after an exit that left no WAL. As long as this agent runs, that is
-    /// still the first start.
+    /// still the first start. Returns `None` if there is no start to repeat, so that the decision
+    /// table decides.
     pub(crate) async fn start_once_more(
         &mut self,
         observation: &Observation,
@@ -138,6 +145,7 @@ impl Agent {
             Ok(true) => self.start_learner(&observation.facts, first, shutdown).await.map(Some),
             Ok(false) => Ok(None),
             Err(blocker) => {
+                // Keep the start pending until a member list arrives.
                 self.first_start = Some(first);
                 Ok(Some(blocker.into()))
             }

@@ -1,8 +1,9 @@
-//! Proves that a member with TLS for peers and each other voter connect to each other. One
-//! direction is enough for etcd, so readiness doesn't show a certificate that peers reject.
+//! Checks that peer connections work in both directions, between a member with peer TLS and each
+//! other voter.
 //!
-//! The cluster would fail only when the last member switches to TLS. So no second member switches
-//! before this proof is reported.
+//! One direction is enough for etcd, so a member becomes ready even if its peers reject its
+//! certificate. While a cluster switches to TLS, it would then fail only with the last member. So
+//! no second member switches before the first has reported that this check has passed.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,7 @@ use crate::etcd_client::{EtcdError, Kind, List};
 pub(crate) struct Handshakes(BTreeSet<MemberId>);
 
 impl Handshakes {
-    /// Tries the remaining voters. Returns the first failure.
+    /// Checks the voters that haven't passed yet. Returns a message about the first failure.
     pub(crate) async fn check(
         &mut self,
         mounted: &Mounted,
@@ -34,6 +35,7 @@ impl Handshakes {
             if self.0.contains(&id) {
                 continue;
             }
+            // etcd's output shows the incoming direction, and the agent dials the outgoing one.
             if !etcd.is_reached_by(id) {
                 return not_reached(std::slice::from_ref(&voter.name), etcd.rejected().as_deref())
                     .map(|blocker| blocker.message);
@@ -64,7 +66,8 @@ pub(crate) async fn find_unreached(
     join_all(checks).await.into_iter().flatten().collect()
 }
 
-/// Connects to a member as etcd does. One of the URLs must answer, since the others may be private.
+/// Connects to a member as etcd does. One answer is enough, since the member's other URLs may be
+/// reachable only within its own network.
 pub(super) async fn dial(mounted: &Mounted, urls: &[String]) -> Result<(), EtcdError> {
     if urls.is_empty() {
         return Ok(());

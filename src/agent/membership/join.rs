@@ -1,4 +1,8 @@
 //! Adds this member to the cluster, and removes the member again if the join fails.
+//!
+//! A *copy* is the transfer of the leader's database to a learner. It is *withdrawn*, by removing
+//! the learner, if it would fill the leader's quota. To *set data aside* is to rename the data
+//! directory, and keep it.
 
 use std::io;
 use std::time::Duration;
@@ -42,17 +46,17 @@ impl Agent {
             return Ok(blocker.into());
         }
 
-        let private = seen.private();
-        if !private.is_empty() {
-            tracing::info!(voters = private.join(", "), "not seen at their client URLs");
+        let silent = seen.voters_without_status();
+        if !silent.is_empty() {
+            tracing::info!(voters = silent.join(", "), "not seen at their client URLs");
         }
 
         if let Some(next) = wait_for_pods_before(facts, &seen).await {
             return Ok(next);
         }
 
-        // If the request gets no answer, the record shows that a new entry in the member list is
-        // this member's own.
+        // Write the volume's record first. If the request gets no answer, the record shows that a
+        // new learner in the member list is this member.
         let file = self.context.volume.record();
         file.write(&facts.next_record(MembershipState::Asked { cluster: seen.live.cluster }))?;
 
@@ -65,8 +69,8 @@ impl Agent {
                 Ok(AfterStep::Now)
             }
             Err(error) => {
-                // The next member list shows whether the member was added, unless etcd itself
-                // rejected the request.
+                // A rejected request had no effect, so restore the previous record. After any other
+                // error, the record stays until a member list shows whether the member was added.
                 if error.is_rejection() {
                     match facts.record() {
                         Some(before) => file.write(before)?,
@@ -131,7 +135,8 @@ impl Agent {
         Ok(AfterStep::Now)
     }
 
-    /// Returns the room once the data that was set aside earlier is deleted.
+    /// Returns the database's size, and the space that would be free if the data that was set aside
+    /// earlier were deleted.
     pub(crate) fn room_without_aside(&self, seen: &CheckedLists<Seen>) -> io::Result<Room> {
         let volume = &self.context.volume;
         Ok(Room {
@@ -140,6 +145,7 @@ impl Agent {
         })
     }
 
+    /// Removes this member in order to join again. Records that intent on the volume first.
     pub(crate) async fn remove_own(
         &mut self,
         facts: &Facts,
@@ -155,7 +161,7 @@ impl Agent {
     }
 
     /// Whether etcd repeatedly exits on the data of a member that was never promoted. That data is
-    /// only a copy, and can be copied again.
+    /// only a copy, and can be copied again. If so, also resets the count of exits.
     pub(crate) fn is_useless_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
         let useless = self.early_exits >= EARLY_EXITS_MAX
             && facts.live().is_some_and(|live| live.is_learner(id));
@@ -174,17 +180,7 @@ impl Agent {
         seen: &CheckedLists<Seen>,
     ) -> Option<Blocker> {
         let Some(quota_blocker) = self.reporter.as_mut()?.stamp().cluster.quota_blocker else {
-            let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
-                Ok(siblings) => siblings,
-                Err(error) => return Some(error.into()),
-            };
-            let (sibling, _) =
-                siblings.iter().find(|(_, stamp)| stamp.cluster.quota_blocker.is_some())?;
-            let message = format!(
-                "waits for {}, whose copy would have filled the leader's quota",
-                sibling.pod
-            );
-            return Some(Blocker::new(WaitReason::OtherLearner, message));
+            return self.blocker_of_sibling_copy(facts).await;
         };
 
         if let Some(blocker) = self.write_count.blocker(&self.observer, seen, quota_blocker).await {
@@ -193,16 +189,32 @@ impl Agent {
         self.reporter.as_mut()?.stamp().cluster.quota_blocker = None;
         None
     }
+
+    /// Returns a blocker while another pod reports that its copy was withdrawn.
+    async fn blocker_of_sibling_copy(&self, facts: &Facts) -> Option<Blocker> {
+        let siblings = match self.context.api.siblings(&facts.config, facts.ordinal).await {
+            Ok(siblings) => siblings,
+            Err(error) => return Some(error.into()),
+        };
+        let (sibling, _) =
+            siblings.iter().find(|(_, stamp)| stamp.cluster.quota_blocker.is_some())?;
+        let message =
+            format!("waits for {}, whose copy would have filled the leader's quota", sibling.pod);
+        Some(Blocker::new(WaitReason::OtherLearner, message))
+    }
 }
 
-/// Whether a copy must spare the quota of others. In an Etcd's own cluster, a lost copy of the data
-/// is the greater risk, and the controller clears a full quota.
+/// Whether the cluster has a voter outside this Etcd.
+///
+/// Only then is a copy withdrawn to protect the leader's quota. In an Etcd's own cluster, a missing
+/// member is the greater risk, and the controller repairs a full quota.
 pub(crate) fn has_foreign_voter(facts: &Facts, live: &Live) -> bool {
     live.voters().any(|voter| !entry::is_sibling(&facts.config, voter))
 }
 
 /// Lets the pods with lower ordinals go first, if their members aren't listed either. Raft drops
 /// the second of two simultaneous changes, whose sender then gets no answer until the timeout.
+/// Returns `None` if this pod may add its member now.
 async fn wait_for_pods_before(facts: &Facts, seen: &CheckedLists<Seen>) -> Option<AfterStep> {
     let before = pods_before(facts, &seen.live);
     if before == 0 {
@@ -210,13 +222,15 @@ async fn wait_for_pods_before(facts: &Facts, seen: &CheckedLists<Seen>) -> Optio
     }
 
     sleep(TURN_DURATION * before).await;
-    seen.has_other_size().await.unwrap_or(true).then_some(AfterStep::Now)
+    let must_observe_again = seen.has_member_count_changed().await.unwrap_or(true);
+    must_observe_again.then_some(AfterStep::Now)
 }
 
 /// Counts the pods with lower ordinals whose members are not listed.
 fn pods_before(facts: &Facts, live: &Live) -> u32 {
-    let listed =
-        |ordinal| live.members.iter().any(|member| entry::is_of(&facts.config, ordinal, member));
+    let listed = |ordinal| {
+        live.members.iter().any(|member| entry::matches_ordinal(&facts.config, ordinal, member))
+    };
     let before = (0..facts.ordinal).filter(|ordinal| !listed(*ordinal)).count();
     u32::try_from(before).unwrap_or(u32::MAX)
 }

@@ -46,7 +46,8 @@ pub(crate) async fn remove(seen: &Seen, id: MemberId) -> Result<(), Blocker> {
             tracing::info!(member = %id, "removed");
             Ok(())
         }
-        // The result is unknown, since a member that lags gives this answer too.
+        // "Not found" doesn't prove the removal, since a member that lags gives this answer too.
+        // Wait for a member list.
         Err(error) if error.is(Kind::NotFound) => Err(awaits_list()),
         Err(error) => Err(blocker_from_error(&error)),
     }
@@ -63,11 +64,15 @@ fn blocker_from_error(error: &EtcdError) -> Blocker {
 /// Returns the voter that leadership is transferred to: a healthy voter other than `from`. Prefers
 /// members of this Etcd that remain, since every transfer delays writes a little.
 pub(crate) fn transferee(live: &Live, from: MemberId, config: &Config) -> Option<MemberId> {
-    let fit =
+    let is_candidate =
         |member: &&Member| !member.learner && member.id != from && member.healthy_for.is_some();
-    let rank =
-        |member: &&Member| (entry::is_to_leave(config, member), !entry::is_sibling(config, member));
-    live.members.iter().filter(fit).min_by_key(rank).map(|member| member.id)
+    // `false` sorts first.
+    let rank = |member: &&Member| {
+        let is_leaving = entry::is_to_leave(config, member);
+        let is_outside_etcd = !entry::is_sibling(config, member);
+        (is_leaving, is_outside_etcd)
+    };
+    live.members.iter().filter(is_candidate).min_by_key(rank).map(|member| member.id)
 }
 
 #[cfg(test)]

@@ -1,12 +1,13 @@
 //! Switches a member between `http` and `https` for its peers.
 //!
-//! etcd's listener follows the URL that the member is registered with, never the spec. So a member
-//! starts with the old scheme, registers the new URL once there is a quorum, and restarts etcd. If
-//! the member is interrupted in between, its outgoing connections still carry both directions.
+//! Peers dial the URL in the member list, so etcd must listen with that URL's scheme, whatever the
+//! spec says. A member therefore starts with the old scheme, registers the new URL once there is a
+//! quorum, and restarts etcd. Until that restart, peers can't dial the member, but the connections
+//! that it opens itself carry Raft's messages in both directions.
 
 use std::collections::BTreeSet;
 
-use crate::agent::decide::entry::{is_of, places};
+use crate::agent::decide::entry::{matches_ordinal, places};
 use crate::agent::decide::facts::{Data, Facts, Live};
 use crate::agent::etcd::peer::PeerMember;
 use crate::agent::membership::handshake::dial;
@@ -14,7 +15,8 @@ use crate::agent::state::Agent;
 use crate::base::member::{Config, MemberId, Scheme};
 use crate::etcd_client::{Endpoint, EtcdError, Kind, List};
 
-/// Returns the scheme of the pod's own URL among these peer URLs.
+/// Finds this member's first configured peer URL among `urls`, under either scheme, and returns the
+/// scheme that it has there.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
     let own = places(facts.config.peer_urls(facts.ordinal).get(..1)?);
     urls.iter()
@@ -24,7 +26,8 @@ fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
 
 /// Returns the member's scheme in the list of a running cluster.
 fn scheme_in_member_list(facts: &Facts, live: &Live) -> Option<Scheme> {
-    let entry = live.members.iter().find(|member| is_of(&facts.config, facts.ordinal, member))?;
+    let entry =
+        live.members.iter().find(|member| matches_ordinal(&facts.config, facts.ordinal, member))?;
     scheme_of_own_url(facts, &entry.peer_urls)
 }
 
@@ -52,7 +55,8 @@ impl Agent {
             if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
     }
 
-    /// Gives the configuration the scheme that etcd must start with.
+    /// Sets the peer scheme in `facts.config` to the one that etcd must start with: the scheme that
+    /// peers know, if this pod can listen with it, and otherwise the wanted one.
     pub(crate) fn choose_peer_scheme(&mut self, facts: &mut Facts) {
         self.want_peer_scheme(&facts.config);
         let usable = last_known_scheme(facts).filter(|scheme| self.can_listen(*scheme));
@@ -88,9 +92,9 @@ impl Agent {
         Ok(())
     }
 
-    /// Fails if the TLS handshake fails with a member that has switched to `https`. An evicted pod
-    /// gets the new template without the controller, and must not follow a peer that rejects the
-    /// pod's certificate.
+    /// Fails if the TLS handshake fails with a member that has switched to `https`. A pod that was
+    /// evicted gets the new pod template without the controller's checks. It must not switch too
+    /// while such a peer rejects its certificate.
     async fn check_switched_peers(&self, list: &List) -> Result<(), EtcdError> {
         for other in &list.members {
             let has_switched =
@@ -113,8 +117,8 @@ impl Agent {
         scheme_in_member_list(facts, &seen.live) == Some(self.wanted_peer_scheme)
     }
 
-    /// Says what the spec lacks for the cluster in a member's data, if that cluster has no quorum:
-    /// the Etcd may have been created again.
+    /// Says what the spec lacks to run the `members` that the data lists: replicas, or peer TLS.
+    /// That explains a missing quorum after the Etcd was created again with another spec.
     pub(crate) fn missing_in_spec(
         &self,
         config: &Config,
@@ -148,12 +152,13 @@ impl Agent {
         )
     }
 
-    /// Returns the scheme that an etcd without a quorum has in its member list, if the listener
-    /// still has the other scheme.
+    /// Returns the scheme that etcd has to restart with, if it listens with another scheme than
+    /// `members`, its own member list, shows for it. Used while etcd has no quorum.
     pub(crate) fn missed_scheme(&self, facts: &Facts, members: &[PeerMember]) -> Option<Scheme> {
         let scheme =
             members.iter().find_map(|member| scheme_of_own_url(facts, &member.peer_urls))?;
-        // The list of a running cluster is newer than this member's own.
+        // If etcd was started by the list of a running cluster, that list was newer than this
+        // member's own. Then follow the own list only towards the wanted scheme.
         let is_current = scheme == self.wanted_peer_scheme || facts.live().is_none();
         let is_missed = scheme != facts.config.endpoints.peer_scheme;
         (is_missed && is_current && self.can_listen(scheme)).then_some(scheme)

@@ -1,5 +1,9 @@
-//! Checks that etcd itself would do too late. Before a member is added, these checks compare the
-//! spec with the live cluster, and the cluster with what this pod can hold.
+//! Finds the problems that etcd itself would notice too late. Before a member is added, these
+//! checks compare the spec with the live cluster, and the cluster with what this pod can hold.
+//! Before etcd starts, they check its version.
+//!
+//! Throughout, `own` is the release of this pod's etcd binary. `own.fits(other)` holds if `own` has
+//! the same minor as `other`, or the next one.
 
 use crate::base::member::{Config, WaitReason};
 
@@ -35,6 +39,7 @@ pub(crate) struct Joiner {
     pub(crate) room: Room,
     /// Whether the candidate is its Etcd's first member in a source cluster.
     pub(crate) begins_join: bool,
+    /// Whether the source has keys of etcd's v2 API.
     pub(crate) finds_v2_keys: bool,
 }
 
@@ -52,8 +57,8 @@ impl Joiner {
     }
 }
 
-/// Lists all that keeps a member from joining a cluster. `import` prints the list, and an agent
-/// waits until the list is empty.
+/// Lists all that keeps a member from joining a cluster. `etcd-warden import` prints the list, and
+/// an agent waits until the list is empty.
 pub(crate) fn obstacles(live: &Live, candidate: &Joiner) -> Vec<Blocker> {
     obstacles_to_add(live).chain(misfits(live, candidate)).collect()
 }
@@ -62,7 +67,9 @@ pub(crate) fn obstacles(live: &Live, candidate: &Joiner) -> Vec<Blocker> {
 pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Option<Blocker> {
     let live = facts.live()?;
     let member = facts.identity()?.id_in(live.cluster)?;
-    live.voters().find(|voter| voter.id == member)?;
+    if !live.voters().any(|voter| voter.id == member) {
+        return None;
+    }
 
     let misfit = misfits(live, &Joiner::new(&facts.config, live, own, room)).into_iter().next()?;
     let message = format!(
@@ -72,16 +79,17 @@ pub(crate) fn blocker_of_rejoin(facts: &Facts, own: Release, room: Room) -> Opti
     Some(Blocker::new(misfit.why, message))
 }
 
-/// Lists what etcd would accept, although the join would fail.
+/// Lists the reasons why the join would fail later, although etcd would accept the add.
 fn misfits(live: &Live, candidate: &Joiner) -> Vec<Blocker> {
     let mut all = Vec::new();
     if candidate.begins_join {
         all.extend(live.voters().filter_map(unusable_source_member));
     }
 
+    // Compare the versions only once all members of the source are usable.
     if all.is_empty() {
         match candidate.release {
-            Some(own) => all.extend(versions(live, own)),
+            Some(own) => all.extend(check_versions(live, own)),
             None => all.extend(check_promotions_are_stored(live)),
         }
     }
@@ -127,7 +135,8 @@ pub(super) fn blocker_in_spec(config: &Config, live: &Live, own: Release) -> Opt
 /// Checks that the image isn't too new for the source cluster.
 fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option<Blocker> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
-    if config.source.is_none() || own.fits(oldest) || own <= oldest {
+    let is_too_new = !own.fits(oldest) && own > oldest;
+    if config.source.is_none() || !is_too_new {
         return None;
     }
 
@@ -138,14 +147,15 @@ fn check_image_not_too_new(config: &Config, live: &Live, own: Release) -> Option
 
 /// Returns why etcd of this release can't run together with the members of a cluster, or `None`.
 /// Members whose release isn't known are ignored.
-pub(crate) fn versions(live: &Live, own: Release) -> Option<Blocker> {
+pub(crate) fn check_versions(live: &Live, own: Release) -> Option<Blocker> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
     if !own.fits(oldest) {
         return Some(mismatch_with_oldest(own, oldest));
     }
-    check_promotions_are_stored(live).or_else(|| own_release(own))
+    check_promotions_are_stored(live).or_else(|| check_own_release(own))
 }
 
+/// Rejects a cluster with a member whose etcd has the bug of not storing a learner's promotion.
 fn check_promotions_are_stored(live: &Live) -> Option<Blocker> {
     let mut losing = Vec::new();
     for member in &live.members {
@@ -163,24 +173,25 @@ fn check_promotions_are_stored(live: &Live) -> Option<Blocker> {
 }
 
 /// Returns why etcd of this release can't be in a cluster of that version, or `None`.
-pub(crate) fn fits_cluster(cluster: Release, own: Release) -> Option<Blocker> {
+pub(crate) fn check_cluster_version(cluster: Release, own: Release) -> Option<Blocker> {
     if own.fits(cluster) {
         return None;
     }
     Some(version_mismatch(own, &format!("the cluster has version {}", cluster.minor), cluster))
 }
 
-/// Returns why etcd of this release must not be started, or `None`. What counts is the release that
-/// ran on the volume before, and the cluster's version: as members answer, or else as the database
-/// has it. The other members' releases don't count, since this member may be the last to be
-/// updated.
+/// Returns why etcd of this release must not be started, or `None`.
+///
+/// `before` is the release that last ran on the volume. The cluster's version is `answered`, from
+/// the members' peer ports, or else the one in the database. The other members' releases don't
+/// count, since this member may be the last to be updated.
 pub(crate) fn blocker_of_start(
     own: Release,
     before: Option<Release>,
     answered: Option<Release>,
     stored: &StoredCluster,
 ) -> Option<Blocker> {
-    if let Some(blocker) = own_release(own) {
+    if let Some(blocker) = check_own_release(own) {
         return Some(blocker);
     }
 
@@ -193,16 +204,21 @@ pub(crate) fn blocker_of_start(
         return Some(mismatch_with_cluster(own, before, cluster));
     }
 
-    // The data has the format of the cluster's version, whichever release has written it.
+    // Without an earlier release on the volume, nothing is left to check.
     let before = before?;
+    // A downgrade by one minor works if the cluster's version still fits: the data has the format
+    // of that version, whichever release has written it.
     let is_readable = stored.version.or(answered).is_some_and(|version| own.fits(version));
-    if own.fits(before) || (before.minor.can_go_back_to(own.minor) && is_readable) {
+    let is_safe_downgrade = before.minor.can_go_back_to(own.minor) && is_readable;
+    if own.fits(before) || is_safe_downgrade {
         return None;
     }
     Some(version_mismatch(own, &format!("{before} ran on this volume"), before))
 }
 
-/// Names only an image that can start on the volume: etcd goes back by one minor at most.
+/// Explains that `own` doesn't fit the cluster's version. Normally advises an image of that minor
+/// or the next. If an even newer release has run on the volume, advises only the next minor, since
+/// etcd goes back by one minor at most.
 fn mismatch_with_cluster(own: Release, before: Option<Release>, cluster: Release) -> Blocker {
     let version = format!("the cluster has version {}", cluster.minor);
     let next = cluster.minor.next();
@@ -214,7 +230,7 @@ fn mismatch_with_cluster(own: Release, before: Option<Release>, cluster: Release
 }
 
 /// Returns why this release must not be used at all, or `None`.
-pub(crate) fn own_release(own: Release) -> Option<Blocker> {
+pub(crate) fn check_own_release(own: Release) -> Option<Blocker> {
     own.loses_promotions().then(|| losing_promotions(&format!("this image has etcd {own}")))
 }
 

@@ -12,7 +12,7 @@ use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{Live, Member, describe_awaited};
 use crate::base::pb::etcdserverpb::StatusResponse;
 
-/// Number of entries that the learner may be behind the leader.
+/// Number of Raft entries that the learner may be behind the leader.
 const ENTRIES_BEHIND_MAX: u64 = 100;
 /// How long all conditions must have been met: in two observations, a second apart.
 const HOLD_TIME: Duration = Duration::from_secs(1);
@@ -26,8 +26,8 @@ pub(crate) struct View<'a> {
     pub live: &'a Live,
     /// The learner's status, read after the leader's, so that writes in between don't count as lag.
     pub learner: &'a StatusResponse,
-    /// The leader's status or, if the leader's client URLs are private, the most advanced voter's.
-    /// `None` if no voter answered.
+    /// The leader's status or, if this pod can't reach the leader's client URLs, the most advanced
+    /// voter's. `None` if no voter answered.
     pub leader: Option<&'a StatusResponse>,
     /// Healthy voters that have no connection to the learner.
     pub unreached: Vec<String>,
@@ -50,7 +50,7 @@ impl PromotionCheck {
 
     /// Returns why the learner isn't promoted yet, or `None` if the promotion may be requested.
     pub(crate) fn blocker(&mut self, view: &View<'_>, now: Instant) -> Option<Blocker> {
-        if let Some(blocker) = blocker(view) {
+        if let Some(blocker) = first_unmet_condition(view) {
             self.since = None;
             return Some(blocker);
         }
@@ -65,8 +65,9 @@ impl PromotionCheck {
     }
 }
 
-/// Returns why the comparison with the source keeps a learner from voting. Raft's index doesn't
-/// show that keys are missing.
+/// Returns why the comparison of the learner's keys with the voters' blocks the promotion. A
+/// learner can lack keys even at the leader's Raft index. `comparison` is `None` until the first
+/// result.
 pub(crate) fn blocker_of_data(
     comparison: Option<&Comparison>,
     percent: Option<u64>,
@@ -80,6 +81,7 @@ pub(crate) fn blocker_of_data(
     };
 
     match verdict {
+        // With `NoHash`, a member can't be compared at all, and no difference was found.
         Verdict::Equal | Verdict::NoHash => None,
         Verdict::Different => {
             Some(Blocker::new(WaitReason::SourceMismatch, format!("{message}. {SEE_PAGE}")))
@@ -91,7 +93,7 @@ pub(crate) fn blocker_of_data(
     }
 }
 
-fn blocker(view: &View<'_>) -> Option<Blocker> {
+fn first_unmet_condition(view: &View<'_>) -> Option<Blocker> {
     let checks: [fn(&View<'_>) -> Option<Blocker>; 5] =
         [check_listed, check_same_leader, check_caught_up, check_enough_voters, check_reached];
     checks.iter().find_map(|check| check(view))
@@ -109,16 +111,17 @@ fn check_listed(view: &View<'_>) -> Option<Blocker> {
     ))
 }
 
+/// Checks that the learner knows the cluster's leader and term, and reports no errors.
 fn check_same_leader(view: &View<'_>) -> Option<Blocker> {
-    let Some(leader) = view.leader else {
+    let Some(reference) = view.leader else {
         return Some(Blocker::new(
             WaitReason::Unhealthy,
             "no voter answers at its client URLs, and only there it says how far the cluster is",
         ));
     };
 
-    let has_same_leader = view.learner.leader != 0 && view.learner.leader == leader.leader;
-    let has_same_term = view.learner.raft_term == leader.raft_term;
+    let has_same_leader = view.learner.leader != 0 && view.learner.leader == reference.leader;
+    let has_same_term = view.learner.raft_term == reference.raft_term;
     if !has_same_leader || !has_same_term {
         return Some(Blocker::new(
             WaitReason::CatchingUp,
@@ -152,9 +155,9 @@ fn check_caught_up(view: &View<'_>) -> Option<Blocker> {
 fn check_enough_voters(view: &View<'_>) -> Option<Blocker> {
     let voters: Vec<&Member> = view.live.voters().collect();
     let healthy = voters.iter().filter(|voter| voter.healthy_for.is_some()).count();
-    let joiner = usize::from(voters.len() == 1);
+    let learner_counts = voters.len() == 1;
     let needed = quorum(voters.len() + 1);
-    if healthy + joiner >= needed {
+    if healthy + usize::from(learner_counts) >= needed {
         return None;
     }
 
@@ -231,7 +234,7 @@ mod tests {
         let leader = status(1000);
         let mut view = view(live, &learner, &leader);
         change(&mut view);
-        blocker(&view).map(|blocker| blocker.why)
+        first_unmet_condition(&view).map(|blocker| blocker.why)
     }
 
     #[test]

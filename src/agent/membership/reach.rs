@@ -13,15 +13,15 @@ use crate::agent::decide::facts::{Facts, Live, Member};
 use crate::agent::etcd::peer;
 use crate::agent::etcd::peer::Peer;
 use crate::agent::etcd::tls::Mounted;
-use crate::agent::membership::preflight::fits_cluster;
+use crate::agent::membership::preflight::check_cluster_version;
 use crate::etcd::Release;
 use crate::etcd_client::{EtcdError, Kind};
 
 /// The answers at one voter's peer URLs.
 type PeerAnswers = Vec<Result<Peer, EtcdError>>;
 
-/// Returns why this member must not be added yet, or `None`: this member and a voter couldn't
-/// connect to each other.
+/// Returns why this member must not be added yet, or `None`: it and a voter couldn't connect to
+/// each other, or its release `own` doesn't fit the cluster version that the peer ports report.
 pub(crate) async fn blocker(
     mounted: &Mounted,
     facts: &Facts,
@@ -45,12 +45,12 @@ pub(crate) async fn blocker(
     }
 
     let peers = answers.iter().flatten().flatten();
-    fits_cluster(cluster_version(peers, live.cluster)?, own)
+    check_cluster_version(cluster_version(peers, live.cluster)?, own)
 }
 
 /// Returns the version of a cluster from the members' peer ports, or `None` until the members have
-/// agreed on a version. Until every member has published its release, a cluster that was
-/// bootstrapped by 3.4 or later has the version 3.0.
+/// agreed on a version. Ignores `Release::UNDECIDED`: a cluster that was bootstrapped by 3.4 or
+/// later reports the version 3.0 until every member has published its release.
 pub(crate) fn cluster_version<'a>(
     peers: impl Iterator<Item = &'a Peer>,
     cluster: ClusterId,
@@ -88,10 +88,11 @@ pub(crate) fn configured(config: &Config, ordinal: u32) -> Vec<String> {
     siblings.flat_map(|other| config.peer_urls(other)).chain(source).collect()
 }
 
-/// Returns why etcd must not be started yet as a member that was just added, or `None`. etcd asks
-/// one peer for the member list, and takes the id that is listed with etcd's own URL. A peer that
-/// hasn't applied the change yet still shows the entry that was removed before. etcd would start
-/// with that id, which can never join again.
+/// Returns a blocker while a peer hasn't applied the add of the member `id` yet.
+///
+/// At its first start, etcd asks one peer for the member list, and takes the id that is listed with
+/// its own URL. After a rejoin, a lagging peer still lists the member's removed id. etcd would
+/// start with that id, which can never join again.
 pub(crate) async fn lags_behind_add(
     mounted: &Mounted,
     live: &Live,
@@ -125,7 +126,9 @@ fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocker> {
         .collect();
     let why = match mounted.read(&TlsFiles::PEER) {
         Ok(files) => {
-            format!("other members would reject it: {}", files.rejected_as_server(&hosts)?)
+            // A valid certificate has no rejection, and so no blocker.
+            let rejection = files.rejected_as_server(&hosts)?;
+            format!("other members would reject it: {rejection}")
         }
         Err(error) => error.to_string(),
     };
@@ -139,8 +142,8 @@ fn check_own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocker> {
     Some(Blocker::new(WaitReason::Certificate, message))
 }
 
-/// Checks the answers of one voter. At least one URL must answer, since the others may be private.
-/// Other checks count the voters that are down.
+/// Checks the answers at one voter's peer URLs. One answer is enough, since the other URLs may be
+/// reachable only within the voter's own network.
 fn check_voter_answers(
     voter: &Member,
     cluster: ClusterId,
@@ -163,14 +166,15 @@ fn check_voter_answers(
 
     let errors: Vec<&EtcdError> =
         answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
-    let telling =
+    let main_error =
         errors.iter().find(|error| error.is(Kind::Certificate)).or_else(|| errors.first())?;
-    if !telling.is(Kind::Certificate) && voter.healthy_for.is_none() {
+    // A voter that is down says nothing about the network. Other checks count such voters.
+    if !main_error.is(Kind::Certificate) && voter.healthy_for.is_none() {
         return None;
     }
 
     let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
-    let remedy = match telling.class() {
+    let remedy = match main_error.class() {
         Kind::Certificate => {
             ". etcd also checks the caller's IP address: the peer certificate must have the \
              address that this member sees, or a name that resolves to it there"
@@ -183,7 +187,7 @@ fn check_voter_answers(
         voter.title(),
         messages.join("; ")
     );
-    Some(Blocker::new(telling.why(), message))
+    Some(Blocker::new(main_error.why(), message))
 }
 
 #[cfg(test)]

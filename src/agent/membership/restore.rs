@@ -1,8 +1,9 @@
 //! The first start with a backup: this member recovers the backup alone, and the other members join
 //! afterwards.
 //!
-//! The permit names the moment and the store. The agent recovers the backup next to the data
-//! directory, decides again, and only then uses the permit.
+//! The controller's bootstrap permit names the moment and the store. The agent recovers the backup
+//! into a separate directory. That can take long, so it then observes and decides again, and only
+//! then uses the permit up.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -30,7 +31,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// How far the recovery of a backup is.
 pub(super) enum RecoveryState {
-    /// This data directory was complete before the agent decided, so etcd may start.
+    /// The recovered data directory. It was complete before the agent's last decision, so the
+    /// permit may be used.
     Ready(PathBuf),
     /// etcd must not start yet, and the agent takes this step instead.
     NotYet(AfterStep),
@@ -53,7 +55,7 @@ impl Agent {
 
         let scratch = self.context.volume.scratch()?;
         let member = restored_member(facts, permit);
-        let (progress, now) = watch::channel(None);
+        let (progress, latest_progress) = watch::channel(None);
         let mut work = Box::pin(recover_in(&scratch, request, &member, &progress));
         let done = loop {
             tokio::select! {
@@ -62,7 +64,7 @@ impl Agent {
                 () = shutdown.cancelled() => return Ok(RecoveryState::NotYet(AfterStep::End)),
             }
 
-            let step = match *now.borrow() {
+            let step = match *latest_progress.borrow() {
                 Some(progress) => progress.to_string(),
                 None => "reads the store".to_owned(),
             };
@@ -71,8 +73,8 @@ impl Agent {
         };
 
         match done {
-            // Only a complete directory gets this name. Much may have changed meanwhile, so the
-            // agent observes and decides again before using the permit.
+            // Only a complete directory gets the name `recovered`. Much may have changed
+            // meanwhile, so the agent observes and decides again before using the permit.
             Ok(directory) => {
                 std::fs::rename(directory, &recovered)?;
                 Ok(RecoveryState::NotYet(AfterStep::Now))
@@ -103,8 +105,9 @@ async fn recover_in(
     progress: &watch::Sender<Option<Progress>>,
 ) -> Result<PathBuf, TaskError> {
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
-    let report = |now| _ = progress.send_replace(Some(now));
+    let report = |latest| _ = progress.send_replace(Some(latest));
     let (store, prepared) = plan_backup(request).await?;
+    // `repetition` says why a manifest must not restore this moment a second time.
     if let Some(blocker) = prepared.repetition {
         return Err(blocker.into());
     }

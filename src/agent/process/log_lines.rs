@@ -1,5 +1,5 @@
-//! The last lines of etcd's container log, and which line explains etcd's exit. The very last line
-//! seldom does.
+//! Keeps the last lines of etcd's container log, and finds the line that explains why etcd has
+//! exited or makes no progress. The very last line seldom does.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -13,7 +13,8 @@ use crate::base::text::tail;
 const LINES_KEPT: usize = 50;
 /// Maximum length of a line that is kept, in bytes.
 const LINE_BYTES_MAX: usize = 4096;
-/// etcd logs a peer that stays unreachable at least every 30 s.
+/// How long a logged timeout of a peer connection counts. etcd logs a peer that stays unreachable
+/// at least every 30 s.
 const PEER_TIMEOUT_MEMORY: Duration = Duration::from_secs(40);
 
 /// The last lines of etcd's output, which arrives in pieces.
@@ -21,10 +22,12 @@ const PEER_TIMEOUT_MEMORY: Duration = Duration::from_secs(40);
 pub(crate) struct Lines {
     /// Which members have a connection to this member, according to the lines.
     pub streams: Streams,
+    /// The last complete lines, the oldest first.
     whole: VecDeque<String>,
+    /// The line that has no newline yet.
     part: Vec<u8>,
-    /// The first line about a crash, or about the member's removal. More lines than are kept may
-    /// follow.
+    /// The first line about a crash, or about the member's removal. It is stored separately, since
+    /// the stack trace after it may have more than `LINES_KEPT` lines.
     crash: Option<String>,
     /// When a connection to a peer has last timed out.
     peer_timeout: Option<Instant>,
@@ -34,7 +37,7 @@ const REMOVED_WORDS: &str = "permanently removed from the cluster";
 
 /// What marks a line about a client's request or connection. Such a line never explains the
 /// member's state, and may quote any key.
-const OF_CLIENTS: [&str; 8] = [
+const CLIENT_LINE_MARKS: [&str; 8] = [
     r#""msg":"failed to apply request""#,
     r#""msg":"apply request took too long""#,
     r#""msg":"request stats""#,
@@ -52,7 +55,8 @@ const V2_REMEDY: &str = "the cluster once had keys of the v2 API, which etcd 3.6
                          run it with an image of 3.5";
 const MEMBERSHIP_REMEDY: &str = "the membership changed in between; tried again";
 
-/// What lines of etcd 3.4 to 3.7 mean. The most telling lines come first.
+/// What lines of etcd 3.4 to 3.7 mean: the text to search for, the reason, and the remedy. The
+/// first row that matches wins, so the most telling lines come first.
 const MEANINGS: &[(&str, WaitReason, &str)] = &[
     (REMOVED_WORDS, WaitReason::Removed, "the member was removed"),
     ("incompatible with current running cluster", WaitReason::Version, IMAGE_REMEDY),
@@ -132,7 +136,7 @@ impl Lines {
 
     fn end_line(&mut self) {
         let line = String::from_utf8_lossy(&std::mem::take(&mut self.part)).into_owned();
-        if OF_CLIENTS.iter().any(|mark| line.contains(mark)) {
+        if CLIENT_LINE_MARKS.iter().any(|mark| line.contains(mark)) {
             return;
         }
 
@@ -153,7 +157,7 @@ impl Lines {
         }
     }
 
-    /// Returns why etcd exited, if the output shows a cause: the reason, and etcd's message with
+    /// Returns the problem that the kept lines show, if any: the reason, and etcd's message with
     /// the remedy.
     pub(crate) fn reason(&self) -> Option<(WaitReason, String)> {
         for (needle, why, remedy) in MEANINGS {

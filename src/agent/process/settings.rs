@@ -114,24 +114,26 @@ impl Settings<'_> {
         Ok(Value::Object(file))
     }
 
-    /// Like [`Self::file`], with the settings that a pod has beyond the configuration. With
-    /// `closed_to`, the client port listens only on that address.
+    /// Like [`Self::file`], adjusted to the pod's own TLS modes and token key. With
+    /// `only_client_address`, the client port listens on that address alone.
     pub(crate) fn file_for(
         &self,
         mounted: &Mounted,
-        closed_to: Option<&str>,
+        only_client_address: Option<&str>,
     ) -> Result<Value, Unknown> {
+        // `file` always returns an object.
         let Value::Object(mut file) = self.file()? else { return self.file() };
         let modes = mounted.modes;
         let automatic = json!({"auto-tls": true});
         let (_, peer_paths) = self.tls;
 
-        if let Some(address) = closed_to {
+        if let Some(address) = only_client_address {
             let Endpoints { client_scheme, client_port, .. } = self.config.endpoints;
             let url = format!("{}://{address}:{client_port}", client_scheme.name());
             file.insert("listen-client-urls".to_owned(), url.into());
         }
 
+        // While TLS is being switched on or off, the client port serves both schemes.
         if modes.clients.is_plain {
             for key in ["listen-client-urls", "advertise-client-urls"] {
                 let urls = file.get(key).and_then(Value::as_str).unwrap_or_default();
@@ -155,12 +157,11 @@ impl Settings<'_> {
             file.insert("peer-transport-security".to_owned(), peers);
         }
 
-        // A member needs a quorum to switch back to plain HTTP, and peers that reject each other's
-        // addresses have no quorum.
-        if modes.peers.is_plain
-            && !modes.peers.is_automatic
-            && self.config.endpoints.peer_scheme == Scheme::Https
-        {
+        // On the way back to plain HTTP, don't verify the peers' addresses. The switch needs a
+        // quorum, and peers that reject each other's addresses have none.
+        let is_leaving_tls =
+            modes.peers.is_plain && self.config.endpoints.peer_scheme == Scheme::Https;
+        if is_leaving_tls && !modes.peers.is_automatic {
             if self.release.minor.can_skip_client_san_verification() {
                 let skip =
                     Map::from_iter([("skip-client-san-verification".to_owned(), json!(true))]);
@@ -195,24 +196,24 @@ impl Settings<'_> {
     }
 }
 
-/// Returns the log levels that the further settings hide. etcd still writes these lines, since they
-/// tell the agent which peers have connected.
-pub(crate) fn hidden_levels(further: &settings::Settings) -> &'static [&'static str] {
-    match further.get(LOG_LEVEL).and_then(Value::as_str) {
+/// Returns the log levels that the user's extra etcd settings hide. The agent filters these lines
+/// itself, since it needs them to see which peers have connected.
+pub(crate) fn hidden_levels(extra: &settings::Settings) -> &'static [&'static str] {
+    match extra.get(LOG_LEVEL).and_then(Value::as_str) {
         Some("warn") => &["info"],
         Some("error") => &["info", "warn"],
         _ => &[],
     }
 }
 
-/// Adds the entries of the further settings to the configuration file. A log level that hides lines
-/// is left out.
-pub(crate) fn with_further(
+/// Adds `entries`, the rendered form of the user's `extra` settings, to the configuration file.
+/// Leaves out a log level that would hide lines: see [`hidden_levels`].
+pub(crate) fn with_extra_settings(
     mut file: Value,
-    further: &settings::Settings,
+    extra: &settings::Settings,
     mut entries: Map<String, Value>,
 ) -> Value {
-    entries.retain(|name, _| name != LOG_LEVEL || hidden_levels(further).is_empty());
+    entries.retain(|name, _| name != LOG_LEVEL || hidden_levels(extra).is_empty());
     if let Some(file) = file.as_object_mut() {
         file.append(&mut entries);
     }
@@ -229,8 +230,11 @@ fn transport_security(paths: &Paths, mut section: Map<String, Value>) -> Value {
 }
 
 /// Returns `initial-cluster` for a joining member: every URL of every member in the live list,
-/// verbatim, since etcd exits on anything else. etcd doesn't check the names of other members, but
-/// would treat two members with the same name as one, and parses the list as a URL's query.
+/// verbatim, since etcd exits on anything else.
+///
+/// Another member is called `member-ID` if its name is a duplicate or no DNS label. etcd doesn't
+/// check these names, but would merge two members with the same name, and parses the list as a
+/// URL's query, in which special characters break.
 pub(crate) fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
     let (id, name) = own;
     let mut taken = std::collections::BTreeSet::from([name.to_owned()]);

@@ -47,8 +47,10 @@ pub(crate) struct ApiServer {
 /// What a decision needs from the members' ConfigMap.
 pub(crate) struct Configuration {
     pub(crate) config: Config,
+    /// How often the controller has seen each member start.
     pub(crate) starts: Starts,
     pub(crate) has_source_left: bool,
+    /// The voters of another Etcd in the same cluster that have no data after a restore.
     pub(crate) empty_voters: EmptyVoters,
 }
 
@@ -153,7 +155,8 @@ impl ApiServer {
         })
     }
 
-    /// Reads the recorded cluster, or returns `None` if there is none.
+    /// Reads the cluster that the controller has recorded for this Etcd, or returns `None` if the
+    /// Etcd hasn't formed or joined one yet.
     pub(crate) async fn formed(&self) -> Result<Option<ClusterRecord>, ApiError> {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
@@ -161,7 +164,7 @@ impl ApiServer {
         map.map(read).transpose().map_err(|error| unusable_content("configmap", &name, error))
     }
 
-    /// Reads the clusters that the recorded cluster has succeeded.
+    /// Reads the ids of this Etcd's earlier clusters, which a succession has replaced.
     pub(crate) async fn former_clusters(&self) -> Result<Vec<ClusterId>, ApiError> {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
@@ -270,7 +273,7 @@ impl ApiServer {
             permit: decode_annotation(&metadata, BOOTSTRAP_PERMIT).map_err(unusable)?,
             removal_request: decode_annotation(&metadata, REMOVAL_REQUEST).map_err(unusable)?,
             eviction_request: decode_annotation(&metadata, EVICTION_REQUEST).map_err(unusable)?,
-            // A later release may know other tasks.
+            // Ignore a request that can't be read: a later release may know other tasks.
             task_request: decode_annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
             // A report that can't be read is from another release, and will be overwritten.
             report: decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default(),
@@ -278,7 +281,8 @@ impl ApiServer {
         })
     }
 
-    /// Reads everything else that a decision is based on.
+    /// Reads what a decision needs beyond the members' ConfigMap: the recorded cluster, the
+    /// requests on this pod, and the reports of all pods.
     pub(crate) async fn controller_view(
         &self,
         config: &Config,
@@ -291,7 +295,7 @@ impl ApiServer {
         let siblings =
             self.siblings(config, ordinal).await?.into_iter().map(|(sibling, _)| sibling).collect();
 
-        // The controller may not have seen this pod's own report yet.
+        // Add the starts in this pod's own report, which the controller may not have seen yet.
         let starts_seen = own.starts().into_iter().chain(starts.of(&config.pod(ordinal))).collect();
         Ok(ControllerView {
             formed,
@@ -316,7 +320,9 @@ impl ApiServer {
         Ok(siblings)
     }
 
-    async fn sibling(&self, pod: &str, etcd: &str) -> Result<(Sibling, Stamp), ApiError> {
+    /// Reads another pod's report. A missing pod, an unreadable report and a report for an earlier
+    /// Etcd of this name all count as no report.
+    async fn sibling(&self, pod: &str, etcd_uid: &str) -> Result<(Sibling, Stamp), ApiError> {
         let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await;
         let metadata = match metadata {
             Ok(found) => found.metadata,
@@ -326,7 +332,7 @@ impl ApiServer {
 
         let report: Option<Report> =
             decode_annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
-        let report = report.filter(|report| report.etcd == etcd);
+        let report = report.filter(|report| report.etcd == etcd_uid);
         Ok((Sibling::new(pod, report.as_ref()), report.map_or_default(|report| report.stamp)))
     }
 

@@ -12,10 +12,10 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(20);
 const SAMPLE_LIFETIME: Duration = Duration::from_hours(1);
 /// Memory of the agent, which shares the container.
 const AGENT_BYTES: u64 = 16 << 20;
-/// The buckets of etcd's histogram count as slow from this bound on. etcd's documentation asks for
-/// less than 10 ms.
+/// A disk is slow if the 99th percentile of its WAL fsyncs is in a histogram bucket with at least
+/// this bound. etcd's documentation asks for less than 10 ms.
 const SLOW_FSYNC_MILLISECONDS: u64 = 32;
-/// Fewer writes have no 99th percentile.
+/// With fewer fsyncs, the 99th percentile means too little to be reported.
 const FSYNCS_MIN: u64 = 200;
 
 /// The samples of one run of etcd.
@@ -52,6 +52,7 @@ impl UsageSample {
     fn millicores_since(&self, before: &Self) -> Option<u128> {
         let used = self.cpu.saturating_sub(before.cpu);
         let elapsed = self.time - before.time;
+        // Microseconds per millisecond are thousandths of a core.
         used.as_micros().checked_div(elapsed.as_millis())
     }
 }
@@ -70,6 +71,7 @@ fn parse_count(text: &str) -> Option<u64> {
 fn parse_fsync_bucket(line: &str) -> Option<LatencyBucket> {
     let rest = line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"")?;
     let (bound, count) = rest.split_once("\"}")?;
+    // The last bucket's bound is `+Inf`, which counts as one minute.
     let bound = parse_seconds(bound).unwrap_or(Duration::from_mins(1));
     Some(LatencyBucket { bound, count: parse_count(count)? })
 }
@@ -91,13 +93,15 @@ impl Meter {
         usage.cpu_millicores = u64::try_from(cpu).unwrap_or(u64::MAX).max(1);
         usage.memory_bytes =
             self.0.iter().map(|sample| sample.memory_bytes + AGENT_BYTES).max().unwrap_or_default();
-        usage.slow_fsync_milliseconds =
-            self.fsync().filter(|time| *time >= SLOW_FSYNC_MILLISECONDS).unwrap_or_default();
+        usage.slow_fsync_milliseconds = self
+            .fsync_p99_milliseconds()
+            .filter(|time| *time >= SLOW_FSYNC_MILLISECONDS)
+            .unwrap_or_default();
     }
 
     /// Returns the 99th percentile of the writes between the first and the last sample, in
     /// milliseconds.
-    fn fsync(&self) -> Option<u64> {
+    fn fsync_p99_milliseconds(&self) -> Option<u64> {
         let first = self.0.front()?;
         let last = self.0.back()?;
         let mut buckets = Vec::new();
@@ -108,6 +112,7 @@ impl Meter {
             });
         }
 
+        // Buckets are cumulative, so the last one counts all writes.
         let all = buckets.last()?.count;
         if all < FSYNCS_MIN {
             return None;

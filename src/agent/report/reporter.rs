@@ -1,5 +1,9 @@
 //! Creates a member's report from what the agent knows, and writes the report after a change, or
 //! when a renewal is due.
+//!
+//! The report is an annotation on the agent's pod, which the controller reads. Its `stamp` has the
+//! time of the write, and further observations about the volume, the keys and the cluster. A
+//! *renewal* writes the same report with a new time, to show that the agent is alive.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -23,7 +27,9 @@ use crate::etcd::source_names::{needs_alias, url_checksum};
 /// Creates and writes the report.
 pub(crate) struct Reporter {
     api: ApiServer,
+    /// The next report.
     report: Report,
+    /// The report that the API server has, and when it was first written. `None` if unknown.
     written: Option<(Report, Instant)>,
     /// When the annotation was last written, if only as a renewal.
     renewed: Instant,
@@ -51,8 +57,8 @@ const COMMIT_INTERVAL: Duration = Duration::from_mins(10);
 /// Number of entries that must have been committed by then. Without writes to the cluster, there
 /// are no writes of the report either.
 const COMMIT_ENTRIES_MIN: u64 = 100;
-/// Replaces `COMMIT_INTERVAL` while a voter is missing. A write may then be on no more volumes than
-/// a quorum needs, so each entry counts.
+/// Replaces `COMMIT_INTERVAL` while a voter is unhealthy. The reported index later reveals a volume
+/// that was rolled back, which matters most while a write is on no more volumes than a quorum.
 const DEGRADED_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Reporter {
@@ -81,15 +87,20 @@ impl Reporter {
         &mut self.report
     }
 
-    /// Sets what is in the volume, and which member the data belongs to. `begins` is true while
-    /// etcd starts for the first time and creates its data.
-    pub(crate) fn volume(&mut self, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
-        describe_volume(&mut self.report, pod, data, noted, begins);
+    /// Sets what is in the volume, and which member the data belongs to: see [`describe_volume`].
+    pub(crate) fn volume(
+        &mut self,
+        pod: &str,
+        data: &Data,
+        noted: &RecordState,
+        is_first_start: bool,
+    ) {
+        describe_volume(&mut self.report, pod, data, noted, is_first_start);
     }
 
     /// Sets the members from an observed cluster.
     pub(crate) fn members(&mut self, members: &[Member]) {
-        self.list(members.iter().map(Listed::from));
+        self.replace_members(members.iter().map(Listed::from));
         for member in members {
             self.note_urls(member.id, &member.name, &member.peer_urls);
         }
@@ -101,7 +112,7 @@ impl Reporter {
         members: &[etcdserverpb::Member],
         unhealthy: &BTreeSet<MemberId>,
     ) {
-        self.list(members.iter().map(|member| Listed {
+        self.replace_members(members.iter().map(|member| Listed {
             id: MemberId(member.id),
             name: member.name.clone(),
             learner: member.is_learner,
@@ -112,7 +123,8 @@ impl Reporter {
         }
     }
 
-    /// Lets the controller recognise a member that the spec lists under an alias.
+    /// Reports checksums of a member's peer URLs if the spec can't hold the member's name, such as
+    /// `default`. The spec then has an alias, and the controller matches the member by its URLs.
     fn note_urls(&mut self, id: MemberId, name: &str, peer_urls: &[String]) {
         if needs_alias(name) {
             let checksums = peer_urls.iter().map(|url| url_checksum(url)).collect();
@@ -120,7 +132,8 @@ impl Reporter {
         }
     }
 
-    fn list(&mut self, members: impl Iterator<Item = Listed>) {
+    /// Replaces the reported members, and updates the parts of the stamp that depend on them.
+    fn replace_members(&mut self, members: impl Iterator<Item = Listed>) {
         self.report.members = members.collect();
         self.report.members.sort_by_key(|member| member.id);
         let Stamp { cluster, keys, .. } = &mut self.report.stamp;
@@ -134,13 +147,16 @@ impl Reporter {
                 .insert(member.id, before.remove(&member.id).unwrap_or_else(now));
         }
 
-        // A voter may be back with other data. No report may show that voter as both healthy and
-        // compared.
-        if self.report.members.iter().any(|member| before.contains_key(&member.id)) {
+        // What is left of `before` was unhealthy, and isn't any more. Such a voter may be back with
+        // other data, so no report may show it as both healthy and compared.
+        let no_longer_unhealthy = before;
+        if self.report.members.iter().any(|member| no_longer_unhealthy.contains_key(&member.id)) {
+            // Drop the result of a comparison that the controller has requested.
             keys.comparison.take_if(|comparison| comparison.request_id.is_some());
-            // Later learners don't read the members that this member has found equal.
+            // Keep the result from this member's join, but without that voter: later learners skip
+            // the members that it lists as equal.
             for group in keys.comparison.iter_mut().flat_map(|comparison| &mut comparison.groups) {
-                group.retain(|id| !before.contains_key(id));
+                group.retain(|id| !no_longer_unhealthy.contains_key(id));
             }
         }
     }
@@ -202,15 +218,16 @@ impl Reporter {
         }
 
         if self.renewed.elapsed() >= RENEWED.unsigned_abs() {
-            // With newer numbers, the controller would write, too.
+            // Renew the old report, without the deferred changes. Newer numbers would make the
+            // controller write too.
             self.send(written, Precondition::None).await?;
             self.renewed = Instant::now();
         }
         Ok(())
     }
 
-    /// Writes the report in any case, even if only the message of a wait has changed: that message
-    /// would soon be replaced.
+    /// Writes the report without deferring any change. This is for a message that would be replaced
+    /// before [`Self::write`] sends it, such as why etcd has exited.
     pub(crate) async fn write_at_once(&mut self) -> Result<(), ApiError> {
         self.write_if(Precondition::None).await
     }
@@ -241,7 +258,7 @@ impl Reporter {
     }
 
     async fn write_if(&mut self, precondition: Precondition<'_>) -> Result<(), ApiError> {
-        // A write without an answer may have been stored.
+        // Forget the last report first: a write without an answer may have been stored.
         self.written = None;
         self.send(&self.report, precondition).await?;
 
@@ -285,13 +302,13 @@ fn without_deferred_changes(written: &Report, report: &Report, since: Duration) 
         due.usage = written.usage;
     }
 
-    let new = due.committed.unwrap_or_default();
-    let old = written.committed.unwrap_or_default();
+    let new_index = due.committed.unwrap_or_default();
+    let old_index = written.committed.unwrap_or_default();
     let lacks_voter = report.members.iter().any(|member| member.unhealthy);
-    let time = if lacks_voter { DEGRADED_COMMIT_INTERVAL } else { COMMIT_INTERVAL };
-    let more = if lacks_voter { 1 } else { COMMIT_ENTRIES_MIN };
+    let interval = if lacks_voter { DEGRADED_COMMIT_INTERVAL } else { COMMIT_INTERVAL };
+    let entries_min = if lacks_voter { 1 } else { COMMIT_ENTRIES_MIN };
 
-    if since < time || new < old.saturating_add(more) {
+    if since < interval || new_index < old_index.saturating_add(entries_min) {
         due.committed = written.committed;
     }
     due
@@ -312,16 +329,16 @@ impl From<&Member> for Listed {
     }
 }
 
-/// Sets in a pod's report what is in the volume, and which member the data belongs to. `begins` is
-/// true while etcd starts for the first time and creates its data.
+/// Sets in a pod's report what is in the volume, and which member the data belongs to. `noted` is
+/// the agent's own file on the volume. `is_first_start` is true while etcd creates its data.
 pub(crate) fn describe_volume(
     report: &mut Report,
     pod: &str,
     data: &Data,
     noted: &RecordState,
-    begins: bool,
+    is_first_start: bool,
 ) {
-    report.volume = volume_of(data, noted, begins);
+    report.volume = volume_of(data, noted, is_first_start);
     // If the volume belonged to another pod before, that pod's record says nothing about this
     // member.
     let own = noted.readable().filter(|record| record.pod == pod).map(|record| &record.membership);
@@ -334,7 +351,7 @@ pub(crate) fn describe_volume(
 
     let identity = data.identity().or_else(|| own?.identity());
     (report.id, report.cluster) =
-        identity.map(|own| own.store(|id, cluster| (id, cluster))).unzip();
+        identity.map(|identity| identity.store(|id, cluster| (id, cluster))).unzip();
 
     // The WAL of another pod's member isn't this member's.
     if noted.readable().is_some() && own.is_none() {
@@ -342,7 +359,7 @@ pub(crate) fn describe_volume(
     }
 }
 
-fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {
+fn volume_of(data: &Data, noted: &RecordState, is_first_start: bool) -> member::Volume {
     let starts = noted.readable().map_or(0, |record| record.starts);
     match (data, noted) {
         (Data::Log(identity), _) => {
@@ -351,7 +368,7 @@ fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {
         (Data::None, RecordState::None) => member::Volume::Empty,
         // A first start can't have lost data: etcd acknowledges nothing before writing a WAL.
         (Data::None | Data::Half, RecordState::Record(record))
-            if begins || record.membership.had_no_log() =>
+            if is_first_start || record.membership.had_no_log() =>
         {
             member::Volume::Empty
         }

@@ -3,6 +3,13 @@
 //!
 //! Some facts take requests to other members, which would delay a cluster's recovery. The agent
 //! collects such a fact only when a row asks for it, and then decides again.
+//!
+//! | term | meaning |
+//! |---|---|
+//! | withdrawal | a member sends its clients away: it becomes unready, drains, and closes |
+//! | closed | etcd keeps voting, but accepts clients on loopback alone |
+//! | outvoted | a comparison has found that a majority of the voters has other keys |
+//! | eviction | the removal of a named member from etcd's cluster, not the eviction of a pod |
 
 mod learner;
 pub(crate) mod removal;
@@ -49,7 +56,8 @@ pub(crate) struct PodRequests {
     pub(crate) removal: Option<MemberId>,
     pub(crate) eviction: Option<EvictionRequest>,
     pub(crate) defragmentation: Option<Defragmentation>,
-    /// How long the nodes take to follow a change of the Service. Zero disables the withdrawal.
+    /// How long the nodes keep routing to a pod that has left the Service's endpoints. Zero
+    /// disables the withdrawal.
     pub(crate) drain_time: Duration,
     /// Whether the API server shows the pod as not ready.
     pub(crate) is_pod_unready: bool,
@@ -71,7 +79,7 @@ pub(crate) enum RunningStep {
     CheckJoin,
     /// End the withdrawal, and decide again.
     KeepClients,
-    /// Be in this stage of the withdrawal, and check again soon.
+    /// Enter this stage of the withdrawal, or stay in it, and check again soon.
     Withdraw(Withdrawal),
     /// Restart etcd without clients.
     Close,
@@ -101,7 +109,7 @@ pub(crate) type RunningRow = fn(&RunningFacts<'_>) -> Option<RunningStep>;
 /// | row | what the agent sees | what the agent does |
 /// |---|---|---|
 /// | `close_outvoted` | an outvoted member whose client port is open | restarts etcd without clients, unless that would cost the quorum |
-/// | `reopen` | a closed client port that neither a request nor a vote needs any more | restarts etcd for clients, unless that would cost the quorum |
+/// | `reopen` | a closed client port, although the member isn't outvoted, and no removal or defragmentation is requested | restarts etcd for clients, unless that would cost the quorum |
 /// | `begin_withdrawal` | a request that would disturb the clients, and other voters that can serve them | fails the readiness probe |
 /// | `continue_withdrawal` | a withdrawal in progress | drains, and then restarts etcd without clients. Keeps the clients if the request or the other voters are gone |
 /// | `leave_on_request` | a removal request for this member, which the others can spare | removes the member |

@@ -1,5 +1,9 @@
 //! Decides whether a member is removed at the controller's request. A stopped etcd's agent follows
 //! these requests in the same way.
+//!
+//! There are two kinds of request. A *removal* asks the agent's own member to leave. An *eviction*
+//! names any member by id, name and URLs, such as one of the source. It has nothing to do with the
+//! eviction of a pod.
 
 use std::time::Duration;
 
@@ -22,6 +26,7 @@ pub(crate) enum EvictionStep {
     Reject(String),
 }
 
+/// Removes the agent's own member on request, if the other voters can spare it.
 pub(super) fn leave(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     if facts.requests?.removal != Some(facts.own) {
         return None;
@@ -33,6 +38,8 @@ pub(super) fn leave(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     })
 }
 
+/// Reports why the agent's own member can't leave yet. The earlier row `leave` has already asked
+/// for the member list.
 pub(super) fn await_departure(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     if facts.requests?.removal != Some(facts.own) {
         return None;
@@ -68,9 +75,9 @@ pub(crate) fn decide_eviction(request: &EvictionRequest, members: MemberList<'_>
     }
 }
 
-/// Returns the entry of the member that this agent is asked to remove, or `None` if the member is
-/// no longer listed. Fails if the controller means another member: a member of an Etcd that joined
-/// later may have the same name.
+/// Returns the member that this agent is asked to remove, or `None` if its id is no longer listed.
+/// Fails if the member with that id has another name or other peer URLs than the request. The name
+/// alone isn't enough, since a member of an Etcd that joined later may have the same name.
 pub(crate) fn evicted<'a>(
     live: &'a Live,
     request: &EvictionRequest,
@@ -79,9 +86,11 @@ pub(crate) fn evicted<'a>(
         return Ok(None);
     };
 
-    let is_at_its_place =
+    let shares_url =
         !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
-    if (member.name == request.name || needs_alias(&member.name)) && is_at_its_place {
+    // The request has an alias in place of a name that the spec can't hold, such as `default`.
+    let name_matches = member.name == request.name || needs_alias(&member.name);
+    if name_matches && shares_url {
         return Ok(Some(member));
     }
 
@@ -95,18 +104,18 @@ pub(crate) fn evicted<'a>(
     ))
 }
 
-/// Returns why a member can't leave now, or `None`. A learner may leave at once, a voter only while
-/// the others keep quorum.
+/// Returns why a member can't leave now, or `None`. Nothing blocks a learner or an unlisted member.
+/// A voter may leave only while the others keep quorum.
 pub(crate) fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocker> {
-    let own = live.member(id).filter(|own| !own.learner)?;
-    let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
-    let healthy = rest.iter().filter(|voter| voter.healthy_for.is_some()).count();
-    if rest.is_empty() {
+    let leaving = live.member(id).filter(|member| !member.learner)?;
+    let remaining: Vec<&Member> = live.voters().filter(|voter| voter.id != leaving.id).collect();
+    let healthy = remaining.iter().filter(|voter| voter.healthy_for.is_some()).count();
+    if remaining.is_empty() {
         let message = "is to leave, and is the only voter: the cluster would end with it";
         return Some(Blocker::new(WaitReason::Unhealthy, message));
     }
 
-    let needed = quorum(rest.len());
+    let needed = quorum(remaining.len());
     if healthy >= needed {
         return None;
     }
@@ -114,8 +123,8 @@ pub(crate) fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocker> {
     let message = format!(
         "is to leave; {healthy} of the {} other voters are healthy, and {needed} must be: waits \
          for {}",
-        rest.len(),
-        describe_awaited(&rest, Duration::ZERO)
+        remaining.len(),
+        describe_awaited(&remaining, Duration::ZERO)
     );
     Some(Blocker::new(WaitReason::Unhealthy, message))
 }

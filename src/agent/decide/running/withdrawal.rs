@@ -4,6 +4,9 @@
 //! Leaving the Service only redirects new connections, and etcd asks clients to reconnect only at
 //! shutdown. So a member that has to keep voting restarts, and then accepts clients on loopback
 //! alone.
+//!
+//! The functions that return a `RunningStep` are rows of the decision table, and return `None` if
+//! they don't match.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +23,7 @@ const NOTICED_WITHIN: Duration = Duration::from_mins(1);
 pub(crate) enum Withdrawal {
     /// The readiness probe has failed since this time.
     Unready(Instant),
-    /// The pod is out of the Service, and all nodes have followed by this time.
+    /// The pod is out of the Service. The nodes may still route clients to it until this time.
     Draining(Instant),
     /// etcd accepts clients on loopback alone.
     Closed,
@@ -38,12 +41,15 @@ impl PodRequests {
     }
 }
 
-/// Returns the requests, if the withdrawal may change now.
+/// Returns the controller's requests, or `None` for a learner and while a task such as a
+/// defragmentation runs: the stage of the withdrawal must not change then.
 fn requests_of_idle_voter<'a>(facts: &RunningFacts<'a>) -> Option<&'a PodRequests> {
     if facts.has_task || facts.is_learner { None } else { facts.requests }
 }
 
-/// Needs no API server, and doesn't drain: a rejected connection is better than a wrong answer.
+/// Closes the client port of a member whose keys differ from the majority's, if the others keep the
+/// quorum during its restart. Needs no API server, and doesn't drain first: a rejected connection
+/// is better than a wrong answer.
 pub(super) fn close_outvoted(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     if !facts.is_outvoted || facts.has_task || facts.withdrawal == Some(Withdrawal::Closed) {
         return None;
@@ -56,13 +62,15 @@ pub(super) fn close_outvoted(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     })
 }
 
+/// Opens the client port again once no reason to keep it closed is left.
 pub(super) fn reopen(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     let requests = requests_of_idle_voter(facts)?;
-    let is_needed =
+    let needs_closed_port =
         facts.is_outvoted || requests.removes(facts.own) || requests.defragmentation.is_some();
-    if facts.withdrawal != Some(Withdrawal::Closed) || is_needed {
+    if facts.withdrawal != Some(Withdrawal::Closed) || needs_closed_port {
         return None;
     }
+    // Without a leader, there is no quorum that the restart could cost.
     if !facts.has_leader {
         return Some(RunningStep::Reopen);
     }
@@ -73,6 +81,7 @@ pub(super) fn reopen(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     })
 }
 
+/// Begins a withdrawal by failing the readiness probe, if a request would disturb the clients.
 pub(super) fn begin(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     let requests = requests_of_idle_voter(facts)?;
     let is_wanted = requests.disturbs_clients(facts.own) && !requests.drain_time.is_zero();
@@ -86,6 +95,8 @@ pub(super) fn begin(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     })
 }
 
+/// Moves a withdrawal from `Unready` to `Draining`, and then closes the client port. Cancels a
+/// withdrawal that hasn't closed the port yet if the request is gone.
 pub(super) fn proceed(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     let requests = requests_of_idle_voter(facts)?;
     let is_noticed = |since| requests.is_pod_unready || facts.now > since + NOTICED_WITHIN;
@@ -103,8 +114,9 @@ pub(super) fn proceed(facts: &RunningFacts<'_>) -> Option<RunningStep> {
     }
 }
 
-/// Whether a voter's restart keeps the quorum, and the Service has another member. The repair of an
-/// alarm doesn't wait.
+/// Whether this voter may withdraw: at least two other voters exist and all are healthy, so that
+/// its restart keeps the quorum, and one of them is behind this Etcd's Service. A member never
+/// withdraws during an alarm, since that would delay the repair.
 fn can_withdraw(live: &Live, facts: &RunningFacts<'_>) -> bool {
     let others = || live.voters().filter(|voter| voter.id != facts.own);
     live.alarms.is_empty()
@@ -114,8 +126,9 @@ fn can_withdraw(live: &Live, facts: &RunningFacts<'_>) -> bool {
         && others().any(|voter| is_sibling(facts.config, voter))
 }
 
-/// Whether the restart that opens the client port would cost the quorum, until a missing voter is
-/// back.
+/// Whether the restart that opens the client port has to wait, because it would cost the quorum.
+/// It waits only while a voter is unhealthy or yet to join: a complete cluster of one or two voters
+/// loses its quorum in every restart.
 fn must_stay_closed(live: &Live, facts: &RunningFacts<'_>) -> bool {
     let voters = live.voters().count();
     let others = count_healthy_others(live, facts);

@@ -32,8 +32,9 @@ const PROOF_LIFETIME: Duration = Duration::from_hours(24);
 #[derive(Clone)]
 pub(crate) struct ComparedMembers {
     pub(crate) members: Vec<MemberId>,
-    /// The members that are known to be equal.
+    /// The members that are known to be equal to each other. Only the first of them is read.
     pub(crate) proved: Vec<MemberId>,
+    /// Whether a person accepts that each member pauses to compute a hash.
     pub(crate) allows_pause: bool,
     /// The first endpoint is a voter's.
     pub(crate) endpoints: Vec<Endpoint>,
@@ -41,7 +42,8 @@ pub(crate) struct ComparedMembers {
     pub(crate) auth_revision: Option<u64>,
 }
 
-/// The comparisons for one request.
+/// Repeats the comparison for one request of the controller, or for a learner or an alarm, which
+/// need no request.
 #[derive(Default)]
 pub(crate) struct Comparer {
     request_id: Option<String>,
@@ -85,6 +87,7 @@ impl Comparer {
             self.running = None;
         }
 
+        // An equal result expires after `PROOF_LIFETIME`. Any other stays until the next result.
         self.last.take_if(|last| {
             last.comparison.verdict == Verdict::Equal && last.repeat_at <= Instant::now()
         });
@@ -99,8 +102,7 @@ impl Comparer {
         self.last = None;
     }
 
-    /// Drops a result that may be outdated: a voter is new or back, perhaps with other data, or a
-    /// voter has left that may have been the obstacle.
+    /// Notes the present members, and drops a result that a change among the voters has outdated.
     pub(crate) fn note_members(&mut self, members: &[Listed]) {
         let listed = members.iter().filter(|member| !member.learner);
         let voters: BTreeSet<MemberId> = listed.clone().map(|voter| voter.id).collect();
@@ -110,10 +112,12 @@ impl Comparer {
         });
         let has_left = !self.voters.is_subset(&voters);
 
-        self.last
-            .take_if(|last| has_arrived || (has_left && last.comparison.verdict != Verdict::Equal));
         if has_arrived {
+            // A voter that is new or back may have other data.
             self.reset();
+        } else if has_left {
+            // The voter that has left may have been the one that differed or didn't answer.
+            self.last.take_if(|last| last.comparison.verdict != Verdict::Equal);
         }
 
         self.unhealthy = listed.filter(|voter| voter.unhealthy).map(|voter| voter.id).collect();
@@ -124,6 +128,7 @@ impl Comparer {
         !self.is_running() && self.last.as_ref().is_none_or(|last| last.repeat_at <= Instant::now())
     }
 
+    /// Whether a comparison has begun whose result [`Self::result`] hasn't collected yet.
     pub(crate) const fn is_running(&self) -> bool {
         self.running.is_some()
     }
@@ -139,7 +144,10 @@ impl Comparer {
         Some(self.running.as_ref()?.percent.load(Ordering::Relaxed) / 10 * 10)
     }
 
+    /// Begins to compare these members in the background.
     pub(crate) fn begin(&mut self, mut subject: ComparedMembers) {
+        // `NoHash` means that some member couldn't be read, and all others were equal. Those
+        // needn't all be read again.
         if let Some(last) = &self.last
             && last.comparison.verdict == Verdict::NoHash
         {

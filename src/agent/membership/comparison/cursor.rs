@@ -1,13 +1,18 @@
 //! Chooses the pages in which all keys are read, so that each page costs a member little.
+//!
+//! A page is the answer to one range request, and the cursor adapts two things. The limit grows
+//! while pages are small and quick, and shrinks otherwise. The range is narrowed to a prefix while
+//! it has many keys, since etcd counts them all for each request.
 
 use std::time::Duration;
 
 use crate::etcd_client::kv::prefix_range;
 use crate::etcd_client::scan::{PageRange, PageSummary};
 
-/// The most keys in a page. With values of etcd's default maximum, a member needs 384 MiB for such
-/// a page.
+/// The most keys in a page. With values of etcd's default maximum of 1.5 MiB, a member needs
+/// 384 MiB for such a page.
 const KEYS_MAX: i64 = 256;
+/// The size above which the limit shrinks.
 const PAGE_BYTES: usize = 2 << 20;
 /// How much longer than the quickest page a page may occupy a disk or a link.
 const PAGE_TIME: Duration = Duration::from_millis(200);
@@ -16,21 +21,23 @@ const PAGE_TIME: Duration = Duration::from_millis(200);
 const COUNTED_MAX: i64 = 10_000;
 
 pub(super) struct KeyCursor {
+    /// The start of the next range.
     from: Vec<u8>,
-    /// The next range has only keys that share so many bytes with `from`.
-    depth: usize,
+    /// The next range has only keys that share so many leading bytes with `from`.
+    prefix_len: usize,
     limit: i64,
+    /// The shortest time that a page has taken so far.
     quickest: Duration,
 }
 
 impl KeyCursor {
     pub(super) const fn new() -> Self {
-        Self { from: Vec::new(), depth: 0, limit: 4, quickest: Duration::MAX }
+        Self { from: Vec::new(), prefix_len: 0, limit: 4, quickest: Duration::MAX }
     }
 
-    pub(super) fn span(&self) -> PageRange {
+    pub(super) fn next_range(&self) -> PageRange {
         let (key, range_end) =
-            prefix_range(&self.from, self.from.get(..self.depth).unwrap_or(&self.from));
+            prefix_range(&self.from, self.from.get(..self.prefix_len).unwrap_or(&self.from));
         PageRange { key, range_end, limit: self.limit }
     }
 
@@ -38,26 +45,33 @@ impl KeyCursor {
         self.limit = (self.limit / 4).max(1);
     }
 
-    /// Moves past the pages that the members have sent. Returns whether keys may be left.
+    /// Moves past the pages that the members have sent for the last range, one each. `slowest` is
+    /// the time of the slowest answer. Returns whether keys may be left.
     pub(super) fn advance(&mut self, pages: &[PageSummary], slowest: Duration) -> bool {
         self.quickest = self.quickest.min(slowest);
-        // Pages end at different keys only if members differ. A damaged key must not lead back.
+        // Continue after the lowest last key: pages end at different keys if the members differ.
+        // Ignore a damaged key that sorts before the range, since the cursor must not move back.
         let unfinished = pages.iter().filter(|page| page.has_more && page.last >= self.from);
         let Some(page) = unfinished.min_by_key(|page| &page.last) else {
-            self.from = self.span().range_end;
-            self.depth = self.from.len() - 1;
+            // The range is finished. Continue at its end, with a shorter prefix.
+            self.from = self.next_range().range_end;
+            self.prefix_len = self.from.len() - 1;
+            // As a range's end, `[0]` means the end of all keys.
             return self.from != [0];
         };
 
+        // Narrow a large range to the prefix that this page's keys share, by at least one byte.
         if page.in_range > COUNTED_MAX {
             let shared =
                 page.first.iter().zip(&page.last).take_while(|(one, other)| one == other).count();
-            self.depth = shared.max(self.depth + 1);
+            self.prefix_len = shared.max(self.prefix_len + 1);
         }
+        // Appending a zero byte gives the next possible key.
         self.from = [page.last.as_slice(), &[0]].concat();
 
         let delay = slowest.saturating_sub(self.quickest);
-        // A member that is slow for other reasons would otherwise be asked for each key alone.
+        // The limit of a small page grows even if the page was slow. A member that is slow for
+        // other reasons would otherwise be asked for each key alone.
         let is_small = self.limit < KEYS_MAX / 8 && page.bytes < PAGE_BYTES / 16;
         if !is_small && (page.bytes > PAGE_BYTES || delay > PAGE_TIME) {
             self.limit = (self.limit / 2).max(1);
@@ -81,7 +95,7 @@ mod tests {
 
         let mut counted = 0;
         loop {
-            let span = cursor.span();
+            let span = cursor.next_range();
             let begin = keys.partition_point(|key| *key < span.key);
             let end = keys.partition_point(|key| span.range_end == [0] || *key < span.range_end);
             let page = &keys[begin..end.min(begin + usize::try_from(span.limit).unwrap())];

@@ -7,9 +7,9 @@
 //! what the answers prove.
 //!
 //! The first learner of a join is compared with all healthy voters, and later ones with a new
-//! member that was found equal. Above 8 MiB and without consent, members with equal present keys
-//! count as equal, even if an earlier hash had found their histories different. The status and the
-//! events never contain a key.
+//! member that was found equal. For a database above 8 MiB and without consent, only the latest
+//! version of each key is compared, so different histories go unnoticed. The status and the events
+//! never contain a key.
 
 mod comparer;
 mod cursor;
@@ -30,8 +30,8 @@ use ranges::OnError;
 pub(crate) use ranges::find_differing_key;
 use verdict::MemberSample;
 
-/// Time before a bad hash is checked again. etcd commits a compaction to the database in batches,
-/// every 100 ms.
+/// Time before a different or missing hash is checked again. A difference may be transient, since
+/// etcd commits a compaction to the database in batches, every 100 ms.
 const CONFIRMATION_DELAY: Duration = Duration::from_millis(500);
 
 /// How fast etcd hashes a database that isn't cached: etcd reads page by page, and a small cloud
@@ -54,27 +54,30 @@ pub(crate) struct ComparisonOptions<'a> {
 /// Compares these members.
 pub(crate) async fn compare(members: &[Contact], options: ComparisonOptions<'_>) -> Comparison {
     let comparison = Round::new(members, options).compare().await;
-    if comparison.verdict != Verdict::Different || options.proved.len() < 2 {
+    let has_skipped_members = options.proved.len() > 1;
+    if comparison.verdict != Verdict::Different || !has_skipped_members {
         return comparison;
     }
 
-    // The member that was read in place of the other proved members may have changed.
+    // Read all members now: the one that stood for the other proved members may have changed.
     Round::new(members, ComparisonOptions { proved: &[], ..options }).compare().await
 }
 
+/// One attempt to compare the members.
 struct Round<'a> {
+    /// The members whose keys are read.
     read: Vec<Contact>,
     /// The members that aren't read, and count as equal to the first proved member.
-    spared: Vec<Contact>,
+    skipped: Vec<Contact>,
     options: ComparisonOptions<'a>,
 }
 
 impl<'a> Round<'a> {
     fn new(members: &[Contact], options: ComparisonOptions<'a>) -> Self {
-        let is_spared =
+        let is_skipped =
             |contact: &Contact| options.proved.iter().skip(1).any(|id| *id == contact.id());
-        let (spared, read) = members.iter().cloned().partition(is_spared);
-        Self { read, spared, options }
+        let (skipped, read) = members.iter().cloned().partition(is_skipped);
+        Self { read, skipped, options }
     }
 
     async fn compare(&self) -> Comparison {
@@ -96,6 +99,7 @@ impl<'a> Round<'a> {
             self.decide(ranges::checksum_keys(&self.read, on_error, self.options.progress).await);
         by_keys.scope = Some(Scope::PresentKeys);
 
+        // A large database is hashed only with consent, and only if its keys show no difference.
         if !is_large || (self.options.allows_pause && by_keys.verdict != Verdict::Different) {
             let mut by_hashes = self.compare_hashes().await;
             if is_large && by_hashes.verdict == Verdict::Different {
@@ -110,7 +114,8 @@ impl<'a> Round<'a> {
         by_keys
     }
 
-    /// A difference, or a missing hash, counts only if a second round finds the same.
+    /// Compares etcd's own hashes. A difference, or a missing hash, counts only if a second attempt
+    /// finds the same.
     async fn compare_hashes(&self) -> Comparison {
         let first = self.decide(sample::collect_hashes(&self.read).await);
         if matches!(first.verdict, Verdict::Equal | Verdict::Undecided) {
@@ -125,6 +130,7 @@ impl<'a> Round<'a> {
         Comparison::undecided(format!("a second round didn't confirm that {}", first.message))
     }
 
+    /// Returns the verdict on the samples. Each skipped member gets the first proved member's hash.
     fn decide(&self, samples: Result<Vec<MemberSample>, EtcdError>) -> Comparison {
         let mut samples = match samples {
             Ok(samples) => samples,
@@ -133,10 +139,11 @@ impl<'a> Round<'a> {
 
         let proved = samples.iter().find(|sample| self.options.proved.first() == Some(&sample.id));
         let hash = proved.map_or(Ok(None), |proved| proved.hash.clone());
-        samples.extend(self.spared.iter().map(|contact| MemberSample::new(contact, hash.clone())));
+        samples.extend(self.skipped.iter().map(|contact| MemberSample::new(contact, hash.clone())));
         verdict::decide(&samples)
     }
 
+    /// Explains why a large database wasn't compared: some members' keys can't be read.
     fn explain_unread(&self, comparison: &Comparison, bytes: u64) -> String {
         let unread =
             self.read.iter().filter(|contact| comparison.group_of(&[contact.id()]).is_none());

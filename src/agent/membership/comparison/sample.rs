@@ -1,4 +1,7 @@
 //! Asks members for their hash of one revision, and tells lag from lost writes.
+//!
+//! A member that *lags* has yet to apply some Raft entries. A member that is *behind* has applied
+//! them all and still has a lower revision than another member, so it has lost writes.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -22,6 +25,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The revisions of the members that answer at a client port.
 type MemberRevisions = BTreeMap<MemberId, i64>;
 
+/// Returns each member's hash, usually of the highest revision that a member has now.
 pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<MemberSample>, EtcdError> {
     let target = highest_revision(members).await?;
     let behind = find_behind(members, target).await?;
@@ -30,8 +34,9 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<MemberSamp
         None => hash_all(members, target, &behind).await,
     };
 
-    // A member whose client port is private may lag, or have lost writes. Only a difference at a
-    // revision that all members have is proof.
+    // `find_behind` can't ask a member that answers only at its peer port. If such a member has a
+    // lower revision, it may lag or have lost writes. So compare at the lowest revision, which all
+    // members have: only a difference there is proof.
     let lowest = samples.iter().filter_map(MemberSample::latest).fold(target, i64::min);
     if behind.is_empty() && lowest < target {
         let earlier = hash_all(members, lowest, &behind).await;
@@ -40,7 +45,7 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<MemberSamp
         }
     }
 
-    // Such a member may also have more revisions than all others.
+    // Such a member may also have a higher revision than all others, which may then be behind.
     if behind.is_empty() && members.iter().any(|contact| contact.client.is_err()) {
         let highest = samples.iter().filter_map(MemberSample::latest).max().unwrap_or_default();
         let behind = find_behind(members, highest).await?;
@@ -52,9 +57,11 @@ pub(super) async fn collect_hashes(members: &[Contact]) -> Result<Vec<MemberSamp
     Ok(samples)
 }
 
-/// Hashes the latest revision if the cluster is idle. At exactly the compacted revision, etcd has
-/// no hash, or only the hash that was cached at the compaction. Without writes, no later revision
-/// comes.
+/// Asks for the hash of "the latest revision" if the cluster is still at `target`. Returns `None`
+/// if the caller has to ask for `target` by its number instead.
+///
+/// Asking by number fails in an idle cluster that was compacted at `target`: at exactly the
+/// compacted revision, etcd has no hash, or only the hash that was cached at the compaction.
 async fn hash_if_idle(
     members: &[Contact],
     target: i64,
@@ -72,6 +79,8 @@ async fn hash_if_idle(
     let is_compacted =
         fresh.iter().filter_map(MemberSample::keys).any(|keys| keys.compacted == target);
     let has_grown = fresh.iter().filter_map(MemberSample::latest).any(|latest| latest > target);
+    // If writes came in between, the members may have hashed different revisions. Then ask by
+    // number, unless the compaction rules that out.
     Ok((is_compacted || !has_grown || are_comparable(&fresh)).then_some(fresh))
 }
 
@@ -87,8 +96,8 @@ pub(super) async fn highest_revision(members: &[Contact]) -> Result<i64, EtcdErr
     Ok(revisions(members).await?.into_values().max().unwrap_or(Hashed::LATEST))
 }
 
-/// Finds the members that lack a revision which another member has shown, although they have
-/// applied that revision's Raft entry.
+/// Finds the members that are behind `revision`, which another member has shown. Waits until each
+/// member has applied all committed entries, and returns those that still have a lower revision.
 pub(super) async fn find_behind(
     members: &[Contact],
     revision: i64,
@@ -102,7 +111,8 @@ pub(super) async fn find_behind(
         wait_until_applied(endpoint, committed).await?;
     }
 
-    // A status reads the revision before the applied index, so only a second status counts.
+    // Ask again: etcd reads the revision before the applied index, so the status that ended the
+    // wait may have an outdated revision.
     let mut behind = revisions(members).await?;
     behind.retain(|_, reached| *reached < revision);
     Ok(behind)
@@ -126,7 +136,8 @@ async fn revisions(members: &[Contact]) -> Result<MemberRevisions, EtcdError> {
     Ok(headers.map(|header| (MemberId(header.member_id), header.revision)).collect())
 }
 
-/// Asks one member at a time, so that the others keep serving.
+/// Asks each member for its hash of `revision`, one at a time, so that the others keep serving. The
+/// members that are behind don't have `revision`, and are asked for the lowest of their revisions.
 async fn hash_all(
     members: &[Contact],
     revision: i64,

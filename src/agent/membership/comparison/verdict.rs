@@ -15,7 +15,8 @@ const NAMES_MAX: usize = 160;
 pub(super) struct MemberSample {
     pub(super) id: MemberId,
     pub(super) name: String,
-    /// The member's revision, if the same Raft entries have given another member a higher revision.
+    /// Set if the member has lost writes: its revision, which is lower than another member's after
+    /// the same Raft entries.
     pub(super) stuck_at: Option<i64>,
     /// `None` if the member offers no hash.
     pub(super) hash: Result<Option<Hashed>, EtcdError>,
@@ -30,10 +31,12 @@ impl MemberSample {
         *self.hash.as_ref().ok()?
     }
 
+    /// Returns the hash of the keys, with the revisions that it covers.
     pub(super) fn keys(&self) -> Option<KeyHash> {
         Some(self.hashed()?.keys)
     }
 
+    /// Returns the member's latest revision at the time of the hash.
     pub(super) fn latest(&self) -> Option<i64> {
         Some(self.hashed()?.latest)
     }
@@ -47,7 +50,7 @@ impl MemberSample {
         }
     }
 
-    fn is_like(&self, other: &Self) -> bool {
+    fn has_same_answer_as(&self, other: &Self) -> bool {
         self.keys() == other.keys() && self.stuck_at.is_some() == other.stuck_at.is_some()
     }
 }
@@ -61,13 +64,15 @@ pub(super) fn are_comparable(samples: &[MemberSample]) -> bool {
     samples.iter().all(|sample| sample.hash.is_ok()) && hashes.array_windows().all(cover_the_same)
 }
 
+/// Returns the verdict on the samples. Lost writes prove a difference even if other members have
+/// failed to answer, so differences are checked first.
 pub(super) fn decide(samples: &[MemberSample]) -> Comparison {
     let all_groups = group_samples(samples);
     let hashed = all_groups.iter().filter(|group| group.first.keys().is_some());
     let groups: Vec<Vec<MemberId>> = hashed.map(EqualMembers::ids).collect();
     let has_lost_writes = samples.iter().any(|sample| sample.stuck_at.is_some());
-    let describe =
-        |group: &EqualMembers<'_>| group.describe(!has_lost_writes && !are_comparable(samples));
+    let names_compaction = !has_lost_writes && !are_comparable(samples);
+    let describe = |group: &EqualMembers<'_>| group.describe(names_compaction);
     let answers = all_groups.iter().map(describe).collect::<Vec<_>>().join("; ");
     let result = |verdict, message| Comparison {
         verdict,
@@ -106,7 +111,9 @@ pub(super) fn decide(samples: &[MemberSample]) -> Comparison {
     )
 }
 
-/// Returns what the present keys and etcd's hashes prove together.
+/// Combines the comparison of the latest keys with that of etcd's hashes. The hashes win, since
+/// they also cover the history, unless only the keys show a difference, or the keys are equal and
+/// a hash is missing.
 pub(super) fn combine(by_keys: Comparison, by_hashes: Comparison) -> Comparison {
     match (by_keys.verdict, by_hashes.verdict) {
         (Verdict::Different, Verdict::Equal | Verdict::NoHash | Verdict::Undecided)
@@ -125,7 +132,7 @@ struct EqualMembers<'a> {
 fn group_samples(samples: &[MemberSample]) -> Vec<EqualMembers<'_>> {
     let mut groups: Vec<EqualMembers<'_>> = Vec::new();
     for sample in samples {
-        match groups.iter_mut().find(|group| group.first.is_like(sample)) {
+        match groups.iter_mut().find(|group| group.first.has_same_answer_as(sample)) {
             Some(group) => group.members.push(sample),
             None => groups.push(EqualMembers { first: sample, members: vec![sample] }),
         }
@@ -146,8 +153,8 @@ impl EqualMembers<'_> {
         shortened(&names.join(", "), NAMES_MAX)
     }
 
-    /// A hash also covers the keys from before the compaction, so that is named only where it keeps
-    /// hashes from being compared.
+    /// Describes the group's members and their answer. With `names_compaction`, adds the hashed and
+    /// the compacted revision, which explain why hashes can't be compared.
     fn describe(&self, names_compaction: bool) -> String {
         let names = self.names();
         let Some(Hashed { keys, latest }) = self.first.hashed() else {
