@@ -1,4 +1,4 @@
-//! Puts a snapshot file into a store, as a separate timeline.
+//! Carries out `backup import`: puts a snapshot file into a store, as a timeline of its own.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -43,25 +43,28 @@ pub(crate) async fn import(
     progress: &dyn Fn(u64, u64),
 ) -> Result<ClusterId, ImportError> {
     let checksum = file.checksum()?;
+    // Decodes every change, to reject a damaged file before anything is written.
     file.visit(0, |change| change.decode().map(drop)).map_err(FileError::from)?;
     let id = ClusterId(hash_prefix(&checksum));
 
     let catalog = Catalog::read(store).await?;
-    if catalog.find(id).is_some_and(|timeline| !timeline.fulls.is_empty()) {
+    let is_already_imported = catalog.find(id).is_some_and(|timeline| !timeline.fulls.is_empty());
+    if is_already_imported {
         return Ok(id);
     }
 
     let modified =
         Timestamp::try_from(file.original.metadata()?.modified()?).unwrap_or(Timestamp::MAX);
-    let limit = latest_date(&catalog);
-    let full =
-        name_snapshot(file.position, modified.min(limit.unwrap_or_else(Timestamp::now)), &catalog);
+    let latest = latest_allowed_time(&catalog).unwrap_or_else(Timestamp::now);
+    let full = name_snapshot(file.position, modified.min(latest), &catalog);
 
     store.create(&Note::Imported.name(id), Bytes::new()).await?;
 
+    // A snapshot is the database, followed by its checksum.
     let mut content = File::open(&file.database)?.take(file.size).chain(checksum.as_ref());
     let pieces = std::iter::from_fn(|| {
-        progress(file.size - content.get_ref().0.limit(), file.size);
+        let unread = content.get_ref().0.limit();
+        progress(file.size - unread, file.size);
         let mut piece = Vec::with_capacity(BLOCK);
         let read = content.by_ref().take(BLOCK as u64).read_to_end(&mut piece);
         read.map(|length| (length > 0).then_some(piece)).map_err(Into::into).transpose()
@@ -82,15 +85,19 @@ pub(crate) async fn import(
     }
 
     let etcd = database::cluster_version(&file.database).ok().flatten().unwrap_or_default();
-    let description = Metadata::new(etcd, MemberId(0), copied);
+    let unknown_member = MemberId(0);
+    let description = Metadata::new(etcd, unknown_member, copied);
     Taken { cluster: id, full, description }.describe(store, id, None).await?;
     Ok(id)
 }
 
-/// Returns the latest time that an import may get, if the store has backups. Copying makes a file
-/// look new, so the limit is before the store's newest backup. The limit is also before all backups
-/// of etcd-backup-restore, whose deltas would otherwise be applied to the import.
-fn latest_date(catalog: &Catalog) -> Option<Timestamp> {
+/// Returns the latest time that an imported snapshot may be dated with. `None` if the store has no
+/// backups other than imports.
+///
+/// The file's own time is unreliable, since copying makes a file look new. So the import is dated
+/// before the newest backup of our timelines. It is also dated before all backups of
+/// etcd-backup-restore, whose deltas would otherwise be applied to it.
+fn latest_allowed_time(catalog: &Catalog) -> Option<Timestamp> {
     let foreign =
         catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
     let own = catalog.timelines.iter().filter(|timeline| !timeline.is_imported());
@@ -98,6 +105,8 @@ fn latest_date(catalog: &Catalog) -> Option<Timestamp> {
     foreign.chain(newest).min().map(|limit| limit - SignedDuration::from_secs(1))
 }
 
+/// Returns a snapshot whose name the store doesn't have yet. The name contains the time, which goes
+/// back second by second until the name is free.
 fn name_snapshot(position: Position, taken: Timestamp, catalog: &Catalog) -> Full {
     let taken = Timestamp::from_second(taken.as_second().max(0)).unwrap_or_default();
     let mut full = Full::at(RaftIndex(position.index), position.revision, taken);

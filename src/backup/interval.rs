@@ -1,8 +1,8 @@
 //! Reads the databases of two moments, with a single replay if both moments follow from the same
 //! snapshot.
 //!
-//! The WAL has requests, not results, so a difference needs two databases. The replay pauses at the
-//! first moment, and the file is read directly.
+//! A diff of two moments needs both databases, since the WAL has only requests and not their
+//! results. The replay pauses at the earlier moment, so that the database file can be read.
 
 use std::io;
 use std::path::Path;
@@ -39,6 +39,7 @@ pub(crate) struct Visitor<'a> {
 }
 
 impl Visitor<'_> {
+    /// Recovers a single moment, and calls `read` with its database.
     pub(crate) async fn one<T>(
         &self,
         moment: &Prepared,
@@ -50,36 +51,45 @@ impl Visitor<'_> {
         Ok(Visited { content, revision: recovered.revision, time, skipped })
     }
 
-    /// Reads one or two moments. `harvest` gets the database before each compaction in between.
-    /// Without a later moment, the replay continues as far as the WAL can be read, and `harvest`
-    /// also gets the last database.
+    /// Calls `read` with the database of the moment `from`, and then with that of `to`, if given.
+    ///
+    /// `read_history` lets the caller see every change after `from`: it gets the database just
+    /// before each compaction. Without `to`, the replay then continues as far as the WAL can be
+    /// read, and `read_history` also gets the last database. It isn't called if the moments need
+    /// separate recoveries.
     pub(crate) async fn visit<T>(
         &self,
         (from, to): (&Prepared, Option<&Prepared>),
         read: &mut impl FnMut(&Path) -> io::Result<T>,
-        harvest: Option<Harvest<'_>>,
+        read_history: Option<Harvest<'_>>,
     ) -> Result<(Visited<T>, Option<Visited<T>>), RecoveryError> {
-        let Source::Wal { timeline, fulls, last: first } = &from.source else {
+        let Source::Wal { timeline, fulls, last: from_index } = &from.source else {
             return self.visit_separately(from, to, read).await;
         };
 
-        let leads_on = |later: &[Full]| {
-            let (Some(own), Some(next)) = (fulls.first(), later.first()) else { return false };
-            let reaches = timeline.reach(own).last >= timeline.reach(next).last;
-            own == next || (harvest.is_some() && own.taken < next.taken && reaches)
+        // One replay serves both moments if they start from the same snapshot. If `to` has a newer
+        // snapshot, the longer replay from the older one is worth it only for the history.
+        let can_share_replay = |to_fulls: &[Full]| {
+            let (Some(from_base), Some(to_base)) = (fulls.first(), to_fulls.first()) else {
+                return false;
+            };
+            let reaches_to = timeline.reach(from_base).last >= timeline.reach(to_base).last;
+            from_base == to_base
+                || (read_history.is_some() && from_base.taken < to_base.taken && reaches_to)
         };
-        let last = match to.map(|to| &to.source) {
-            None if harvest.is_some() => None,
-            Some(Source::Wal { timeline: other, fulls: later, last })
-                if timeline.id == other.id && leads_on(later) =>
+        // The last entry to replay. `None` if `to` is a revision, or isn't given.
+        let to_index = match to.map(|to| &to.source) {
+            None if read_history.is_some() => None,
+            Some(Source::Wal { timeline: to_timeline, fulls: to_fulls, last })
+                if timeline.id == to_timeline.id && can_share_replay(to_fulls) =>
             {
                 *last
             }
             _ => return self.visit_separately(from, to, read).await,
         };
 
-        if let (Some(first), Some(last)) = (*first, last)
-            && first > last
+        if let (Some(from_index), Some(to_index)) = (*from_index, to_index)
+            && from_index > to_index
         {
             return Err(RecoveryError::Reversed);
         }
@@ -87,27 +97,30 @@ impl Visitor<'_> {
         let Self { store, tools, scratch, progress } = *self;
         let recovery = Recovery { store, cluster: timeline.directory(), tools, scratch, progress };
         let Start { full, base, skipped, .. } = from.download_first(&recovery, fulls).await?;
-        let mut cursor = Cursor::new(&recovery, base, Wal::fetch(store, timeline, &full, last));
-        let ends_early = last.is_some() && to.is_some_and(|to| to.target != Target::Latest);
+        let mut cursor = Cursor::new(&recovery, base, Wal::fetch(store, timeline, &full, to_index));
+        let ends_early = to_index.is_some() && to.is_some_and(|to| to.target != Target::Latest);
 
         let mut replay =
             SharedReplay { timeline, full, first_target: from.target, ends_early, skipped };
 
-        let earlier = replay.read_moment(&mut cursor, from, *first, read).await?;
-        cursor.harvest = harvest;
+        let earlier = replay.read_moment(&mut cursor, from, *from_index, read).await?;
+        cursor.harvest = read_history;
         if let Some(to) = to {
-            return Ok((earlier, Some(replay.read_moment(&mut cursor, to, last, read).await?)));
+            let later = replay.read_moment(&mut cursor, to, to_index, read).await?;
+            return Ok((earlier, Some(later)));
         }
 
         match cursor.advance_to_target(Target::Latest).await {
-            // The earlier moment doesn't need the unreadable part.
+            // `from` has been read, so an unreadable rest of the WAL only shortens the history.
             Err(error)
                 if error.is_about_object() || matches!(error, RecoveryError::TooOld { .. }) => {}
             advanced => advanced?,
         }
 
         let (database, _) = cursor.pause().await?;
-        harvest.map_or(Ok(()), |harvest| harvest(&database)).map_err(RecoveryError::Keys)?;
+        if let Some(read_history) = read_history {
+            read_history(&database).map_err(RecoveryError::Keys)?;
+        }
         Ok((earlier, None))
     }
 
@@ -146,7 +159,7 @@ struct SharedReplay<'a> {
 
 impl SharedReplay<'_> {
     /// Advances the cursor to a moment, and reads the database. `index` is the moment's last entry,
-    /// if known.
+    /// if known. Fails with `Reversed` if the two moments turn out to be in the wrong order.
     async fn read_moment<T>(
         &mut self,
         cursor: &mut Cursor<'_>,
@@ -154,15 +167,15 @@ impl SharedReplay<'_> {
         index: Option<RaftIndex>,
         read: &mut impl FnMut(&Path) -> io::Result<T>,
     ) -> Result<Visited<T>, RecoveryError> {
+        let is_later_moment = moment.target != self.first_target;
         let advanced = match index {
-            Some(index) if index < cursor.index && moment.target != self.first_target => {
-                Err(RecoveryError::Reversed)
-            }
+            Some(index) if index < cursor.index && is_later_moment => Err(RecoveryError::Reversed),
             Some(index) => cursor.advance_to(index).await,
             None => cursor.advance_to_target(moment.target).await,
         };
 
         advanced.map_err(|error| match error {
+            // The replay has reached the later moment without finding the earlier one's revision.
             RecoveryError::Refused(PlanBlocker::LateRevision { .. }) if self.ends_early => {
                 RecoveryError::Reversed
             }
@@ -171,9 +184,7 @@ impl SharedReplay<'_> {
 
         let (database, revision) = cursor.pause().await?;
         match moment.target {
-            Target::Revision(expected)
-                if revision > expected && moment.target != self.first_target =>
-            {
+            Target::Revision(expected) if revision > expected && is_later_moment => {
                 Err(RecoveryError::Reversed)
             }
             Target::Revision(expected) if revision != expected => {

@@ -1,9 +1,12 @@
 //! Which timeline replaces which. As in PostgreSQL, a timeline names its parent, and nothing is
 //! inferred from a clock or from an equal id.
 //!
-//! A note replaces a timeline only as far as the timeline went then. A timeline that nothing
-//! replaces, or that has grown since, is a *head*. A restore uses the only head, and otherwise
-//! asks.
+//! A timeline states that it replaces another one in a *note*, an empty object in its directory.
+//! The note has the *extent* of the replaced timeline, which is its last entry and time. The note
+//! is void once the replaced timeline has grown beyond that extent.
+//!
+//! A timeline that no valid note replaces is a *head*. A restore uses the only head, and otherwise
+//! asks which one to use.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -27,6 +30,8 @@ impl Replacement {
 }
 
 impl Timeline {
+    /// Returns how far the timeline goes. The note `Kept` counts like a backup, so that a person's
+    /// `backup keep` can make the timeline grow.
     pub(crate) fn extent(&self) -> Extent {
         let kept = self.notes.iter().filter_map(|note| match note {
             Note::Kept(at) => Some(*at),
@@ -38,9 +43,11 @@ impl Timeline {
         }
     }
 
-    /// Returns the replacement of all that the timeline has now. Whatever the clock says, the
-    /// timeline expires no earlier than those that it replaces, which would be heads again.
+    /// Returns what a successor notes to replace this timeline at its present extent.
     pub(crate) fn replacement(&self, now: Timestamp) -> Replacement {
+        // The retention of this timeline begins at `at`. If it expired before the timelines that it
+        // replaces, those would be heads again. So `at` is no earlier than their times, whatever
+        // the clock says.
         let earlier = self.notes.iter().filter_map(Note::replacement);
         let at = earlier.flat_map(|it| [it.at, it.extent.time]).fold(now, Timestamp::max);
         Replacement { directory: self.directory(), extent: self.extent(), at }
@@ -53,13 +60,14 @@ impl Timeline {
         })
     }
 
-    /// Returns when this timeline has replaced another one, unless that one has grown since.
+    /// Returns when this timeline has replaced `other`. `None` if it hasn't, or if `other` has
+    /// grown since.
     pub(crate) fn replaced(&self, other: &Self) -> Option<Timestamp> {
         let all = self.notes.iter().filter_map(Note::replacement);
         all.filter(|replacement| replacement.applies_to(other)).map(|it| it.at).min()
     }
 
-    /// Whether a note of this timeline names another one, even if that one has grown since.
+    /// Whether a note says that this timeline replaces `other`, even if `other` has grown since.
     pub(super) fn names(&self, other: &Self) -> bool {
         let mut all = self.notes.iter().filter_map(Note::replacement);
         all.any(|replacement| replacement.directory == other.directory())
@@ -67,7 +75,8 @@ impl Timeline {
 }
 
 impl Catalog {
-    /// Whether a timeline has backups, or had some before they expired.
+    /// Whether a timeline has backups, or had some before they expired. A note that replaces the
+    /// timeline shows that it had some.
     pub(super) fn had_backups(&self, timeline: &Timeline) -> bool {
         timeline.has_backups() || self.timelines.iter().any(|later| later.names(timeline))
     }
@@ -84,9 +93,11 @@ impl Catalog {
         self.successors(timeline).filter_map(|successor| successor.replaced(timeline)).min()
     }
 
-    /// Returns the heads, the one with the newest backup last. An id selects a cluster or a
-    /// timeline, and then other clusters replace nothing. An import counts only if it is selected,
-    /// or if the store has nothing else.
+    /// Returns the heads, the one with the newest backup last.
+    ///
+    /// With the id of a cluster or a timeline, only the selected timelines count, also as
+    /// successors. A timeline that `backup import` has made of a snapshot file counts only with an
+    /// id, or if the store has no other snapshots.
     pub(crate) fn heads(&self, id: Option<ClusterId>) -> Vec<&Timeline> {
         let selected = self.select(id);
         let is_selected = |other: &Timeline| selected.iter().any(|it| it.id == other.id);
@@ -100,8 +111,8 @@ impl Catalog {
         heads
     }
 
-    /// Returns these timelines, and all that they descend from. A timeline that a person has
-    /// retired is no ancestor: it may be a stranger's.
+    /// Returns these timelines, and all that they descend from. A timeline that `backup keep` has
+    /// retired is no ancestor: it may belong to an unrelated cluster.
     pub(crate) fn with_ancestors<'c>(&'c self, mut found: Vec<&'c Timeline>) -> Vec<&'c Timeline> {
         let mut next = 0;
         while let Some(&timeline) = found.get(next) {
@@ -116,11 +127,15 @@ impl Catalog {
         found
     }
 
-    /// Returns the notes that make a timeline the only head, in the order of their writing.
+    /// Returns the notes with which `backup keep` makes a timeline the only head, in the order in
+    /// which they must be written.
     ///
-    /// The first note lets the timeline grow, which ends every earlier replacement of it. So if two
-    /// people keep different heads at once, both stay heads.
+    /// The first note extends the timeline, which voids every earlier note that replaces it. The
+    /// other notes retire the other heads. If two people keep different heads at once, each voids
+    /// the other's retirement, and both stay heads.
     pub(crate) fn keep(&self, kept: &Timeline, now: Timestamp) -> Vec<Note> {
+        // The timeline must also end after the backups that belong to no timeline, such as
+        // etcd-druid's. Otherwise the planner would still prefer them, or ask.
         let foreign = newest_foreign(self).map_or_default(|snapshot| snapshot.taken);
         let grown = kept.extent().time.max(foreign) + SignedDuration::from_millis(1);
 

@@ -22,8 +22,8 @@ const TIMELINES_MAX: usize = 8;
 /// Longest time between two listings, after which a corrected Secret or a copied backup counts.
 const INTERVAL_MAX: Duration = Duration::from_secs(30);
 
-/// Keeps a recent listing in the state whenever the directory `wal` doesn't exist. `open` reads the
-/// credentials again.
+/// Keeps a recent listing in the state while the member has no data, which means that the directory
+/// `wal` doesn't exist. Calls `open` for each listing, so that changed credentials count.
 pub(crate) async fn list_while_without_data(
     wal: &Path,
     open: impl Fn() -> Result<Store, StoreError>,
@@ -35,6 +35,7 @@ pub(crate) async fn list_while_without_data(
         if state.borrow().listing != listing {
             state.send_modify(|state| state.listing = listing);
         }
+        // The interval grows up to `INTERVAL_MAX`, whether or not the listing has failed.
         sleep(backoff.failed()).await;
     }
 }
@@ -49,12 +50,14 @@ async fn list(store: Result<Store, StoreError>) -> StoreListing {
     }
 }
 
-/// A backup counts even if it is incomplete: a person decides whether it can be given up.
+/// Summarizes a store for the controller. A backup counts even if it is incomplete: a person
+/// decides whether it can be given up.
 fn summarize(catalog: &Catalog) -> StoreListing {
     let of_druid = newest_foreign(catalog).map(|snapshot| snapshot.taken);
     let ends = catalog.timelines.iter().filter_map(Timeline::end);
     let Some(until) = ends.chain(of_druid).max() else { return StoreListing::Empty };
 
+    // A snapshot file from `backup import` counts for `until`, but has no cluster id to report.
     let uploaded = catalog.timelines.iter().filter(|timeline| !timeline.is_imported());
     let mut timelines: Vec<FoundTimeline> = uploaded.filter_map(describe).collect();
     timelines.drain(..timelines.len().saturating_sub(TIMELINES_MAX));

@@ -1,5 +1,6 @@
-//! Finds the entry of a time. The WAL has no times, so the backup notes once a second which entry
-//! its member has applied.
+//! Finds the WAL entry that a cluster had applied at a time. The WAL has no times, so the backup
+//! records a *mark* once a second: the time, and the index and revision that its member has
+//! applied.
 //!
 //! A mark is made after a linearizable read, and has the time at which etcd's answer arrived. So a
 //! mark covers no later write, and every write that is at least [`LATENCY`] older.
@@ -13,11 +14,12 @@ use crate::base::pb::backuppb::Mark;
 
 /// Longest time that etcd may take to answer. A slower answer makes no mark.
 pub(super) const LATENCY: Duration = Duration::from_secs(1);
-/// For how long a mark stands for the cluster's state although something may have been written, in
-/// milliseconds.
+/// For how long after a mark its index still counts as the cluster's state, in milliseconds. Writes
+/// in that time are ignored.
 pub(super) const SLACK: i64 = 2000;
 
-/// A time in which entries were written and no marks were made.
+/// A gap of more than two seconds between two marks, in which entries were written. The times of
+/// these entries are unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Unmarked {
     /// Time of the mark before the gap.
@@ -63,12 +65,13 @@ pub(super) fn find_unmarked(marks: &[Mark]) -> impl Iterator<Item = Unmarked> {
     marks.array_windows().filter_map(|[earlier, later]| Unmarked::between(earlier, later))
 }
 
-/// Returns the index of the last entry that was applied at a time. The error is `None` if the marks
-/// don't surround the time.
+/// Returns the index of the last entry that was applied at a time. Fails with `Some(gap)` if the
+/// time is in a gap, and with `None` if it is before the first mark, or too long after the last.
 pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<RaftIndex, Option<Unmarked>> {
     let (earlier, later): (Vec<Mark>, Vec<Mark>) =
         marks.iter().partition(|mark| time_of(mark) <= time);
     let index = earlier.iter().map(Mark::raft_index).max().ok_or(None)?;
+    // The latest mark needn't have the highest index, since a snapshot's time is rounded up.
     let last = Mark { index: index.0, ..*earlier.iter().max_by_key(|mark| mark.time).ok_or(None)? };
     if time.as_millisecond() - last.time <= SLACK {
         return Ok(index);
@@ -78,11 +81,12 @@ pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<RaftIndex, Opt
     Unmarked::between(&last, next).map_or(Ok(index), |unmarked| Err(Some(unmarked)))
 }
 
-/// Returns the lowest and the highest revision that the state after an entry can have, by two
-/// consecutive marks of one member.
+/// Returns the lowest and the highest revision that the state after the entry `index` can have.
+/// `earlier` and `later` are consecutive marks of one member.
 ///
-/// etcd reads a status' revision before its index. The revision can include the entry that is being
-/// applied, and an entry adds one revision at most.
+/// An entry adds one revision at most. etcd doesn't read a mark's revision and index atomically:
+/// `later.revision` includes at least the entries up to `earlier.index`, and at most those up to
+/// `later.index + 1`, the entry that was being applied.
 pub(super) fn revisions_at(index: RaftIndex, earlier: &Mark, later: &Mark) -> (i64, i64) {
     let lowest =
         later.revision.saturating_sub_unsigned((later.raft_index() + 1).entries_since(index));

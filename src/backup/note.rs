@@ -1,5 +1,7 @@
-//! Empty objects whose names state a fact about a timeline. A release ignores the notes that it
-//! doesn't know.
+//! Notes: empty objects in a store whose names state a fact about a timeline. A release ignores the
+//! notes that it doesn't know.
+//!
+//! A `ClusterId` also names a timeline's directory: see [`super::timeline`].
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -17,30 +19,33 @@ const STORED_KINDS: [&str; 4] = ["began", "replaced", "asked", "alive"];
 /// A fact about a timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
-    /// The timeline is a later timeline of this cluster.
+    /// The timeline is the second or a later timeline of this cluster. Its directory alone doesn't
+    /// show that.
     TimelineOf(ClusterId),
-    /// The timeline consists of a snapshot file, and its id is no cluster's id.
+    /// `backup import` has made the timeline of a snapshot file. Its id is no cluster's id.
     Imported,
     /// This data directory has had the timeline's data.
     Member(MemberData),
-    /// The timeline's first data came from this timeline.
+    /// The timeline began with a restore from another timeline.
     Parent(Parent),
-    /// The timeline's cluster took the place of that of another timeline, or continues its WAL.
+    /// The timeline replaces another timeline: its cluster took the other cluster's place, or it
+    /// continues the other timeline's WAL.
     Replaces(Replacement),
-    /// A person has chosen the timeline over another one.
+    /// The timeline replaces another timeline, because `backup keep` has chosen it.
     Retires(Replacement),
-    /// A person has chosen the timeline. That counts like a backup of this time, in milliseconds.
+    /// `backup keep` has chosen the timeline. It counts as extended to this time, in milliseconds,
+    /// which voids earlier notes that replace it.
     Kept(Timestamp),
-    /// The timeline's entries of this time have no marks.
+    /// The backup doesn't know when the WAL entries of this period were applied.
     Unmarked(Unmarked),
-    /// The cluster had this hash.
+    /// The cluster's keys had this hash, which `backup verify` compares.
     Hash(Check),
     /// A full snapshot was asked for at this time, in seconds.
     FullWanted(Timestamp),
     /// A backup process has exited at this time, in seconds, after uploading everything.
     Ended(Timestamp),
-    /// The member whose WAL is uploaded has led the cluster since this time, in seconds. A follower
-    /// takes over.
+    /// At this time, in seconds, the member that uploads the WAL was etcd's leader. It asks a
+    /// follower to take over the upload.
     Leads(Timestamp),
     /// The backup was recovered, and matched the cluster's content.
     Verified {
@@ -76,7 +81,8 @@ pub struct Replacement {
 /// The timeline that another timeline's first data came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Parent {
-    /// The parent, and how much of it the restore knew. The extent of a copy is the default.
+    /// The parent, and how far it went at the restore. If this note must not replace the parent, as
+    /// for a copy of an Etcd, the extent is the default, which the parent always exceeds.
     pub(crate) replacement: Replacement,
     /// The parent's last entry that the child has.
     pub(crate) index: RaftIndex,
@@ -89,11 +95,11 @@ pub struct Parent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberData {
     pub(crate) id: MemberId,
-    /// When the WAL's directory was created, in nanoseconds. 0 if that is unknown, and then the
-    /// rest proves nothing.
+    /// When the WAL's directory was created, in nanoseconds. 0 if that is unknown: equal values
+    /// then don't prove that two directories are the same.
     pub(crate) created: u64,
-    /// The digest of the Etcd's namespace and name, or 0 outside a pod. A copy of a volume differs
-    /// in nothing else.
+    /// The digest of the Etcd's namespace and name, or 0 outside a pod. Only this tells a volume
+    /// from its clone in another Etcd.
     pub(crate) etcd: u64,
 }
 

@@ -10,8 +10,8 @@ use crate::base::pb::backuppb::Mark;
 
 /// A full snapshot.
 ///
-/// A snapshot contains a little more than its member had applied at the request. So the last entry
-/// is known only within two bounds.
+/// The member goes on applying entries while the snapshot is requested. So the snapshot's last
+/// entry is known only within two bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full {
     /// The lower bound for the index of the snapshot's last entry.
@@ -35,10 +35,11 @@ pub struct Part {
     pub until: Timestamp,
 }
 
-/// An object that etcd-warden has written, below the prefix.
+/// An object that etcd-warden has written, below the prefix. The `ClusterId` names the directory of
+/// the object's timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Object {
-    /// The description of a full snapshot.
+    /// The description of a full snapshot, in JSON. The snapshot itself is a separate object.
     Full(ClusterId, Full),
     /// A part of the WAL.
     Part(ClusterId, Part),
@@ -55,7 +56,8 @@ impl Full {
         Self { at_least: index, at_most: index, revision, taken }
     }
 
-    /// Returns the mark that the snapshot implies for its own time.
+    /// Returns the snapshot's time, index and revision as a mark, which dates a position in the
+    /// WAL.
     pub(super) fn mark(&self) -> Mark {
         Mark { time: self.taken.as_millisecond(), index: self.at_least.0, revision: self.revision }
     }
@@ -117,7 +119,8 @@ impl Object {
                     last: last.parse().ok()?,
                     until: parse_millisecond(until.strip_suffix(".gz")?)?,
                 };
-                (part.first.0 <= part.last.0.checked_add(1)?).then_some(Self::Part(id, part))
+                let is_valid_range = part.first.0 <= part.last.0.checked_add(1)?;
+                is_valid_range.then_some(Self::Part(id, part))
             }
             _ => Note::parse(folder, &words).map(|note| Self::Note(id, note)),
         }

@@ -17,11 +17,13 @@ use crate::base::member::{ClusterId, MemberId};
 use crate::base::text::hash_prefix;
 use crate::base::util::moment::{Moment, Target};
 
-/// Where a data directory has its [`Origin`]. etcd warns of unknown files only one level higher.
+/// Where a data directory has its [`Origin`]. The file is below `member`, since etcd warns of
+/// unknown files at the top of the data directory.
 const ORIGIN: &str = "member/etcd-warden-origin.json";
 
 impl MemberData {
-    /// Identifies the member whose WAL is in the directory `wal`.
+    /// Identifies the data directory whose WAL is in the directory `wal`. `etcd` is the digest of
+    /// the Etcd's namespace and name, or 0 outside a pod.
     pub(crate) fn read(id: MemberId, wal: &Path, etcd: u64) -> Self {
         let birth = fs::metadata(wal).and_then(|metadata| metadata.created()).unwrap_or(UNIX_EPOCH);
         let nanoseconds = birth.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
@@ -34,18 +36,20 @@ impl MemberData {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Origin {
     pub(crate) data: RestoredData,
-    /// The source's last entry that the data has.
+    /// The last entry of the former cluster's WAL that the data contains.
     pub(crate) index: RaftIndex,
-    /// `None` unless the source is a timeline.
+    /// `None` if the data comes from a volume or from etcd-druid's backups, and not from a
+    /// timeline.
     pub(crate) plan: Option<RestorePlan>,
 }
 
 /// What a restore knew of its timeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RestorePlan {
-    /// The name of the restored snapshot. Another store may have another history with the same
-    /// id, but not this snapshot.
+    /// The name of the restored snapshot. It proves that a store has this very timeline: another
+    /// store may have an unrelated timeline with the same id.
     pub(crate) snapshot: String,
+    /// How far the timeline went at the restore.
     pub(crate) extent: Extent,
     /// See [`digest_of_moment`].
     pub(crate) moment: u64,
@@ -75,7 +79,8 @@ pub(crate) fn digest_of_moment(moment: Moment) -> u64 {
     if moment.target == Target::Latest && moment.cluster.is_none() {
         return 0;
     }
-    // The parent says which cluster was meant, however it was written.
+    // The cluster is left out, since several ids can select one timeline. The digest is always
+    // stored together with the restored timeline.
     digest_of(&Moment { cluster: None, ..moment }.to_string())
 }
 

@@ -1,8 +1,11 @@
 //! The entries that a member has applied, and that the store doesn't contain yet.
 //!
-//! Several members can be backed up at the same time. Each member uploads only what no other member
-//! has uploaded, and the member that uploaded last is the first to upload again. So one member
-//! works, and another member takes over after a failure.
+//! Several members can be backed up at the same time, and each uploads only what the store lacks.
+//! The member that uploaded last is the *working* member, and uploads again on time. The others are
+//! *stand-ins*: they wait longer, so they upload only if the working member fails.
+//!
+//! The WAL is uploaded in *parts*. A part has entries and *marks*, which say when the member had
+//! applied which entry.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,11 +18,12 @@ use crate::base::pb::backuppb::record::Content;
 use crate::base::pb::backuppb::{Mark, Record};
 use crate::base::pb::walpb::Entry;
 
-/// Size of a part that is uploaded at once, without compression, in bytes.
+/// The uncompressed size, in bytes, at which the working member uploads without waiting for the end
+/// of the period.
 pub(crate) const PART: usize = 8 * 1024 * 1024;
 
-/// Returns after which time without a change a part without entries records that nothing has
-/// changed. That part also shows a newcomer that the cluster still runs.
+/// Returns the time between two uploads of an idle cluster. Such an upload has no entries. It
+/// records that nothing has changed, and shows other clusters that the prefix is still in use.
 pub(crate) fn idle_period(period: Duration) -> Duration {
     period.saturating_mul(3).min(Duration::from_mins(5))
 }
@@ -32,6 +36,7 @@ pub(crate) struct Pending {
     first: RaftIndex,
     /// For each batch of entries, when the batch was added, and its last index.
     added: VecDeque<(Instant, RaftIndex)>,
+    /// The size of the pending entries' data, in bytes.
     size: usize,
     /// When the store last got something.
     changed: Instant,
@@ -50,12 +55,13 @@ enum UploadTurn {
 }
 
 impl UploadTurn {
-    /// Returns how long this member waits, in percent of the working member's time: with entries,
-    /// and without.
+    /// Returns how long this member waits, in percent of the working member's time. The pair is
+    /// `(busy, idle)`: while entries are pending, and while only marks are.
     const fn percent(self) -> (u32, u32) {
         match self {
             Self::Working => (100, 100),
-            // Without entries not much longer, so that the backup never seems to have failed.
+            // An idle stand-in waits only a little longer. Otherwise the newest backup would get so
+            // old that the backup seems to have failed.
             Self::StandIn => (300, 150),
             Self::TakesOver => (50, 50),
         }
@@ -63,9 +69,8 @@ impl UploadTurn {
 }
 
 impl Pending {
-    /// Begins after what the store contains.
-    ///
-    /// `is_working` says that this member has just taken a full snapshot.
+    /// Begins at `first`, the first entry that the store lacks. `is_working` says whether this
+    /// member begins as the working member, as after its own full snapshot.
     pub(crate) fn new(first: RaftIndex, is_working: bool, now: Instant) -> Self {
         let turn = if is_working { UploadTurn::Working } else { UploadTurn::StandIn };
         Self {
@@ -101,7 +106,8 @@ impl Pending {
     /// Adds the next entries, and the mark of what the member had applied when these entries were
     /// complete.
     pub(crate) fn add(&mut self, mut entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
-        // A member that lags reads entries that another member has uploaded.
+        // A member that lags reads entries that another member has uploaded. A mark of the store's
+        // last entry, `first - 1`, is still of use.
         entries.retain(|entry| entry.raft_index() >= self.first);
         let mark = mark.filter(|mark| mark.raft_index() + 1 >= self.first);
         if let Some(last) = entries.last() {
@@ -113,8 +119,8 @@ impl Pending {
             entries.into_iter().map(|entry| Record { content: Some(Content::Entry(entry)) }),
         );
         if let Some(mark) = mark {
-            // The first mark of an index says when the entry was applied, and the last mark says
-            // until when nothing followed.
+            // Two marks per index are enough: the first says when the entry was applied, and the
+            // last says until when nothing followed. So a third mark replaces the second.
             let has_same_index =
                 |record: &&Record| record.mark().is_some_and(|it| it.index == mark.index);
             if self.records.iter().rev().take(2).filter(has_same_index).count() == 2 {
@@ -126,7 +132,9 @@ impl Pending {
 
     /// Drops the records of a part that another member has uploaded.
     pub(crate) fn found(&mut self, part: &Part, now: Instant) {
-        if part.first > self.first || part.last + 1 < self.first {
+        let leaves_gap = part.first > self.first;
+        let is_outdated = part.last + 1 < self.first;
+        if leaves_gap || is_outdated {
             return;
         }
 
@@ -149,6 +157,8 @@ impl Pending {
         self.records.range(..self.records.iter().position(is_later).unwrap_or(self.records.len()))
     }
 
+    /// Whether this member should upload now. `period` is the working member's time between two
+    /// uploads.
     pub(crate) fn is_due(&self, period: Duration, now: Instant) -> bool {
         let (busy, idle) = self.turn.percent();
         if let Some((added, _)) = self.added.front() {
@@ -181,7 +191,8 @@ impl Pending {
 fn is_stored_in(part: &Part, record: &Record) -> bool {
     match &record.content {
         Some(Content::Entry(entry)) => entry.raft_index() <= part.last,
-        // A later mark of the last entry says until when nothing followed.
+        // A mark of the part's last entry stays pending if it is later than the part: it shows that
+        // nothing was written until then.
         Some(Content::Mark(mark)) => {
             (mark.raft_index(), mark.time) <= (part.last, part.until.as_millisecond())
         }

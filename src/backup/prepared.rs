@@ -1,5 +1,8 @@
 //! Recovers a moment from whatever a store contains: the backups of etcd-warden, or the backups of
 //! etcd-druid.
+//!
+//! The planner sees only the names of objects. [`Prepared`] completes its plan with the *marks* in
+//! the WAL's *parts*, which say when the member had applied which entry, and then carries it out.
 
 use std::path::Path;
 
@@ -26,7 +29,7 @@ use crate::base::pb::backuppb::Mark;
 use crate::base::util::moment::{Moment, Target};
 use crate::etcd::Minor;
 
-/// A plan, completed by the facts that only the content of a few parts shows.
+/// A plan that is ready to be carried out. A wanted time has been resolved to a WAL entry.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     pub(crate) target: Target,
@@ -35,9 +38,10 @@ pub(crate) struct Prepared {
     highest_revision: i64,
     /// Whether another timeline has replaced the plan's timeline.
     pub(crate) is_former: bool,
-    /// Why a manifest must not restore this moment again.
+    /// Set if a cluster has already been restored from this moment. A manifest must not restore it
+    /// again.
     pub(crate) repetition: Option<PlanBlocker>,
-    /// The digest of the moment, for the new cluster's origin.
+    /// The digest of the moment. The new cluster records it, so that a repetition is noticed.
     moment: u64,
 }
 
@@ -47,8 +51,8 @@ pub(crate) enum Source {
     /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay
     /// finds that entry.
     Wal { timeline: Box<Timeline>, fulls: Vec<Full>, last: Option<RaftIndex> },
-    /// Backups of etcd-druid, the size of each delta, and the chain to use if the full snapshot is
-    /// damaged.
+    /// Backups of etcd-druid. `sizes` has the size of each delta. `bypass` leads to the same state
+    /// from an older full snapshot, in case that of `chain` is damaged.
     Druid { chain: druid::Chain, sizes: Vec<u64>, bypass: Option<druid::Chain> },
 }
 
@@ -63,7 +67,7 @@ pub(crate) struct Outcome {
     pub(crate) skipped: Vec<RecoveryError>,
     /// No backup in the store leads to a higher revision.
     pub(super) highest_revision: i64,
-    /// Whether the cluster had keys of the v2 API.
+    /// Whether the state lacks keys of the v2 API that the cluster had.
     pub(crate) lacks_v2: bool,
     pub(super) from: RestoredFrom,
     pub(super) plan: Option<RestorePlan>,
@@ -96,10 +100,12 @@ impl Prepared {
             RecoveryPlan::Wal { timeline, mut fulls } => {
                 let best = fulls.first().ok_or(PlanBlocker::NoSnapshot(timeline.id))?;
                 let last = find_index(store, timeline, best, target).await?;
+                // The other snapshots are fallbacks, and must lead to the same entry.
                 fulls.retain(|full| last.is_none_or(|last| last <= timeline.reach(full).last));
                 Source::Wal { timeline: Box::new(timeline.clone()), fulls, last }
             }
             RecoveryPlan::Druid(chain) => {
+                // A delta of unknown size counts as `AHEAD`, so it is fetched alone.
                 let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
                 let sizes =
                     chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
@@ -137,6 +143,8 @@ impl Prepared {
             return Ok(());
         };
 
+        // Only a snapshot that is certainly not past the revision will do. It may have a higher
+        // revision than its name says, because of writes while it was requested.
         let highest_in = |full: &Full| full.highest_revision_at(full.at_most);
         let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
             let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
@@ -155,12 +163,14 @@ impl Prepared {
         let full = fulls.first()?;
 
         // An unreadable object is no error here, since the recovery handles that case itself.
-        let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.etcd);
-        let Some(part) = last.and_then(|_| parts_until(timeline, full, *last).pop()) else {
-            return first;
-        };
-        let Ok(content) = read_part(store, directory, &part).await else { return first };
-        first.max(Minor::of_version(&content.header.etcd))
+        let snapshot_minor =
+            Minor::of_version(&read_description(store, directory, full).await.ok()?.etcd);
+        // For a revision, the last entry is unknown, and so is the last part.
+        let last_part =
+            if last.is_some() { parts_until(timeline, full, *last).pop() } else { None };
+        let Some(part) = last_part else { return snapshot_minor };
+        let Ok(content) = read_part(store, directory, &part).await else { return snapshot_minor };
+        snapshot_minor.max(Minor::of_version(&content.header.etcd))
     }
 
     /// Recovers the moment in `scratch`, an empty directory.
@@ -175,16 +185,15 @@ impl Prepared {
         let recovery = Recovery { store, cluster, tools, scratch, progress };
         let (recovered, time, skipped, lacks_v2, plan) = match &self.source {
             Source::Wal { timeline, fulls, last } => {
-                // The WAL is fetched while the snapshot is read. Mostly, the first snapshot is
-                // used.
-                let early = fulls.first().map(|best| Wal::fetch(store, timeline, best, *last));
+                // The first snapshot is nearly always usable, so its WAL is fetched meanwhile.
+                let prefetched = fulls.first().map(|best| Wal::fetch(store, timeline, best, *last));
                 let Start { full, base, skipped, lacks_v2 } =
                     self.download_first(&recovery, fulls).await?;
-                let wal = match early {
+                let wal = match prefetched {
                     Some(wal) if fulls.first() == Some(&full) => wal,
-                    early => {
-                        // The other snapshot needs other parts, so the first download stops.
-                        drop(early);
+                    prefetched => {
+                        // A fallback snapshot needs other parts, so this stops the prefetch.
+                        drop(prefetched);
                         Wal::fetch(store, timeline, &full, *last)
                     }
                 };
@@ -218,7 +227,9 @@ impl Prepared {
                 }
 
                 let (recovered, time) = result?;
-                (recovered, time, skipped, false, None)
+                let lacks_v2 = false;
+                let plan = None;
+                (recovered, time, skipped, lacks_v2, plan)
             }
         };
 
@@ -229,7 +240,8 @@ impl Prepared {
         }
 
         let highest_revision = self.highest_revision.max(recovered.revision);
-        // Only the beginning of the period is certain.
+        // The state has the writes until the period's beginning for certain, but maybe no later
+        // ones.
         let until = time.from;
         let from = self.timeline().map_or(RestoredFrom::Druid { until }, |timeline| {
             let id = timeline.id;
@@ -239,7 +251,7 @@ impl Prepared {
         Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2, from, plan })
     }
 
-    /// Downloads the first snapshot that is whole, and not too new.
+    /// Downloads the first of `fulls` that is undamaged, and isn't already past the target.
     pub(super) async fn download_first(
         &self,
         recovery: &Recovery<'_>,
@@ -278,7 +290,7 @@ impl Prepared {
     }
 }
 
-/// Returns when the cluster had the state after an entry.
+/// Returns a period in which the cluster had the state after the entry `index`, at some time.
 pub(super) fn time_of_state(
     target: Target,
     timeline: &Timeline,
@@ -287,27 +299,32 @@ pub(super) fn time_of_state(
     index: RaftIndex,
 ) -> Period {
     let Reach { last, until: end } = timeline.reach(full);
-    let before = marks.iter().rfind(|mark| mark.raft_index() <= index);
-    let from = before.map_or(full.taken, time_of).max(full.taken);
+    let mark_before = marks.iter().rfind(|mark| mark.raft_index() <= index);
+    let from = mark_before.map_or(full.taken, time_of).max(full.taken);
 
-    let marked = marks.iter().find(|mark| mark.raft_index() >= index).map(time_of);
-    let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
-    let (from, until) = match (target, marked.or_else(|| find_time_after(timeline, index, from))) {
+    // A time by which the entry had been applied: from a mark, else from the snapshot if that
+    // contains the entry, else from the name of a later part.
+    let applied_by = marks.iter().find(|mark| mark.raft_index() >= index).map(time_of);
+    let applied_by = applied_by.or_else(|| (index <= full.at_least).then_some(full.taken));
+    let applied_by = applied_by.or_else(|| find_time_after(timeline, index, from));
+
+    let (from, until) = match (target, applied_by) {
         (Target::Time(time), _) => (time, time),
         (_, None) => (from, Timestamp::MAX),
-        // Entries after the last mark of a chain are younger than its end.
+        // The entry is the last that the snapshot leads to, so its state lasted until `end`. That
+        // doesn't hold for an entry after the WAL's last mark, which is younger than `end`.
         (_, Some(until)) if index >= last && until <= end => (end, end),
         (_, Some(until)) => (from.min(until), until),
     };
     Period { from, until }
 }
 
-/// Returns the time of the first part that has a mark of an entry or of a later entry, and is later
-/// than `from`.
+/// Returns a time by which the entry `index` had been applied, from the names of parts alone: the
+/// time of the first part that begins after the entry, and has a mark later than `from`.
 fn find_time_after(timeline: &Timeline, index: RaftIndex, from: Timestamp) -> Option<Timestamp> {
-    // A part that begins after the entry has only marks of this entry or of later entries. A part
-    // without marks has the time of the previous part. An overlapping part, from another member,
-    // can have earlier marks.
+    // A part's time may come from a mark before the entry: a part without marks repeats the time of
+    // the previous part, and another member's part can overlap. So the time must exceed those of
+    // all parts that begin no later than the entry.
     let (before, after): (Vec<Part>, Vec<Part>) =
         timeline.parts.iter().partition(|part| part.first <= index);
     let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
@@ -375,12 +392,13 @@ async fn recover_of_druid(
     let names = chain.changes.iter().map(|delta| delta.name.clone());
     let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()));
     let base = recovery.download(&chain.full.name).await?;
+    // The revision that the database has once the deltas so far are applied.
     let mut expected = base.revision;
     let mut database = ScratchDatabase::new(recovery.tools, recovery.scratch, base.database);
     let at = |time: Timestamp| Period { from: time, until: time };
 
     let mut time = at(chain.full.taken);
-    for druid::Snapshot { name, taken, revision, .. } in &chain.changes {
+    for druid::Snapshot { name, taken, revision: named_revision, .. } in &chain.changes {
         if target == Target::Revision(expected) {
             break;
         }
@@ -388,16 +406,15 @@ async fn recover_of_druid(
         let damaged = |error, after| RecoveryError::Changes { name: name.clone(), error, after };
         let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
         let delta = delta.map_err(|error| damaged(error, expected))?;
-        if target == Target::Latest && delta.revision < *revision {
+        // A delta ends before the revision in its name if the target is inside it, or if it is
+        // truncated.
+        let ends_early = delta.revision < *named_revision;
+        if target == Target::Latest && ends_early {
             return Err(damaged(ChangesError::Missing(delta.revision + 1), delta.revision));
         }
 
         if delta.revision > expected {
-            time = if delta.revision < *revision {
-                Period { from: time.until, until: *taken }
-            } else {
-                at(*taken)
-            };
+            time = if ends_early { Period { from: time.until, until: *taken } } else { at(*taken) };
         }
 
         expected = delta.revision;

@@ -21,11 +21,12 @@ use crate::base::util::moment::TimelineId;
 pub(crate) enum OtherBackups {
     /// Another head, with the time of its last backup.
     Head(TimelineId, Timestamp),
-    /// Snapshots that belong to no timeline.
+    /// Snapshots that belong to no timeline, such as etcd-druid's.
     Foreign,
 }
 
 impl OtherBackups {
+    /// Returns the backups that keep a default restore from using the timeline `own`, if any.
     pub(crate) fn find(catalog: &Catalog, own: TimelineId) -> Option<Self> {
         let other = match plan(catalog, DEFAULT) {
             Ok(RecoveryPlan::Druid(_)) | Err(PlanBlocker::Undescribed { .. }) => {
@@ -34,6 +35,7 @@ impl OtherBackups {
             Err(PlanBlocker::Heads { choices }) => {
                 choices.into_iter().map(|(id, _)| id).rfind(|id| *id != own)?
             }
+            // The store has one head at most, which may not be `own`.
             _ => catalog.heads(None).into_iter().map(|head| head.id).find(|id| *id != own)?,
         };
         Some(Self::Head(other, catalog.find(other.directory())?.end()?))
@@ -68,11 +70,12 @@ pub(crate) struct Undecryptable {
 }
 
 impl Undecryptable {
-    /// Decrypts each snapshot's description, and the start of the last part. All other objects were
-    /// written between those. Any other damage is left to a verification.
+    /// Finds the objects that the keys don't decrypt, by a sample: each snapshot's description, and
+    /// the last part of the WAL. The other objects were written between those, so they need no
+    /// other keys. Damage is left to `backup verify`.
     ///
-    /// `decrypted` has the names that these keys have decrypted, which aren't read again. Fails if
-    /// an object can't be read, unless another one shows that a key is missing.
+    /// `decrypted` caches the names that these keys have decrypted, which aren't read again. Fails
+    /// if an object can't be read, unless another object shows that a key is missing.
     pub(crate) async fn find(
         store: &Store,
         timeline: &Timeline,
@@ -85,6 +88,7 @@ impl Undecryptable {
         let last = timeline.chain(newest).pop().filter(|part| part.until > newest.taken);
         let objects = fulls.chain(last.map(|part| (part.name(directory), part.until, None)));
 
+        // The cache is filled again below, so that it loses the names of expired objects.
         let known = std::mem::take(decrypted);
         let reads = objects.map(async |(name, until, full)| {
             let result =
@@ -93,6 +97,7 @@ impl Undecryptable {
         });
 
         let mut fulls = Vec::new();
+        // The last object that isn't decrypted, with the cause. That outranks a failed read.
         let mut found = Ok(None);
         for (name, until, full, result) in join_all(reads).await {
             match result {

@@ -47,10 +47,10 @@ pub(crate) struct Recovered {
     pub revision: i64,
 }
 
-/// A database that goes through a cluster's history, in a directory of its own.
+/// What the steps of one recovery work with.
 pub(crate) struct Recovery<'a> {
     pub store: &'a Store,
-    /// The cluster that the backups belong to.
+    /// The directory of the timeline that the backups belong to. 0 for etcd-druid's backups.
     pub cluster: ClusterId,
     pub tools: &'a Tools,
     /// A directory for the files, empty at the beginning, with twice the space of the database.
@@ -59,7 +59,7 @@ pub(crate) struct Recovery<'a> {
 }
 
 impl Recovery<'_> {
-    /// Checks that this etcd can replay what another release wrote.
+    /// Fails if the etcd that replays is of an older minor than `release`, which wrote the backup.
     pub(super) fn can_read(&self, release: &str) -> Result<(), RecoveryError> {
         let written = Minor::of_version(release);
         match written.filter(|written| self.tools.release.minor < *written) {
@@ -85,7 +85,7 @@ pub(crate) async fn read_part(
     parse_part(cluster, part, &store.read(&part.name(cluster)).await?)
 }
 
-/// Parses a part of the timeline in a directory.
+/// Parses a part of the WAL. Fails if its header names a cluster that `directory` can't belong to.
 pub(crate) fn parse_part(
     directory: ClusterId,
     part: &Part,
@@ -93,8 +93,10 @@ pub(crate) fn parse_part(
 ) -> Result<PartContent, RecoveryError> {
     let content = PartContent::read(bytes).and_then(|content| {
         let cluster = ClusterId(content.header.cluster);
-        let foreign = || io::Error::other(format!("it has the WAL of cluster {cluster}")).into();
-        TimelineId::for_directory(cluster, directory).map(|_| content).ok_or_else(foreign)
+        if TimelineId::for_directory(cluster, directory).is_none() {
+            return Err(io::Error::other(format!("it has the WAL of cluster {cluster}")).into());
+        }
+        Ok(content)
     });
     content.map_err(|error| RecoveryError::Part { name: part.name(directory), error })
 }

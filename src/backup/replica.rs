@@ -17,7 +17,7 @@ use serde::Deserialize;
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::request::{NO_SPACE, disarm, end_marks, track_alarms};
+use super::request::{ENTRY_NORMAL, NO_SPACE, disarm, requests_that_save_index, track_alarms};
 use super::tools::{Etcd, Member, Tools, ToolsError, reserve_port};
 use crate::backup::data_dir::{database, wal};
 use crate::base::member::{ClusterId, MemberId};
@@ -32,9 +32,12 @@ use crate::etcd_client::http1::Http1Client;
 const APPEND_MESSAGE: i32 = 3;
 /// The term of the entries that etcdutl writes.
 const RESTORED_TERM: u64 = 1;
+/// The term in which etcd-warden acts as the leader.
 const REPLAY_TERM: u64 = 2;
 /// The id under which the entries are sent. No member has this id, so etcd drops its own answers.
 const LEADER_ID: u64 = 1;
+/// How many other members the cluster has. None of them exists.
+const ABSENT_PEERS: u16 = 2;
 /// A message is sent once its requests have this size.
 const MESSAGE_BYTES: usize = 1024 * 1024;
 /// A message is sent once it has this number of entries.
@@ -42,8 +45,8 @@ const MESSAGE_ENTRIES: usize = 2000;
 /// Number of messages that may be sent and not yet in the database. etcd commits ten times a
 /// second.
 const WINDOW_MESSAGES: usize = 16;
-/// etcd keeps up to 10,000 entries in memory. Empty entries are added so that the average entry has
-/// at most this many bytes.
+/// Limits etcd's memory. etcd keeps up to 10,000 entries in memory, whatever their size. So a
+/// message is padded with empty entries until its average entry has about this many bytes at most.
 const ENTRY_AVERAGE_BYTES: usize = 2048;
 /// How long etcd may take to start or to hash. Both read the whole database.
 const CALL_TIMEOUT: Duration = Duration::from_mins(10);
@@ -57,6 +60,7 @@ pub(super) struct Replica {
     etcd: Etcd,
     data: PathBuf,
     peer: Peer,
+    /// The raft message that is sent next, with the queued entries.
     next: Append,
     /// Size of the next message's requests, in bytes.
     size: usize,
@@ -82,7 +86,7 @@ impl Replica {
         database: &Path,
         data: &Path,
     ) -> Result<Self, ToolsError> {
-        tools.restore(database, data, &Member::alone(2)).await?;
+        tools.restore(database, data, &Member::alone(ABSENT_PEERS)).await?;
         let failed = |cause| ToolsError::NotRun { path: data.to_owned(), cause };
         let (member, cluster, index) = read_wal(data).map_err(failed)?;
 
@@ -168,14 +172,17 @@ impl Replica {
 
     fn push(&mut self, data: Vec<u8>) {
         let index = self.next.index + self.next.entries.len() as u64 + 1;
-        self.next.entries.push(Entry { r#type: 0, term: self.next.term, index, data });
+        self.next.entries.push(Entry { r#type: ENTRY_NORMAL, term: self.next.term, index, data });
     }
 
+    /// Sends the queued entries to etcd, as already committed.
     async fn send(&mut self) -> Result<(), ToolsError> {
         for _ in self.next.entries.len()..self.size / ENTRY_AVERAGE_BYTES {
             self.push(Vec::new());
         }
-        for request in end_marks(self.alarms.first().map_or(NO_SPACE, |(_, alarm)| *alarm)) {
+        // The database must show the message's last index, since `wait_until_at_most` polls it.
+        let alarm_type = self.alarms.first().map_or(NO_SPACE, |(_, alarm)| *alarm);
+        for request in requests_that_save_index(alarm_type) {
             self.push(request);
         }
 
@@ -193,18 +200,18 @@ impl Replica {
 
     /// Waits until at most so many messages are missing in the database.
     async fn wait_until_at_most(&mut self, missing: usize) -> Result<(), ToolsError> {
-        let mut progress = Instant::now();
+        let mut last_progress_at = Instant::now();
         while self.sent.len() > missing {
             // While etcd writes, a read can fail.
             let index = database::position(&self.database()).map_or(0, |position| position.index);
             if self.sent.front().is_some_and(|first| *first <= index) {
                 self.sent.retain(|last| *last > index);
-                progress = Instant::now();
+                last_progress_at = Instant::now();
                 continue;
             }
 
             self.etcd.check()?;
-            if progress.elapsed() > PROGRESS_TIMEOUT {
+            if last_progress_at.elapsed() > PROGRESS_TIMEOUT {
                 let what = format!("it stopped at entry {index} of {}", self.next.index);
                 return Err(self.etcd.failed(&what));
             }
@@ -214,7 +221,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Frees the disk. This etcd never starts again, so it needs no WAL.
+    /// Frees the disk of all but the two newest WAL files. This etcd never starts again, so it
+    /// never reads them.
     fn delete_old_wal(&self) {
         let files = wal::files(&self.data).ok().flatten().unwrap_or_default();
         for file in files.iter().rev().skip(2) {

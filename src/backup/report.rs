@@ -34,17 +34,21 @@ pub(crate) struct OwnPod {
 /// Reports every change that matters, for ever. A failed report is only logged: a backup continues
 /// without its report.
 pub(crate) async fn report_changes(pod: OwnPod, mut states: watch::Receiver<State>) {
-    // An error that is there from the start comes from the previous process.
-    let mut lasts_at = states.borrow().error.as_ref().map(|_| Instant::now());
+    // When the present error has lasted long enough to be reported. An error that is there from the
+    // start comes from the previous process, and is due at once.
+    let mut error_due_at = states.borrow().error.is_some().then(Instant::now);
     let mut reported = State::default();
 
     loop {
         let mut state = states.borrow_and_update().clone();
 
-        lasts_at =
-            state.error.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + ERROR_DELAY));
-        let early = lasts_at.filter(|at| Instant::now() < *at);
-        if early.is_some() {
+        if state.error.is_none() {
+            error_due_at = None;
+        } else if error_due_at.is_none() {
+            error_due_at = Some(Instant::now() + ERROR_DELAY);
+        }
+        let hidden_until = error_due_at.filter(|at| Instant::now() < *at);
+        if hidden_until.is_some() {
             state.error = None;
         }
 
@@ -59,10 +63,11 @@ pub(crate) async fn report_changes(pod: OwnPod, mut states: watch::Receiver<Stat
             }
         }
 
+        let wake_at = hidden_until.unwrap_or_else(Instant::now);
         tokio::select! {
             Ok(()) = states.changed() => {}
-            () = sleep_until(early.unwrap_or_else(Instant::now)), if early.is_some() => {}
-            // Nothing changes any more. The process is about to end.
+            () = sleep_until(wake_at), if hidden_until.is_some() => {}
+            // The sender is gone, so the process is about to exit.
             else => std::future::pending().await,
         }
     }

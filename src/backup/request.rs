@@ -11,15 +11,18 @@ use crate::base::pb::walpb::{
 };
 use crate::base::text::{printable, quoted};
 
-/// A member with this id never exists. An alarm of this member marks the end of a replay.
+/// The member of the alarms in [`requests_that_save_index`]. No real member has this id.
 const ABSENT_MEMBER: u64 = u64::MAX;
+/// raft's type of an entry that has a request, and no change of the membership.
+pub(super) const ENTRY_NORMAL: i64 = 0;
 /// Actions of a request about an alarm.
 pub(super) const RAISE: i32 = 1;
 pub(super) const DISARM: i32 = 2;
 /// Type of the alarm NOSPACE.
 pub(super) const NO_SPACE: i32 = 1;
-/// Maximum size of an alarm or a compaction request in bytes, whatever the name of the user.
-const ALARM_BYTES_MAX: usize = 512;
+/// Maximum size of an alarm or a compaction request in bytes, whatever the name of the user. Larger
+/// requests needn't be decoded in search of these.
+const SMALL_REQUEST_BYTES_MAX: usize = 512;
 
 /// Returns whether an entry must be replayed. Other entries are about the members of the old
 /// cluster, or are requests of the v2 API, which etcd 3.7 can't read.
@@ -32,11 +35,12 @@ fn decode_replayed(entry: &Entry) -> Option<Request> {
     let is_about_members = request.cluster_version_set.is_some()
         || request.cluster_member_attr_set.is_some()
         || request.downgrade_info_set.is_some();
-    (entry.r#type == 0 && request.header.is_some() && !is_about_members).then_some(request)
+    let is_v3_request = entry.r#type == ENTRY_NORMAL && request.header.is_some();
+    (is_v3_request && !is_about_members).then_some(request)
 }
 
 pub(super) fn is_compaction(entry: &Entry) -> bool {
-    entry.data.len() < ALARM_BYTES_MAX
+    entry.data.len() < SMALL_REQUEST_BYTES_MAX
         && decode_replayed(entry).is_some_and(|request| request.compaction.is_some())
 }
 
@@ -49,23 +53,30 @@ pub(crate) const V2_WARNING: &str = "clients keep keys in etcd's v2 API, which n
 /// own members below `/0`.
 pub(super) fn is_v2_write(entry: &Entry) -> bool {
     V2Request::decode(entry.data.as_slice()).is_ok_and(|V2Request { method, path }| {
-        entry.r#type == 0 && ["PUT", "POST"].contains(&method.as_str()) && path.starts_with("/1/")
+        entry.r#type == ENTRY_NORMAL
+            && ["PUT", "POST"].contains(&method.as_str())
+            && path.starts_with("/1/")
     })
 }
 
-/// Returns two requests that change the database and leave no trace: one raises an alarm, and one
-/// disarms the alarm. etcd saves only the position of the last change, so these requests make etcd
-/// save the position of the second request.
+/// Returns two requests that make etcd save its applied index, and leave no other trace. etcd saves
+/// the index only with a change to the database, so the first request raises an alarm, and the
+/// second disarms it.
 ///
-/// Pass the type of a raised alarm, if any: etcd 3.5 would forget a raised alarm of another type.
-pub(super) fn end_marks(alarm: i32) -> [Vec<u8>; 2] {
+/// If a real alarm is raised, `alarm` must be its type: etcd 3.5 would forget a raised alarm of
+/// another type.
+pub(super) fn requests_that_save_index(alarm: i32) -> [Vec<u8>; 2] {
     [RAISE, DISARM].map(|action| encode_alarm(Alarm { action, member_id: ABSENT_MEMBER, alarm }))
 }
 
 /// Applies a request to a set of alarms, each with its member and its type.
 pub(super) fn track_alarms(alarms: &mut BTreeSet<(u64, i32)>, request: &[u8]) {
-    let alarm = Some(request).filter(|request| request.len() < ALARM_BYTES_MAX);
-    match alarm.and_then(|request| Request::decode(request).ok()?.alarm) {
+    if request.len() >= SMALL_REQUEST_BYTES_MAX {
+        return;
+    }
+
+    match Request::decode(request).ok().and_then(|request| request.alarm) {
+        // Type 0 is etcd's NONE, which is no alarm.
         Some(Alarm { action: RAISE, member_id, alarm: alarm @ 1.. }) => {
             alarms.insert((member_id, alarm))
         }
@@ -98,7 +109,8 @@ fn is_login(entry: &Entry) -> bool {
 pub(crate) struct Description {
     /// The action and the keys of the request.
     pub text: String,
-    /// The keys that the request writes or deletes. A range has both ends.
+    /// The keys that the request writes or deletes, as etcd's `(key, range_end)`. The end is empty
+    /// for a single key, and `[0]` for a range without an end.
     keys: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
@@ -145,13 +157,19 @@ impl Description {
     pub(crate) fn concerns(&self, prefix: &[u8]) -> bool {
         prefix.is_empty()
             || self.keys.iter().any(|(from, to)| {
-                let ends_before = !to.is_empty() && to.as_slice() != [0] && to.as_slice() <= prefix;
+                let is_single_key = to.is_empty();
+                if is_single_key {
+                    return from.starts_with(prefix);
+                }
+
+                let ends_before = to.as_slice() != [0] && to.as_slice() <= prefix;
                 let begins_after = from.as_slice() > prefix && !from.starts_with(prefix);
-                if to.is_empty() { from.starts_with(prefix) } else { !ends_before && !begins_after }
+                !ends_before && !begins_after
             })
     }
 }
 
+/// Describes an operation, and adds the keys that it writes or deletes to `keys`.
 fn describe_operation(request: &operation::Request, keys: &mut Vec<(Vec<u8>, Vec<u8>)>) -> String {
     match request {
         operation::Request::Put(put) => {
@@ -248,7 +266,8 @@ mod tests {
             assert!(!is_replayed(&entry), "{case}");
         }
 
-        let marks = end_marks(NO_SPACE).map(|data| Entry { data, ..Entry::default() });
+        let marks =
+            requests_that_save_index(NO_SPACE).map(|data| Entry { data, ..Entry::default() });
         assert!(marks.iter().all(is_replayed));
     }
 

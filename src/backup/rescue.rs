@@ -2,13 +2,14 @@
 //!
 //! A *base* is a state that the WAL can be replayed on: the database, the tree of one of the
 //! database's meta pages, another database in the same directory, or the empty state of a new
-//! member. The base that leads furthest wins. In a tie, an exact base wins.
+//! member. The base that leads to the highest index wins. In a tie, an *exact* base wins: one that
+//! has lost nothing, and has no value that may be wrong.
 //!
-//! The tree of the older meta page helps if the disk has lost a page of the last commit. The other
-//! databases are a received `.snap.db`, and the `db.tmp` of a defragmentation. The empty state
-//! needs a WAL with the cluster's whole history.
+//! bbolt has two meta pages, each with the root of a tree. The tree of the older one helps if the
+//! disk has lost a page of the last commit. The other databases are a received `.snap.db`, and the
+//! `db.tmp` of a defragmentation. The empty state needs a WAL with the cluster's whole history.
 //!
-//! If `db` is damaged but the result doesn't depend on it, a salvage only warns.
+//! If `db` is damaged but the result doesn't depend on it, `backup salvage` only warns.
 
 use std::cmp::Reverse;
 use std::fs::{self, File};
@@ -115,15 +116,18 @@ impl Base {
         loss.is_empty() && findings.is_empty()
     }
 
-    /// Returns the WAL, if the WAL has requests for this base and the first of these requests is
-    /// known.
+    /// Returns the WAL to replay on this base. `None` if the WAL has no requests that the base
+    /// lacks, or if it is unknown where the replay must begin.
     pub(crate) fn wal(&self) -> Option<&LogReach> {
-        let has_index = self.index() > 0 || (self.revision() == 1 && self.is_exact());
-        if has_index && self.check.later > 0 { self.check.reach.as_ref() } else { None }
+        // Index 0 is true only of an empty database. Any other database has lost its index.
+        let is_index_known = self.index() > 0 || (self.revision() == 1 && self.is_exact());
+        let lacks_requests = self.check.later > 0;
+        if is_index_known && lacks_requests { self.check.reach.as_ref() } else { None }
     }
 }
 
-/// Returns the bases that are worth a try. `given` comes first, if that file could be opened.
+/// Returns the bases that are worth a try. `given` is the database that the person has named, if it
+/// could be opened. It comes first, and the empty state comes last.
 pub(crate) fn find_bases(
     given: Option<Arc<SnapshotFile>>,
     files: &MemberFiles,
@@ -132,11 +136,11 @@ pub(crate) fn find_bases(
 ) -> Result<Vec<Base>, DatabaseError> {
     let given = given.map(|file| Base::examine(Some(file), files)).transpose()?;
     let mut others = Vec::new();
-    let is_enough = given
+    let is_given_flawless = given
         .as_ref()
         .is_some_and(|base| base.is_exact() && base.check.findings(Replay::Yes).is_empty());
 
-    if !is_enough && files.wal.is_some() {
+    if !is_given_flawless && files.wal.is_some() {
         let file = given.iter().filter_map(|base| base.file.as_ref());
         for tree in file.flat_map(|file| file.each_root()) {
             let base = Base::examine(Some(tree.into()), files)?;
@@ -148,7 +152,7 @@ pub(crate) fn find_bases(
         let paths = files.databases.iter();
         for file in paths.flat_map(|path| SnapshotFile::salvage(path, scratch, suspects)) {
             let base = Base::examine(Some(file.into()), files)?;
-            // A defragmentation copies the index last.
+            // A defragmentation copies the index last, so a copy without an index is unfinished.
             let is_usable = base.index() > 0 && base.check.agreement != Agreement::Foreign;
             let is_worth_it = base.is_exact() || !given.as_ref().is_some_and(Base::has_keys);
             if is_usable && is_worth_it {
@@ -157,16 +161,22 @@ pub(crate) fn find_bases(
         }
     }
 
-    let is_foreign = given.as_ref().is_some_and(|base| {
+    let is_wal_unrelated = given.as_ref().is_some_and(|base| {
         base.check.agreement == Agreement::Foreign || base.check.has_two_histories
     });
-    if files.wal.is_some() && !is_foreign && (!is_enough || files.has_only_first_wal_file()) {
+    // Even a flawless database competes with the empty state if the whole history is in one WAL
+    // file: see `Rescue::attempts`.
+    if files.wal.is_some()
+        && !is_wal_unrelated
+        && (!is_given_flawless || files.has_only_first_wal_file())
+    {
         others.push(Base::examine(None, files)?);
     }
     Ok(given.into_iter().chain(others).collect())
 }
 
-/// Returns what the WAL and the other files say if there is no database at all.
+/// Returns the findings about the WAL and the other files, for a directory without a database. They
+/// are those of the last base, the empty state.
 pub(crate) fn findings_without_database(bases: &[Base]) -> Vec<DataFinding> {
     bases.last().map_or_default(|base| base.check.findings(Replay::No))
 }
@@ -190,25 +200,30 @@ pub(crate) struct Rescue<'a> {
 }
 
 impl<'a> Rescue<'a> {
-    /// Builds the best database. Returns `None` if no key is left.
+    /// Builds the best database: makes the attempts in order, and takes the first result with a
+    /// plausible revision. Returns `None` if no key is left.
     pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, RecoveryError> {
         let with_keys = self.bases.iter().filter(|base| base.has_keys());
-        let found = with_keys.map(Base::revision).max().unwrap_or_default();
+        // A result must not fall behind any database that has keys.
+        let lowest = with_keys.map(Base::revision).max().unwrap_or_default();
+        // If an attempt without any damage has an implausible revision, the result reports that.
         let mut contradiction = None;
         for (number, attempt) in self.attempts().into_iter().enumerate() {
             let directory = self.scratch.join(format!("attempt-{number}"));
             match self.build(attempt, &directory).await {
                 Ok(mut rescued)
-                    if (found..=self.highest_revision(attempt)).contains(&rescued.revision) =>
+                    if (lowest..=self.highest_revision(attempt)).contains(&rescued.revision) =>
                 {
-                    rescued.findings.extend(self.find_later_base(attempt));
+                    rescued.findings.extend(self.find_later_index(attempt));
                     rescued.findings.extend(contradiction);
-                    rescued.count_findings();
+                    rescued.add_findings_to_loss();
                     return Ok(Some(rescued));
                 }
                 Ok(rescued) if attempt.base.is_exact() && rescued.findings.is_empty() => {
-                    contradiction =
-                        Some(DataFinding::OtherRevision { replayed: rescued.revision, found });
+                    contradiction = Some(DataFinding::OtherRevision {
+                        replayed: rescued.revision,
+                        found: lowest,
+                    });
                 }
                 Ok(_) => {}
                 Err(error) if attempt.replay.is_some() => (self.failed)(attempt.base, &error),
@@ -222,8 +237,9 @@ impl<'a> Rescue<'a> {
         Ok(None)
     }
 
-    /// Returns the highest revision at which a replay on the empty state fits the exact databases.
-    /// A request adds at most one revision.
+    /// Returns the highest plausible revision of an attempt's result. Only a replay on the empty
+    /// state has a limit: an exact base that leads to the same index can't reach more than its own
+    /// revision, plus one for each request that it lacks.
     fn highest_revision(&self, attempt: Attempt<'_>) -> i64 {
         if attempt.base.file.is_some() {
             return i64::MAX;
@@ -234,8 +250,9 @@ impl<'a> Rescue<'a> {
         limits.min().unwrap_or(i64::MAX)
     }
 
-    /// A database without a readable key can still show that the member went further.
-    fn find_later_base(&self, attempt: Attempt<'_>) -> Option<DataFinding> {
+    /// Returns a finding if the first base has a higher index than the attempt leads to. Even a
+    /// database without a readable key can show that the member went further.
+    fn find_later_index(&self, attempt: Attempt<'_>) -> Option<DataFinding> {
         let given = self.bases.first()?.file.as_ref()?;
         let index = given.position.index;
         (index > attempt.end()).then(|| DataFinding::LaterFile {
@@ -305,10 +322,10 @@ impl<'a> Rescue<'a> {
         };
 
         let Some((reach, tools)) = attempt.replay else { return Ok(rescued) };
-        // One of the two copies exists already.
+        // `check_space` demands twice the size that it is given, and a replay needs one more copy.
         check_space(directory, database.metadata().map_err(unwritten)?.len() / 2)?;
 
-        // etcd applies only what is committed.
+        // etcd applies only what is committed, so each database's index is committed too.
         let committed = self.bases.iter().map(Base::index).fold(reach.committed, u64::max);
         let mut count = |index| {
             rescued.replayed += 1;
@@ -331,15 +348,15 @@ impl Rescued<'_> {
         self.replayed > 0 && !self.base.is_exact()
     }
 
-    fn count_findings(&mut self) {
-        let mut exact = self.revision;
+    fn add_findings_to_loss(&mut self) {
+        let mut exact_until = self.revision;
         if self.may_diverge() {
-            exact = self.base.revision();
-            self.loss.lose_end(exact + 1);
+            exact_until = self.base.revision();
+            self.loss.lose_end(exact_until + 1);
         }
 
         for finding in &self.findings {
-            finding.add_to(&mut self.loss, exact);
+            finding.add_to(&mut self.loss, exact_until);
         }
     }
 }

@@ -21,13 +21,16 @@ const EPOCH_MICROSECONDS: i64 = 1_767_225_600_000_000;
 /// Returns the revision that a recovered cluster starts with. `highest` is the highest revision in
 /// the store.
 ///
-/// A client that has seen a higher revision would miss changes. The store may know nothing of an
-/// earlier recovery, so the revision follows the clock: no cluster writes a million times a second.
+/// The revision must exceed every revision that a client has seen, or the client would miss
+/// changes. The store may know nothing of an earlier recovery's revisions, so the revision follows
+/// the clock, in microseconds: no cluster writes a million times a second.
 pub(crate) fn next_revision(highest: i64, now: Timestamp) -> i64 {
     let clock = (now.as_microsecond() - EPOCH_MICROSECONDS).max(BUMP.cast_signed());
-    if highest < clock && clock > BUMP.cast_signed() {
+    let is_clock_plausible = clock > BUMP.cast_signed();
+    if highest < clock && is_clock_plausible {
         clock
     } else {
+        // The clock is wrong, or the revision was bumped past it. `clock` is at least `BUMP`.
         highest.saturating_add(clock)
     }
 }
@@ -40,15 +43,15 @@ impl Outcome {
         Ok((revision, revision.abs_diff(database::last_change(&self.recovered.database)?)))
     }
 
-    /// Creates a data directory, and returns its revision. If `member` has no bump, that is the
-    /// recovered revision.
+    /// Creates a data directory, and returns its revision. `member.revision_bump` only says whether
+    /// to bump the revision: the amount comes from [`Self::bump`].
     pub(crate) async fn restore(
         &self,
         tools: &Tools,
         directory: &Path,
         member: &Member,
     ) -> Result<i64, RecoveryError> {
-        let bumped = member.revision_bump.map(|_| self.bump()).transpose()?;
+        let bumped = if member.revision_bump.is_some() { Some(self.bump()?) } else { None };
         let member = Member { revision_bump: bumped.map(|(_, bump)| bump), ..member.clone() };
         tools.restore(&self.recovered.database, directory, &member).await?;
 
@@ -59,7 +62,7 @@ impl Outcome {
         let data =
             RestoredData { cluster, from: self.from, revision, restored_at: Timestamp::now() };
         Origin { data, index, plan: self.plan.clone() }.write(directory).map_err(unwritten)?;
-        Ok(bumped.map_or(revision, |(bumped, _)| bumped))
+        Ok(bumped.map_or(revision, |(new_revision, _)| new_revision))
     }
 }
 

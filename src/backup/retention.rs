@@ -1,7 +1,7 @@
 //! Which objects in a store are no longer needed.
 //!
-//! The rule is about chains: a part of the WAL stays as long as a kept snapshot needs the part, so
-//! that no kept period has a gap. The newest snapshot and its WAL always stay, whatever their age.
+//! A part of the WAL stays as long as a recovery within the retention period needs it, so that the
+//! period has no gap. The newest snapshot and its WAL always stay, whatever their age.
 
 use jiff::civil::{Date, ISOWeekDate, Weekday};
 use jiff::tz::TimeZone;
@@ -37,17 +37,15 @@ pub(crate) struct Retention {
 }
 
 impl Fulls {
-    /// Whether to keep the snapshot at position `place` in `all`, which is sorted with the oldest
-    /// snapshot first.
-    fn keep(self, place: usize, full: &Full, all: &[Full], now: Timestamp) -> bool {
+    /// Whether to keep the snapshot at `position` in `all`, which has the oldest snapshot first.
+    fn keep(self, position: usize, full: &Full, all: &[Full], now: Timestamp) -> bool {
         match self {
-            Self::Newest(number) => place.saturating_add(number) >= all.len(),
+            Self::Newest(number) => position.saturating_add(number) >= all.len(),
             Self::Exponential => {
-                let period = period(full.taken, now);
-                let next = all.get(place + 1).map(|next| self::period(next.taken, now));
-                period.is_some_and(|period| {
-                    period == RetentionPeriod::ThisHour || next != Some(Some(period))
-                })
+                let own_period = period(full.taken, now);
+                let next_period = all.get(position + 1).and_then(|next| period(next.taken, now));
+                let is_last_of_period = next_period != own_period;
+                own_period.is_some_and(|own| own == RetentionPeriod::ThisHour || is_last_of_period)
             }
         }
     }
@@ -86,25 +84,29 @@ impl Retention {
     /// Returns the objects that can be deleted.
     pub(crate) fn expired(&self, timeline: &Timeline, now: Timestamp) -> Vec<Object> {
         let begin = now.saturating_sub(self.log).unwrap_or(Timestamp::MIN);
-        // This snapshot is needed to recover the beginning of the retention period.
+        // The snapshot from which the beginning of the retention period is recovered. It stays, and
+        // so does everything after it.
         let needed =
             timeline.fulls.iter().rposition(|full| full.taken <= begin).unwrap_or_default();
-        let Some(with_log) = timeline.fulls.get(needed) else { return Vec::new() };
+        let Some(oldest_with_wal) = timeline.fulls.get(needed) else { return Vec::new() };
 
         // Older snapshots may stay without their WAL, so that only the snapshots themselves can be
         // recovered.
         let older = timeline.fulls.iter().enumerate().take(needed);
-        let expired =
-            older.filter(|(place, full)| !self.fulls.keep(*place, full, &timeline.fulls, now));
+        let expired = older
+            .filter(|(position, full)| !self.fulls.keep(*position, full, &timeline.fulls, now));
         let expired = expired.map(|(_, full)| full);
         let parts: Vec<&Part> =
-            timeline.parts.iter().filter(|part| part.last < with_log.at_least).collect();
+            timeline.parts.iter().filter(|part| part.last < oldest_with_wal.at_least).collect();
 
+        // A snapshot that is lost or otherwise unusable expires once a later one has all its
+        // entries.
         let superseded = timeline.unusable.iter().filter(|full| {
             let mut later = timeline.fulls.iter().filter(|later| later.taken > full.taken);
             later.any(|later| later.at_least >= full.at_most)
         });
 
+        // A note about WAL entries expires with those entries.
         let last_deleted = parts.iter().map(|part| part.last).max().unwrap_or_default();
         let notes = timeline.notes.iter().filter(|note| match note {
             Note::Unmarked(unmarked) => unmarked.after < last_deleted,
@@ -133,8 +135,10 @@ impl Retention {
                 let Some(replaced_at) = catalog.replaced_at(other) else { continue };
                 // Either of the two clusters may have had a clock that was behind.
                 let age = now.duration_since(replaced_at.max(other.extent().time));
-                objects.extend(if age > REPLACED_RETENTION.max(self.log) {
-                    let notes = other.notes.iter().filter(|note| !marks_moment(catalog, note));
+                let has_wholly_expired = age > REPLACED_RETENTION.max(self.log);
+                objects.extend(if has_wholly_expired {
+                    let notes =
+                        other.notes.iter().filter(|note| !prevents_second_restore(catalog, note));
                     to_objects(other, &other.parts, other.described(), notes)
                 } else {
                     self.expired(other, now)
@@ -148,10 +152,12 @@ impl Retention {
     }
 }
 
-/// Whether a note keeps a manifest from restoring a moment again that is still in the store.
-fn marks_moment(catalog: &Catalog, note: &Note) -> bool {
+/// Whether a note records a restore from a named moment that the store still has. The note must
+/// stay, since it keeps a manifest from restoring that moment again.
+fn prevents_second_restore(catalog: &Catalog, note: &Note) -> bool {
     let Note::Parent(parent) = note else { return false };
-    parent.moment != 0
+    let was_moment_named = parent.moment != 0;
+    was_moment_named
         && catalog.find(parent.replacement.directory).is_some_and(Timeline::has_backups)
 }
 

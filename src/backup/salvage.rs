@@ -48,7 +48,8 @@ pub(crate) async fn salvage(
     let alarms = database::alarms(&file).map_err(RecoveryError::from)?;
     let mut alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
 
-    // An alarm names no member if etcd can't tell which member differs.
+    // The alarm counts if it names this member, or member 0: etcd then can't tell which member
+    // differs.
     if alarms.any(|alarm| {
         alarm.alarm() == AlarmType::Corrupt && [own, Some(0)].contains(&Some(alarm.member_id))
     }) {
@@ -57,16 +58,17 @@ pub(crate) async fn salvage(
 
     let applied = database::position(&file).map_err(RecoveryError::from)?.index;
     let reach = LogReach::read(&wal::directory(data), applied).map_err(RecoveryError::from)?;
-    let read = reach.end();
+    let last_readable = reach.end();
 
-    // A torn last record doesn't count as damage, since that record was never acknowledged.
-    if read < reach.highest {
-        return Err(SalvageError::Damaged { read, last: reach.highest });
+    // The WAL is damaged if it has entries beyond those that can be replayed. A torn last record
+    // doesn't count, since that record was never acknowledged.
+    if last_readable < reach.highest {
+        return Err(SalvageError::Damaged { read: last_readable, last: reach.highest });
     }
 
     let (database, revision) =
         replay(ScratchDatabase::new(tools, scratch, file), &reach, &mut |_| ()).await?;
-    let recovered = Recovered { database, index: RaftIndex(read), revision };
+    let recovered = Recovered { database, index: RaftIndex(last_readable), revision };
     let now = Timestamp::now();
     Ok(Outcome {
         recovered,

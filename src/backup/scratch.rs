@@ -11,7 +11,7 @@ use crate::base::telemetry::warn;
 /// The prefix of a scratch directory's name.
 const PREFIX: &str = ".etcd-warden-scratch-";
 
-/// A private directory, which is locked while in use and deleted on drop.
+/// A directory that only its owner can read. It is locked while in use, and deleted on drop.
 pub(crate) struct Scratch {
     pub(crate) path: PathBuf,
     _lock: File,
@@ -39,7 +39,8 @@ impl Scratch {
 
         for entry in fs::read_dir(parent).into_iter().flatten().flatten().filter(is_scratch) {
             let path = entry.path();
-            // An empty directory may be about to be locked.
+            // A directory that can be locked has lost its process. An empty one stays: its process
+            // may have just created it, and not locked it yet.
             let has_files = fs::read_dir(&path).is_ok_and(|mut files| files.next().is_some());
             if has_files && File::open(&path).is_ok_and(|directory| directory.try_lock().is_ok()) {
                 remove(&path);
@@ -54,7 +55,8 @@ impl Scratch {
 fn create_locked(path: &Path) -> io::Result<File> {
     fs::DirBuilder::new().mode(0o700).create(path)?;
     let lock = File::open(path)?;
-    // Some network file systems have no locks. Nothing is deleted there.
+    // Some network file systems have no locks. No other process can get the lock there either, so
+    // none deletes this directory.
     let _ = lock.try_lock();
     Ok(lock)
 }

@@ -1,4 +1,7 @@
-//! Finds the requests that a cluster applied around a time.
+//! Finds the requests that a cluster applied around a time, for `backup log`.
+//!
+//! WAL entries have no times. But the backup stores the WAL in *parts* that also have *marks*,
+//! which say when the member had applied which entry. A request lies between two marks.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +25,7 @@ pub(crate) struct Applied {
     pub(crate) request: Description,
 }
 
-/// Returns the parts that can have entries of a time.
+/// Returns the parts that can have entries of a time window.
 pub(crate) fn parts_of(timeline: &Timeline, window: Period) -> Vec<Part> {
     let parts = &timeline.parts;
     // An entry's time is between the surrounding marks, which may be in the previous and the next
@@ -43,6 +46,7 @@ pub(crate) async fn find_requests(
     prefix: &[u8],
     report_unreadable: fn(&Part, &RecoveryError),
 ) -> Result<BTreeMap<RaftIndex, Applied>, RecoveryError> {
+    // Until the first mark, the time of the oldest snapshot serves as the lower bound.
     let last_mark = timeline.fulls.first().map(|full| full.taken);
     let mut search = Search { window, last_mark, undated: Vec::new(), found: BTreeMap::new() };
     let mut fetched = prefetch(store, timeline, parts);
@@ -58,6 +62,7 @@ pub(crate) async fn find_requests(
             match record.content {
                 Some(Content::Entry(entry)) => {
                     let Some(request) = Description::of(&entry) else { continue };
+                    // The WAL doesn't say which keys a lease had, so any revocation may matter.
                     if request.concerns(prefix) || revokes_lease(&entry) {
                         search.undated.push((entry.raft_index(), request));
                     }
@@ -68,7 +73,7 @@ pub(crate) async fn find_requests(
         }
     }
 
-    // The member has stopped before the next mark.
+    // Requests after the last mark get that mark's time: the member has stopped before the next.
     if let Some(last_mark) = search.last_mark {
         search.date_requests(last_mark);
     }

@@ -90,8 +90,8 @@ pub(crate) enum SnapshotError {
     Compression(#[from] io::Error),
 }
 
-/// Identifies an entry across histories. This works because a request's id contains the time of the
-/// request.
+/// Identifies a WAL entry. Two histories can have the same index and term, but the hashes of their
+/// requests differ, since a request's id contains its time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fingerprint {
     pub(super) index: RaftIndex,
@@ -105,7 +105,7 @@ impl Fingerprint {
     }
 }
 
-/// A snapshot that is in the store, and belongs to no timeline yet.
+/// A snapshot that is uploaded, but belongs to no timeline yet.
 pub(super) struct Taken {
     pub(super) cluster: ClusterId,
     pub(super) full: Full,
@@ -113,7 +113,8 @@ pub(super) struct Taken {
 }
 
 impl Taken {
-    /// Adds the snapshot to the timeline in a directory.
+    /// Writes the snapshot's description, which adds the snapshot to the timeline in a directory.
+    /// `entry` is the last request before the snapshot.
     pub(super) async fn describe(
         self,
         store: &Store,
@@ -144,7 +145,8 @@ pub(super) async fn upload(
         before.header.ok_or_else(|| EtcdError::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
 
-    // Once the first piece arrives, etcd has chosen the state of the snapshot.
+    // Once the first piece arrives, etcd has chosen the state of the snapshot. So its last entry
+    // lies between the applied indices before the request and now.
     let first = snapshot.next().await?.unwrap_or_default();
     let taken = now_in_seconds();
     let at_least = RaftIndex(before.raft_applied_index);
@@ -159,9 +161,9 @@ pub(super) async fn upload(
         let copied =
             copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()).await?;
 
-        // The snapshot has this revision, so the snapshot can be compared without any WAL. A member
-        // answers nothing during a hash, but the hash is quick because the snapshot has just filled
-        // the page cache.
+        // The snapshot contains this revision, so `backup verify` can compare the hash without any
+        // WAL. A member answers nothing while it hashes, but is quick now: the snapshot has just
+        // filled the page cache.
         let hash = endpoint.hash(header.revision).await;
         status_if_intact(endpoint).await?;
         Ok::<_, SnapshotError>((copied, hash))
@@ -207,7 +209,8 @@ pub(crate) fn now_in_seconds() -> Timestamp {
     next_second(Timestamp::now())
 }
 
-/// Uploads a snapshot. Returns the size and the checksum of its database.
+/// Compresses a snapshot into an upload, and verifies its checksum. Returns the size and the
+/// checksum of its database. `url` names the snapshot's source in an error.
 pub(super) async fn copy(
     pieces: impl Stream<Item = Result<Vec<u8>, SnapshotError>>,
     upload: &mut Upload,

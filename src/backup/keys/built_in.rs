@@ -4,16 +4,17 @@ use super::names::{
     ADDRESSES, API_SERVICES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, NODES, SERVICES, VOLUMES,
 };
 
-/// A resource of kube-apiserver. A resource needs no row if no rule names the resource and its keys
-/// have the plural of its kind.
+/// A resource of kube-apiserver. [`BUILT_IN`] isn't complete: it may omit a resource that an undo
+/// doesn't treat specially, if its etcd keys use the plural of its kind.
 #[derive(Debug)]
 pub(super) struct BuiltIn {
-    /// The part of a key that follows the prefix.
+    /// The part of an etcd key that follows the prefix, such as `secrets` or `minions` for Nodes.
     pub(super) resource: &'static str,
     pub(super) group: &'static str,
     pub(super) kind: &'static str,
     pub(super) is_namespaced: bool,
-    /// Short names, categories and irregular names.
+    /// Further names that kubectl accepts: short names, the category `all`, and the plural if the
+    /// key has another word.
     pub(super) names: &'static [&'static str],
 }
 
@@ -23,7 +24,12 @@ const fn namespaced(resource: Text, group: Text, kind: Text, names: &'static [Te
     BuiltIn { resource, group, kind, is_namespaced: true, names }
 }
 
-const fn global(resource: Text, group: Text, kind: Text, names: &'static [Text]) -> BuiltIn {
+const fn cluster_scoped(
+    resource: Text,
+    group: Text,
+    kind: Text,
+    names: &'static [Text],
+) -> BuiltIn {
     BuiltIn { resource, group, kind, is_namespaced: false, names }
 }
 
@@ -68,25 +74,30 @@ pub(super) const BUILT_IN: &[BuiltIn] = &[
     namespaced(CLAIMS, "", "PersistentVolumeClaim", &["pvc"]),
     namespaced(ENDPOINTS, "", "Endpoints", &["ep"]),
     namespaced(SERVICES, "", "Service", &["services", "svc", "all"]),
-    global(
+    cluster_scoped(
         "certificatesigningrequests",
         "certificates.k8s.io",
         "CertificateSigningRequest",
         &["csr"],
     ),
-    global("clusterrolebindings", RBAC, "ClusterRoleBinding", &[]),
-    global("clusterroles", RBAC, "ClusterRole", &[]),
-    global("csinodes", STORAGE, "CSINode", &[]),
-    global("priorityclasses", "scheduling.k8s.io", "PriorityClass", &["pc"]),
-    global("storageclasses", STORAGE, "StorageClass", &["sc"]),
-    global("volumeattachments", STORAGE, "VolumeAttachment", &[]),
-    global("volumeattributesclasses", STORAGE, "VolumeAttributesClass", &["vac"]),
-    global(ADDRESSES, NETWORKING, "IPAddress", &["ip"]),
-    global(API_SERVICES, "apiregistration.k8s.io", "APIService", &[]),
-    global(DEFINITIONS, "apiextensions.k8s.io", "CustomResourceDefinition", &["crd", "crds"]),
-    global(NAMESPACES, "", "Namespace", &["ns"]),
-    global(NODES, "", "Node", &["nodes", "no"]),
-    global(VOLUMES, "", "PersistentVolume", &["pv"]),
+    cluster_scoped("clusterrolebindings", RBAC, "ClusterRoleBinding", &[]),
+    cluster_scoped("clusterroles", RBAC, "ClusterRole", &[]),
+    cluster_scoped("csinodes", STORAGE, "CSINode", &[]),
+    cluster_scoped("priorityclasses", "scheduling.k8s.io", "PriorityClass", &["pc"]),
+    cluster_scoped("storageclasses", STORAGE, "StorageClass", &["sc"]),
+    cluster_scoped("volumeattachments", STORAGE, "VolumeAttachment", &[]),
+    cluster_scoped("volumeattributesclasses", STORAGE, "VolumeAttributesClass", &["vac"]),
+    cluster_scoped(ADDRESSES, NETWORKING, "IPAddress", &["ip"]),
+    cluster_scoped(API_SERVICES, "apiregistration.k8s.io", "APIService", &[]),
+    cluster_scoped(
+        DEFINITIONS,
+        "apiextensions.k8s.io",
+        "CustomResourceDefinition",
+        &["crd", "crds"],
+    ),
+    cluster_scoped(NAMESPACES, "", "Namespace", &["ns"]),
+    cluster_scoped(NODES, "", "Node", &["nodes", "no"]),
+    cluster_scoped(VOLUMES, "", "PersistentVolume", &["pv"]),
 ];
 
 impl BuiltIn {

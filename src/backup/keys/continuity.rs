@@ -1,5 +1,6 @@
-//! Checks that a cluster continues the history of a backup. The cluster id doesn't show this,
-//! because etcd derives the id from peer URLs and token.
+//! Checks that a running cluster continues the history of a backup, before an undo writes to it.
+//! The cluster id doesn't show this, because etcd derives the id from peer URLs and token. A key
+//! that has the same revisions and value in both is proof.
 
 use super::live::Running;
 use super::state::{Keys, KeysError, State, Version};
@@ -12,8 +13,9 @@ use crate::etcd_client::kv::KeyValue;
 /// Number of keys that are looked up outside of the selected prefix.
 const SAMPLED_KEYS: usize = 32;
 
-/// Compares a moment with some or all keys of a later moment. Returns whether a key proves that
-/// both moments have one history.
+/// Compares a moment with some or all keys of a later moment, whose revision is `revision`. Fails
+/// with the difference if they have different histories. Otherwise returns whether a key proves
+/// that they have the same.
 pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bool, String> {
     if revision < earlier.revision {
         return Err(format!(
@@ -26,7 +28,8 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
     let mut differing = Vec::new();
     for (key, now) in later.iter().filter(|(_, now)| now.create_revision <= earlier.revision) {
         let is_untouched = now.mod_revision <= earlier.revision;
-        // The write that the file should have.
+        // The revisions among which the key's last write before the moment lies. If a damaged file
+        // has lost one of them, a difference proves nothing.
         let written = if is_untouched {
             now.mod_revision..=now.mod_revision
         } else {
@@ -40,7 +43,8 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
         }
     }
 
-    // Wrong bytes hit a few keys, while another cluster differs in most.
+    // If any value in a damaged file may be wrong, a few keys may differ. Another cluster would
+    // differ in most.
     let tolerated = if earlier.loss.affects_any_value() { 1 + proofs / 10 } else { 0 };
     match differing.first() {
         Some(key) if differing.len() > tolerated => Err(describe_difference(key, earlier.revision)),
@@ -92,8 +96,9 @@ impl Running {
     /// Checks that the cluster once had the keys of `from` and `to`. `live` has the cluster's
     /// present keys with a prefix.
     ///
-    /// If the cluster was rewound to a later moment, the backup's further writes aren't the
-    /// cluster's, and the trail begins again.
+    /// Without `to`, the end of the trail is checked in its place. The trail has the backup's
+    /// changes after `from`. If only its end differs, the cluster was rewound to a moment after
+    /// `from`, so the trail is reset to `from`.
     pub(super) async fn check_history(
         &self,
         Moments { from, to, trail }: &mut Moments,
@@ -101,8 +106,8 @@ impl Running {
         prefix: &[u8],
     ) -> Result<(), KeysError> {
         let mut is_proven = self.once_had(from, live, prefix).await?;
-        // A file has only one moment.
-        if to.is_some() || trail.end.revision != from.revision {
+        let has_later_state = to.is_some() || trail.end.revision != from.revision;
+        if has_later_state {
             match self.once_had(to.as_ref().unwrap_or(&trail.end), live, prefix).await {
                 Ok(proves) => is_proven |= proves,
                 Err(KeysError::OtherHistory(_)) if to.is_none() => *trail = Trail::begin(from),
@@ -114,6 +119,8 @@ impl Running {
             return Ok(());
         }
 
+        // No present key is proof, as when all have been deleted. So look a sample up in the
+        // cluster's history, each key at a revision at which it certainly had that version.
         let at_moment = from.keys.iter().map(|(key, version)| {
             let is_outdated = from.may_be_outdated(version);
             (key, version, if is_outdated { version.mod_revision } else { from.revision })
@@ -123,18 +130,21 @@ impl Running {
         for (key, version, revision) in
             at_moment.take(SAMPLED_KEYS).chain(deleted.take(SAMPLED_KEYS))
         {
-            match self.remembers(key, version, revision).await {
+            match self.had_version(key, version, revision).await {
                 Ok(true) => return Ok(()),
+                Ok(false) => {}
+                // The difference may be a wrong value in a damaged file.
                 Err(KeysError::OtherHistory(_)) if from.loss.affects_any_value() => {}
-                found => _ = found?,
+                Err(error) => return Err(error),
             }
         }
 
         Err(KeysError::Unproven)
     }
 
-    /// Checks a key at an earlier revision. Returns `false` if that revision can't be read.
-    async fn remembers(
+    /// Checks that the cluster had this version of a key at a revision, and fails if it hadn't.
+    /// Returns `false` if that revision is compacted, or the user may not read the key.
+    async fn had_version(
         &self,
         key: &[u8],
         version: &Version,
@@ -146,14 +156,18 @@ impl Running {
             }
             found => found?.as_ref().map(|pair| Version::from_pair(pair.into())),
         };
-        let is_same = found.is_some_and(|found| {
+        let is_same_version = found.is_some_and(|found| {
             found.mod_revision == version.mod_revision && found.has_value_of(version)
         });
-        is_same
-            .then_some(true)
-            .ok_or_else(|| KeysError::OtherHistory(describe_difference(key, revision)))
+        if !is_same_version {
+            return Err(KeysError::OtherHistory(describe_difference(key, revision)));
+        }
+        Ok(true)
     }
 
+    /// Compares a moment with the cluster, and returns as [`compare`] does. Uses the present keys
+    /// with the prefix, their first page at the moment's revision unless that is compacted, and a
+    /// sample of the keys outside of the prefix.
     async fn once_had(
         &self,
         moment: &State,

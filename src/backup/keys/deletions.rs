@@ -8,7 +8,8 @@ use super::layout::Layout;
 use super::state::{Keys, KeysError, Reader, Version};
 use crate::backup::data_dir::snapshot::Changes;
 
-/// Deletions of selected keys. The revision before `first` has the keys.
+/// The deletions of selected keys: how many keys, and from which revision to which. The revision
+/// before `first` still has the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Deletions {
     pub(crate) keys: usize,
@@ -28,7 +29,8 @@ impl Deletions {
         database: &impl Changes,
         filter: &Filter,
     ) -> Result<Option<Self>, KeysError> {
-        let (found, has) =
+        // The changes arrive newest first, so the first one for a key says whether it is deleted.
+        let (found, revisions) =
             reader.collect(database, 0, |found: &mut LastChanges, change, pair| {
                 let deletion = change.is_deletion.then_some(change.revision);
                 let (_, last) = found.entry(pair.key.to_vec()).or_insert((deletion, None));
@@ -41,14 +43,17 @@ impl Deletions {
         let mut keys = Keys::new();
         let mut deleted = Vec::new();
         for (key, (deletion, last)) in found {
+            // A deletion is of use only if the revision before it isn't compacted.
             if let Some(revision) = deletion
-                && revision > has.compacted
+                && revision > revisions.compacted
             {
                 deleted.push((key.clone(), revision));
             }
             keys.extend(last.map(|last| (key, last)));
         }
 
+        // A filter by kind or namespace needs each object's control plane, and the CRDs' short
+        // names.
         Layout::apply(&mut [&mut keys], filter.copies());
         let filter = filter.clone().resolve(&[&keys]);
         let mut counts: BTreeMap<i64, usize> = BTreeMap::new();

@@ -1,5 +1,7 @@
-//! The fields of single kinds that decide whether an object can safely be restored. The field
-//! numbers are from Kubernetes' `generated.proto`.
+//! The fields of single kinds that decide whether an object can safely be restored.
+//!
+//! A field is given as `(number, name)`: its number in Kubernetes' `generated.proto`, and its name
+//! in JSON. The number is 0 for a kind that is only stored as JSON.
 
 use super::encoding::ValueNode;
 use super::names::{
@@ -29,6 +31,7 @@ pub(super) enum Details {
     },
     Job {
         is_finished: bool,
+        /// Whether the Job has `ttlSecondsAfterFinished`.
         expires: bool,
     },
     Pod {
@@ -36,8 +39,8 @@ pub(super) enum Details {
         runs_once: bool,
         is_finished: bool,
     },
-    /// A StatefulSet, with the names of its PVC templates. With `prunes`, Kubernetes deletes the
-    /// PVCs of pods with other ordinals.
+    /// A StatefulSet, with the names of its PVC templates and the ordinals of its pods. With
+    /// `prunes`, Kubernetes deletes the PVCs of pods with other ordinals.
     Set {
         templates: Vec<String>,
         prunes: bool,
@@ -58,11 +61,14 @@ pub(super) enum Details {
 impl Details {
     pub(super) fn read(resource: &str, whole: ValueNode<'_>) -> Self {
         let spec = || whole.get((2, "spec"));
-        let is_in =
+        let has_phase =
             |phases: [&str; 2]| phases.contains(&whole.get(STATUS).text((1, "phase")).as_str());
         match resource {
             SERVICES => read_service(spec()),
-            ENDPOINTS | "endpointslices" if is_of_controller(whole.get(METADATA)) => Self::Derived,
+            ENDPOINTS | "endpointslices" if is_written_by_kubernetes(whole.get(METADATA)) => {
+                Self::Derived
+            }
+            // Without a Service, it is one that kube-apiserver registers for its own groups.
             API_SERVICES if !spec().has((1, "service")) => Self::Derived,
             VOLUMES => {
                 let claim = spec().get((4, "claimRef"));
@@ -71,7 +77,7 @@ impl Details {
                 Self::Volume {
                     claim: (!uid.is_empty()).then(|| (format!("{namespace}/{name}"), uid)),
                     is_retained: spec().text((5, "persistentVolumeReclaimPolicy")) == "Retain",
-                    is_released: is_in(["Released", "Failed"]),
+                    is_released: has_phase(["Released", "Failed"]),
                 }
             }
             CLAIMS => Self::Claim { volume: spec().text((3, "volumeName")) },
@@ -86,7 +92,7 @@ impl Details {
                 node: spec().text((10, "nodeName")),
                 runs_once: ["Never", "OnFailure"]
                     .contains(&spec().text((3, "restartPolicy")).as_str()),
-                is_finished: is_in(["Succeeded", "Failed"]),
+                is_finished: has_phase(["Succeeded", "Failed"]),
             },
             "statefulsets" => {
                 let start = spec().get((11, "ordinals")).number((1, "start"));
@@ -143,7 +149,7 @@ fn read_service(spec: ValueNode<'_>) -> Details {
     Details::Service { addresses, node_ports, has_selector: spec.has((2, "selector")) }
 }
 
-fn is_of_controller(metadata: ValueNode<'_>) -> bool {
+fn is_written_by_kubernetes(metadata: ValueNode<'_>) -> bool {
     let label = metadata.entry((11, "labels"), "endpointslice.kubernetes.io/managed-by");
     let is_manager =
         |fields: ValueNode<'_>| fields.text((1, "manager")) == "kube-controller-manager";

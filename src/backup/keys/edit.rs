@@ -40,7 +40,8 @@ const WITH_STATUS: &[&str] = &[
     VOLUMES,
 ];
 
-/// Returns an object without what its controller and the API server record.
+/// Returns an object's *intent*, which is what a user has asked for: the object without its status,
+/// generation and managed fields.
 pub(super) fn intent(object: &Object, value: &[u8]) -> Vec<u8> {
     replace(object, value, &[(GENERATION, Nothing), (MANAGED_FIELDS, Nothing)], Nothing)
 }
@@ -50,6 +51,7 @@ pub(super) fn intent(object: &Object, value: &[u8]) -> Vec<u8> {
 pub(super) fn as_update(object: &Object, earlier: &[u8], present: &[u8]) -> Vec<u8> {
     let present = unwrap(present);
     let generation = present.get(METADATA).number(GENERATION);
+    // 0 means that the object has no generation.
     let next = if generation == 0 { Nothing } else { Number(generation.saturating_add(1)) };
     let status = Encoded(present.get(STATUS).bytes);
     wrap(earlier, replace(object, earlier, &[(GENERATION, next)], status))
@@ -60,7 +62,7 @@ pub(super) fn without_owners(value: &[u8]) -> Vec<u8> {
     wrap(value, whole.with(&[(METADATA, Encoded(&whole.get(METADATA).with(&[(OWNERS, Nothing)])))]))
 }
 
-/// Returns a `CronJob` that starts no run which was due before a time.
+/// Sets a `CronJob`'s `lastScheduleTime`, so that it starts no run which was due before that time.
 pub(super) fn scheduled_at(value: &[u8], time: Timestamp) -> Vec<u8> {
     let whole = unwrap(value);
     let time = if whole.is_json {
@@ -72,6 +74,8 @@ pub(super) fn scheduled_at(value: &[u8], time: Timestamp) -> Vec<u8> {
     wrap(value, whole.with(&[(STATUS, Encoded(&status))]))
 }
 
+/// Returns the object in a stored value, with other fields in its metadata, and with another status
+/// if its kind has one. The result has no protobuf envelope.
 fn replace(
     object: &Object,
     value: &[u8],

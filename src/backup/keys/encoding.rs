@@ -20,6 +20,7 @@ pub(super) struct ValueNode<'a> {
 /// The new value of a field.
 #[derive(Clone, Copy)]
 pub(super) enum Replacement<'a> {
+    /// Removes the field.
     Nothing,
     Number(u64),
     /// A value in the encoding of its parent.
@@ -52,10 +53,12 @@ impl<'a> ValueNode<'a> {
         Self { bytes, is_json: true }
     }
 
+    /// Returns the members of a JSON object, unparsed.
     fn members(self) -> BTreeMap<String, RawJson<&'a str>> {
         serde_json::from_slice(self.bytes).unwrap_or_default()
     }
 
+    /// Returns each occurrence of a field in a protobuf message.
     fn numbered(mut self, wanted: u32) -> impl Iterator<Item = Self> {
         let fields = std::iter::from_fn(move || take_field(&mut self.bytes));
         fields.filter(move |(number, _)| *number == wanted).map(|(_, bytes)| Self::protobuf(bytes))
@@ -71,6 +74,7 @@ impl<'a> ValueNode<'a> {
         Self { bytes: found.unwrap_or_default(), ..self }
     }
 
+    /// Returns the items of a repeated field.
     pub(super) fn items(self, field: Field) -> Vec<Self> {
         if !self.is_json {
             return self.numbered(field.0).collect();
@@ -150,12 +154,13 @@ impl<'a> ValueNode<'a> {
     fn with_fields(self, replacements: &[(Field, Replacement<'_>)]) -> Vec<u8> {
         let mut message = Vec::with_capacity(self.bytes.len());
         let mut rest = self.bytes;
+        // Copies the fields that stay, and then appends the new ones: protobuf allows any order.
         while let before @ [_, ..] = rest
             && let Some((number, _)) = take_field(&mut rest)
         {
             if replacements.iter().all(|((replaced, _), _)| *replaced != number) {
-                message
-                    .extend_from_slice(before.get(..before.len() - rest.len()).unwrap_or_default());
+                let field_with_tag = before.get(..before.len() - rest.len()).unwrap_or_default();
+                message.extend_from_slice(field_with_tag);
             }
         }
 

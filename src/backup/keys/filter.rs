@@ -1,4 +1,8 @@
-//! Selects keys, and compares two moments.
+//! Selects the keys that a diff or an undo is about, and compares them between two moments.
+//!
+//! A *plane* is a control plane: one etcd can hold the objects of several Kubernetes clusters. An
+//! *opaque* value is encrypted or in CBOR, so only its key says what it is. An object is *placed*
+//! once a `Layout` has found its control plane, which needs all keys to be read.
 
 use std::collections::BTreeSet;
 
@@ -24,12 +28,13 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
+    /// Whether the filter selects a version of a key.
     pub(crate) fn takes(&self, key: &[u8], version: &Version) -> bool {
         let object = version.object.as_deref();
         self.takes_key(key)
             && self.takes_plane_of(object)
-            && is_any(key, object, &self.namespaces, is_in)
-            && is_any(key, object, &self.kinds, Object::is_called)
+            && matches_any(key, object, &self.namespaces, is_in_namespace)
+            && matches_any(key, object, &self.kinds, Object::is_called)
     }
 
     pub(super) fn takes_plane_of(&self, object: Option<&Object>) -> bool {
@@ -43,32 +48,39 @@ impl Filter {
         !(self.kinds.is_empty() && self.namespaces.is_empty() && self.planes.is_empty())
     }
 
+    /// Returns whether JSON that an application has copied from Kubernetes counts as an object. It
+    /// does only if the filter asks for objects.
     pub(crate) const fn copies(&self) -> Copies {
         if self.is_about_objects() { Copies::AsObjects } else { Copies::AsPlainKeys }
     }
 
-    /// Whether a key can be selected, before its object is placed and `resolve` has run.
+    /// Whether [`Self::takes`] may select a key later, once its object is placed and
+    /// [`Self::resolve`] has run.
     pub(crate) fn may_take(&self, key: &[u8], version: &Version) -> bool {
         if !self.takes_key(key) {
             return false;
         }
         let Some(object) = version.object.as_deref() else { return !self.is_about_objects() };
 
+        // Without a plane, namespace and kind may still be unknown. A custom resource may be meant
+        // by a short name, which only its CRD shows.
         object.plane.is_none()
-            || (is_any(key, Some(object), &self.namespaces, is_in)
+            || (matches_any(key, Some(object), &self.namespaces, is_in_namespace)
                 && (object.custom().is_some()
-                    || is_any(key, Some(object), &self.kinds, Object::is_called)))
+                    || matches_any(key, Some(object), &self.kinds, Object::is_called)))
     }
 
-    /// Whether a key must be read to list the selected keys. Selecting by kind needs the CRDs.
+    /// Whether a key must be read to list the selected keys. A condition on objects needs all keys,
+    /// such as the CRDs. Any filter needs the keys that show the API servers' prefixes.
     pub(crate) fn needs(&self, key: &[u8]) -> bool {
         self.is_about_objects() || self.takes_key(key) || shows_prefix(key)
     }
 
-    /// Returns the prefix of the keys that an undo must know. An object can depend on any other
-    /// object of its API server.
+    /// Returns the prefix of the keys that an undo must read from the cluster. That is the empty
+    /// prefix, so all keys, if the filter may select Kubernetes objects: an object can depend on
+    /// any other object of its API server.
     pub(crate) fn scope(&self, keys: &Keys) -> &[u8] {
-        if keys.iter().any(|(key, version)| self.is_near_prefix(key, version)) {
+        if keys.iter().any(|(key, version)| self.may_share_api_server(key, version)) {
             &[]
         } else {
             &self.prefix
@@ -76,7 +88,7 @@ impl Filter {
     }
 
     /// Whether a key has an object that may share an API server with the keys below the prefix.
-    fn is_near_prefix(&self, key: &[u8], version: &Version) -> bool {
+    fn may_share_api_server(&self, key: &[u8], version: &Version) -> bool {
         let Some(object) = &version.object else { return false };
         if object.may_be_copy(key) {
             return false;
@@ -112,6 +124,7 @@ impl Filter {
 
         for (_, object) in states.iter().flat_map(|keys| objects(keys)) {
             let Details::Definition { names, .. } = &object.details else { continue };
+            // A CRD's name is `PLURAL.GROUP`. As in kubectl, the start of the group is enough.
             let is_meant = |(name, group)| {
                 names.iter().any(|known| known == name) && split(&object.name).1.starts_with(group)
             };
@@ -133,11 +146,13 @@ impl Filter {
         for key in from.keys().chain(created) {
             let before = from.get(key);
             let after = to.get(key);
-            let is_same = match (before, after) {
+            let is_unchanged = match (before, after) {
                 (Some(old), Some(new)) => old.has_value_of(new) && old.lease == new.lease,
                 _ => false,
             };
-            if !is_same && before.into_iter().chain(after).any(|version| self.takes(key, version)) {
+            if !is_unchanged
+                && before.into_iter().chain(after).any(|version| self.takes(key, version))
+            {
                 changes.push(ChangedKey { key, before, after });
             }
         }
@@ -151,12 +166,12 @@ fn first_segment(key: &[u8]) -> Option<&[u8]> {
     key.split(|byte| *byte == b'/').nth(1)
 }
 
-fn is_in(object: &Object, namespace: &str) -> bool {
+fn is_in_namespace(object: &Object, namespace: &str) -> bool {
     object.namespace == namespace || (object.resource == NAMESPACES && object.name == namespace)
 }
 
 /// Whether one of the words fits the object of a key, or there are no words.
-fn is_any(
+fn matches_any(
     key: &[u8],
     object: Option<&Object>,
     words: &[String],
@@ -165,8 +180,8 @@ fn is_any(
     let fits = |object: &Object| words.iter().any(|word| fits(object, word));
     match object {
         _ if words.is_empty() => true,
-        // Of an opaque value in an unknown place, each segment may be the resource or the
-        // namespace.
+        // An opaque object without a control plane has no kind. Any segment of its key may be the
+        // resource or the namespace.
         Some(object) if object.kind.is_empty() => {
             String::from_utf8_lossy(key).split('/').any(|segment| {
                 fits(&Object {
@@ -203,7 +218,8 @@ impl<'k> ChangedKey<'k> {
 
     /// Whether the deletion of an object has begun, and not ended.
     pub(super) fn is_being_deleted(&self) -> bool {
-        matches!((self.before, self.after), (Some(old), Some(new)) if new.is_terminating() && !old.is_terminating())
+        let (Some(old), Some(new)) = (self.before, self.after) else { return false };
+        new.is_terminating() && !old.is_terminating()
     }
 
     /// Whether the key was deleted, even if the key was created again.

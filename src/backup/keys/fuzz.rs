@@ -1,5 +1,5 @@
-//! Damages a real snapshot at random. Reading it must end without a panic, and with the checksum
-//! never gives other keys.
+//! Damages a real snapshot at random. Reading it must never panic. If the snapshot's checksum is
+//! still right, it must give the original keys.
 
 use std::fs;
 use std::io::Read as _;
@@ -20,7 +20,8 @@ use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 const SNAPSHOT: &[u8] = include_bytes!("../../../tests/backup/kubernetes.db.gz");
 const PAGE: usize = 4096;
 
-/// Returns the keys, and whether the checksum is right.
+/// Runs every reader over a snapshot: a salvage, the usage, a diff and an undo's plan. Returns the
+/// keys, and whether the checksum is right.
 fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let scratch = tempfile::tempdir()?;
     let path = scratch.path().join("snapshot");
@@ -60,12 +61,13 @@ fn damage(content: &mut Vec<u8>, random: &mut Rng) {
     let pages = content.len() / PAGE;
     let anywhere = random.usize(..content.len());
 
-    // Headers and tables decide where the reader goes.
+    // A page begins with its header and its table of elements, which decide where the reader goes.
     let in_table = (anywhere / PAGE * PAGE + random.usize(..96)).min(content.len() - 1);
     match random.u8(..20) {
         0 => content.truncate(anywhere.max(1)),
         1 | 2 if pages > 0 => {
             let [from, to] = [(); 2].map(|()| random.usize(..pages) * PAGE);
+            // Copies one page over another, except for the page's id in the first 8 bytes.
             content.copy_within(from + 8..from + PAGE, to + 8);
         }
         3..10 => {
@@ -89,17 +91,15 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
         let mut content = match seed % 20 {
             0 => SNAPSHOT.to_vec(),
             1..4 => whole.clone(),
-            // The checksum would hide all other checks.
+            // Cuts the checksum off, which would reject the damage before any other check sees it.
             _ => whole[..whole.len() / PAGE * PAGE].to_vec(),
         };
 
         (0..random.u8(1..6)).for_each(|_| damage(&mut content, &mut random));
         match read(&content) {
             Ok((keys, is_verified)) => {
-                assert!(
-                    !is_verified || keys == expected || content.len() % PAGE == 0,
-                    "seed {seed}"
-                );
+                let has_no_checksum = content.len().is_multiple_of(PAGE);
+                assert!(!is_verified || keys == expected || has_no_checksum, "seed {seed}");
             }
             Err(_) => rejected += 1,
         }

@@ -1,8 +1,10 @@
 //! Learns from the objects in an etcd which API servers use that etcd, and assigns each object to
 //! its control plane.
 //!
-//! A readable value shows where its prefix ends. The prefixes then show how to read the keys of
-//! opaque values.
+//! An API server's prefix can have any number of segments. A readable value has its kind, namespace
+//! and name, and so shows where the prefix ends in its key. The known prefixes then show how to
+//! read the keys of *opaque* values, which are encrypted or in CBOR. To *place* an object is to set
+//! its control plane, and what else only its key shows.
 //!
 //! | key | control plane |
 //! |---|---|
@@ -11,8 +13,7 @@
 //! | `/garden/core.gardener.cloud/shoots/shop/a` | the only cluster, or the one with that group |
 //! | `/registry/core/secrets/root/shop/db` | `/registry@root`, a workspace of kcp |
 //!
-//! In kcp, `/registry` selects all workspaces, and an object needs its `LogicalCluster` and its
-//! `APIBinding`.
+//! kcp is an API server with many workspaces, each of which is a control plane.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,8 +41,8 @@ pub(super) fn shows_prefix(key: &[u8]) -> bool {
         .any(|segment| segment == b"namespaces" || segment == b"apiservices")
 }
 
-/// What the copies of objects count as, which applications keep in JSON, under keys that no API
-/// server would choose.
+/// How to treat *copies*: Kubernetes objects that an application keeps as JSON, under keys that no
+/// API server would choose.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Copies {
     AsObjects,
@@ -59,14 +60,16 @@ impl Layout {
 
     pub(super) fn learn<'k>(objects: impl Iterator<Item = (&'k [u8], &'k Object)>) -> Self {
         let mut layout = Self::default();
+        // For each prefix, the API groups of its objects that aren't built in.
         let mut groups: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        // `(prefix, group)` for each group that an `APIService` hands to an aggregated API server.
         let mut delegated: BTreeSet<(&str, &str)> = BTreeSet::new();
 
-        // One key of each directory.
+        // For each directory of opaque values, one of its keys.
         let mut opaque: BTreeMap<&str, &str> = BTreeMap::new();
         for (key, object) in objects {
             match &object.plane {
-                None if object.uid.is_none() => {
+                None if object.is_opaque() => {
                     let key = str::from_utf8(key).unwrap_or_default();
                     opaque.extend(key.rsplit_once('/').map(|(directory, _)| (directory, key)));
                 }
@@ -85,6 +88,8 @@ impl Layout {
             }
         }
 
+        // These prefixes are provisional, so that `learn_from_keys` can read keys below them.
+        // `find_clusters` keeps only those without built-in objects.
         layout.aggregated = groups.keys().map(|prefix| ((*prefix).to_owned(), None)).collect();
         layout.learn_from_keys(opaque.into_values());
         layout.find_clusters(&groups, &delegated);
@@ -98,8 +103,9 @@ impl Layout {
         }
     }
 
-    /// Adds the prefixes that only opaque values have. The shortest come first:
-    /// `PREFIX/example.com/jobs/` has custom resources, and no Jobs.
+    /// Guesses the prefixes that only opaque values have, from a built-in resource in their keys.
+    /// The shortest come first, and a guess is dropped if a known prefix explains its key: once
+    /// `PREFIX` is known, `PREFIX/example.com/jobs/` has custom resources, and no Jobs.
     fn learn_from_keys<'k>(&mut self, keys: impl Iterator<Item = &'k str>) {
         let guess = |key| {
             Some((key, Reading::all(key, |_, _| true).find(|reading| reading.built_in.is_some())?))
@@ -137,14 +143,14 @@ impl Layout {
             self.aggregated.insert((*prefix).to_owned(), cluster.map(str::to_owned));
         }
 
-        // OpenShift's prefixes are fixed, and OpenShift can encrypt every object below
-        // `openshift.io`.
+        // OpenShift can encrypt every object below `openshift.io`, so that no value shows this
+        // prefix. But it is always next to `kubernetes.io`.
         for cluster in &self.kubernetes {
-            let second = cluster
+            let openshift = cluster
                 .strip_suffix("/kubernetes.io")
                 .map(|parent| format!("{parent}/openshift.io"));
-            let second = second.filter(|prefix| !self.kubernetes.contains(prefix));
-            self.aggregated.extend(second.map(|prefix| (prefix, Some(cluster.clone()))));
+            let openshift = openshift.filter(|prefix| !self.kubernetes.contains(prefix));
+            self.aggregated.extend(openshift.map(|prefix| (prefix, Some(cluster.clone()))));
         }
     }
 
@@ -170,6 +176,7 @@ impl Layout {
             version.object = None;
             version.intact = None;
         }
+        // The version from before a deletion began, which an undo would write.
         if let Some(intact) = &mut version.intact {
             self.place_version(key, &mut intact.0, copies);
         }
@@ -186,7 +193,7 @@ impl Layout {
     /// Completes what [`Object::read`] has found.
     pub(super) fn place(&self, key: &[u8], object: &mut Object) {
         let key = str::from_utf8(key).unwrap_or_default();
-        if object.uid.is_none() {
+        if object.is_opaque() {
             self.place_opaque(key, object);
         } else if object.plane.is_none() {
             self.place_irregular(key, object);
@@ -194,7 +201,9 @@ impl Layout {
 
         object.plane =
             object.plane.take().and_then(|plane| match self.aggregated.get(&plane.prefix) {
+                // A key that looks like kcp's counts only below a known prefix of kcp.
                 _ if plane.workspace.is_some() => self.kcp.contains(&plane.prefix).then_some(plane),
+                // An aggregated API server's object belongs to its cluster, if that is certain.
                 Some(cluster) => Some(ControlPlane::new(cluster.as_ref()?, None)),
                 None => Some(plane),
             });
@@ -214,12 +223,12 @@ impl Layout {
         object.resource = resource;
     }
 
-    /// An aggregated API server names its directories freely, such as `useridentities` for the kind
-    /// Identity.
+    /// Places a readable object whose directory isn't named after its kind. An aggregated API
+    /// server names its directories freely, such as `useridentities` for the kind Identity.
     fn place_irregular(&self, key: &str, object: &mut Object) {
-        let is_foreign =
+        let has_unknown_directory =
             object.resource.is_empty() && directory(key, &object.namespace, &object.name).is_some();
-        if is_foreign
+        if has_unknown_directory
             && let Some(reading) = self.read(key)
             && self.aggregated.contains_key(reading.prefix)
             && reading.namespace == object.namespace

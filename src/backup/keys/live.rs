@@ -48,7 +48,8 @@ impl Running {
         Err(errors)
     }
 
-    /// Fails while the alarm CORRUPT is raised, which stops writes, but no wrong reads.
+    /// Fails while the alarm CORRUPT is raised. etcd then rejects writes, but still answers reads
+    /// with values that may be wrong.
     pub(super) async fn refuse_corrupt(&self) -> Result<(), KeysError> {
         let alarms = self.endpoint.alarms().await?;
         if alarms.iter().any(|alarm| alarm.kind == AlarmType::Corrupt.as_str_name()) {
@@ -83,7 +84,7 @@ impl Running {
         }
     }
 
-    /// Saves a snapshot in a private directory.
+    /// Saves a snapshot in `scratch`, which other users must not be able to read.
     pub(super) async fn snapshot(
         &self,
         scratch: &Path,
@@ -107,7 +108,8 @@ impl Running {
         Ok(snapshot)
     }
 
-    /// Continues a trail up to a revision, with the changes that the cluster still has.
+    /// Continues a trail, the record of what became of the keys, up to the revision `until`. Uses a
+    /// watch, and skips the revisions that the cluster has compacted.
     pub(super) async fn watch(
         &self,
         trail: &mut Trail,
@@ -115,11 +117,15 @@ impl Running {
         until: i64,
     ) -> Result<(), KeysError> {
         'watch: while trail.end.revision < until {
-            // Some releases send nothing for a deletion at the compacted revision. A watch from an
-            // earlier revision is answered with the compacted revision.
+            // A watch that starts exactly at the compacted revision misses a deletion there, in
+            // some etcd releases. So if the trail's end is compacted, start at that end: etcd then
+            // refuses the watch and names the compacted revision, which the trail skips to.
             let is_compacted = self.endpoint.is_compacted(trail.end.revision).await;
             let start = trail.end.revision + i64::from(!is_compacted);
-            let mut watch = self.endpoint.watch_all(start, trail.has_gap).await?;
+            // After a gap, the trail lacks keys, and learns them from the events' previous
+            // versions.
+            let wants_previous = trail.has_gap;
+            let mut watch = self.endpoint.watch_all(start, wants_previous).await?;
             while trail.end.revision < until {
                 let WatchEvents { changes, canceled, compact_revision, cancel_reason } =
                     watch.next().await?;

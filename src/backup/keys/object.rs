@@ -1,5 +1,5 @@
 //! Reads what the stored value of a Kubernetes object says, without its schema and without
-//! decryption.
+//! decryption. A value that is encrypted or in CBOR is *opaque*: only its key says what it is.
 
 use super::built_in::BuiltIn;
 use super::details::Details;
@@ -11,7 +11,8 @@ use super::place::{ControlPlane, directory, locate};
 /// A Kubernetes object in etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Object {
-    /// `None` if the object's key fits no known form.
+    /// The cluster, or the workspace of kcp, that the object belongs to. `None` if the object's key
+    /// fits no known form.
     pub(crate) plane: Option<ControlPlane>,
     /// The resource, as kube-apiserver's keys name it: `secrets`, `services/specs` or
     /// `example.com/widgets`.
@@ -50,7 +51,7 @@ pub(super) struct Owner {
 pub(super) const PROTOBUF: &[u8] = b"k8s\0";
 pub(super) const RAW: Field = (2, "raw");
 
-/// Returns the object in a value.
+/// Returns the object in a stored value, without protobuf's envelope.
 pub(super) fn unwrap(value: &[u8]) -> ValueNode<'_> {
     value
         .strip_prefix(PROTOBUF)
@@ -59,7 +60,7 @@ pub(super) fn unwrap(value: &[u8]) -> ValueNode<'_> {
 
 impl Object {
     /// Reads a stored value. Returns `None` if the value is no object. An opaque object has only a
-    /// name until a `Layout` places the object.
+    /// name, until a `Layout` derives the rest from its key.
     pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Self> {
         /// The tag with which CBOR describes itself.
         const CBOR: &[u8] = &[0xd9, 0xd9, 0xf7];
@@ -69,7 +70,7 @@ impl Object {
             return Self::opaque(key, Some(encryption));
         }
 
-        let types = match value.strip_prefix(PROTOBUF) {
+        let type_meta = match value.strip_prefix(PROTOBUF) {
             Some(envelope) => ValueNode::protobuf(envelope).get((1, "typeMeta")),
             None if value.starts_with(b"{") => ValueNode::json(value),
             None if value.starts_with(CBOR) => return Self::opaque(key, None),
@@ -78,15 +79,16 @@ impl Object {
         let whole = unwrap(value);
         let metadata = whole.get(METADATA);
 
-        let kind = types.text((2, "kind"));
+        let kind = type_meta.text((2, "kind"));
         let name = metadata.text((1, "name"));
         let uid = metadata.text((5, "uid"));
         if kind.is_empty() || uid.is_empty() {
-            // The API server's own records, such as its allocated addresses, have no metadata.
+            // Such JSON is an application's data. Such protobuf is one of the API server's own
+            // records, such as its allocated addresses, which have no metadata.
             return if whole.is_json { None } else { Self::opaque(key, None) };
         }
 
-        let api = types.text((1, "apiVersion"));
+        let api = type_meta.text((1, "apiVersion"));
         let (group, version) = api.split_once('/').unwrap_or(("", &api));
         let namespace = metadata.text((3, "namespace"));
         let (plane, resource) = directory(key, &namespace, &name)
@@ -117,7 +119,13 @@ impl Object {
         Some(Self { name: key.rsplit('/').next()?.to_owned(), encryption, ..Self::default() })
     }
 
-    /// Whether the object is JSON under a key that no API server would choose.
+    /// Whether the value can't be read, so that all other fields come from the key.
+    pub(super) const fn is_opaque(&self) -> bool {
+        self.uid.is_none()
+    }
+
+    /// Whether the object may be an application's copy: JSON under a key that doesn't end with the
+    /// object's name, which no API server would choose.
     pub(super) fn may_be_copy(&self, key: &[u8]) -> bool {
         self.is_json && key.rsplit(|byte| *byte == b'/').next() != Some(self.name.as_bytes())
     }
@@ -137,8 +145,8 @@ impl Object {
         self.plane.as_ref().map_or_default(|plane| plane.key_of(resource, name))
     }
 
-    /// Returns the key of an object with the same namespace and name.
-    pub(super) fn key_in(&self, resource: &str) -> Vec<u8> {
+    /// Returns the key that an object of a resource has, with this object's namespace and name.
+    pub(super) fn key_with_same_name(&self, resource: &str) -> Vec<u8> {
         self.key_of(resource, &format!("{}/{}", self.namespace, self.name))
     }
 
@@ -166,6 +174,8 @@ fn read_owners(resource: &str, whole: ValueNode<'_>, metadata: ValueNode<'_>) ->
     });
 
     let mut owners: Vec<Owner> = references.collect();
+    // Kubernetes deletes a token's Secret with its ServiceAccount, although it has no owner
+    // reference. So the account counts as an owner.
     if resource == "secrets" && whole.text((3, "type")) == "kubernetes.io/service-account-token" {
         let [name, uid] =
             ["kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"]

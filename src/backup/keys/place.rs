@@ -5,8 +5,11 @@
 //! | kube-apiserver, and aggregated ones | `PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME` |
 //! | kcp | `PREFIX/GROUP/RESOURCE/[IDENTITY/]WORKSPACE/[NAMESPACE/]NAME` |
 //!
+//! kcp is an API server with many workspaces. Its IDENTITY is the hash of the `APIExport` that
+//! provides the resource, or the word `customresources`.
+//!
 //! A prefix has any number of segments, and each segment can be any word. So a key is read from the
-//! end, with the help of the key's value, or else from a known prefix.
+//! end, with the help of the key's value ([`locate`]), or else from a known prefix ([`Reading`]).
 
 use std::fmt;
 
@@ -40,8 +43,8 @@ impl ControlPlane {
         Self { prefix: prefix.to_owned(), workspace: workspace.map(str::to_owned) }
     }
 
-    /// Whether a word names this control plane, as `PREFIX` or `PREFIX@WORKSPACE`. As for the API
-    /// server, the outer slashes are optional.
+    /// Whether a word names this control plane, as `PREFIX` or `PREFIX@WORKSPACE`. `PREFIX` alone
+    /// names all of kcp's workspaces. As for the API server, the outer slashes are optional.
     pub(crate) fn is_called(&self, word: &str) -> bool {
         let in_workspace = self
             .workspace
@@ -56,9 +59,10 @@ impl ControlPlane {
         let key = match (&self.workspace, BuiltIn::of_resource(resource)) {
             (None, _) => format!("{prefix}/{resource}/{name}"),
             (Some(workspace), Some(row)) => {
+                // kcp uses the real plural where kube-apiserver has an old name, such as `minions`.
                 let mut names = row.names.iter().copied().chain(resource.rsplit('/'));
                 let plural = names.find(|name| is_resource_of(name, row.kind)).unwrap_or(resource);
-                format!("{prefix}/{}/{plural}/{workspace}/{name}", in_kcp(row.group))
+                format!("{prefix}/{}/{plural}/{workspace}/{name}", group_in_kcp(row.group))
             }
             (Some(workspace), None) => format!("{prefix}/{resource}/{UNBOUND}/{workspace}/{name}"),
         };
@@ -71,7 +75,7 @@ impl ControlPlane {
     }
 }
 
-fn in_kcp(group: &str) -> &str {
+fn group_in_kcp(group: &str) -> &str {
     if group.is_empty() { CORE } else { group }
 }
 
@@ -101,12 +105,15 @@ pub(super) fn name_custom(group: &str, plural: &str) -> String {
     if group.contains('.') { format!("{group}/{plural}") } else { plural.to_owned() }
 }
 
-/// Returns the control plane and the resource of a directory that holds objects of a kind.
+/// Returns the control plane and the resource of a directory that holds objects of a kind. The
+/// directory is a key without `[NAMESPACE/]NAME`. Returns `None` if it fits neither form.
 pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(ControlPlane, String)> {
     let built_in = BuiltIn::of_kind(group, kind);
     let (parent, last) = directory.rsplit_once('/')?;
-    let in_group = if group.contains('.') { without_end(parent, group) } else { None };
-    let plain = match (built_in, in_group) {
+
+    // kube-apiserver's form: `PREFIX/[GROUP/]RESOURCE`.
+    let before_group = if group.contains('.') { without_end(parent, group) } else { None };
+    let plain = match (built_in, before_group) {
         (Some(row), _) => {
             without_end(directory, row.resource).map(|prefix| (prefix, row.resource.to_owned()))
         }
@@ -118,14 +125,15 @@ pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(Contro
         return Some((ControlPlane::new(prefix, None), resource));
     }
 
-    let custom = parent.rsplit_once('/').filter(|(_, segment)| is_identity(segment));
-    let (rest, plural) = custom.map_or(parent, |(rest, _)| rest).rsplit_once('/')?;
+    // kcp's form: `PREFIX/GROUP/RESOURCE/[IDENTITY/]WORKSPACE`, so `last` is the workspace.
+    let with_identity = parent.rsplit_once('/').filter(|(_, segment)| is_identity(segment));
+    let (rest, plural) = with_identity.map_or(parent, |(rest, _)| rest).rsplit_once('/')?;
     let resource = match built_in {
         Some(row) => is_resource_of(plural, kind).then_some(row.resource)?.to_owned(),
-        None if custom.is_some() => name_custom(group, plural),
+        None if with_identity.is_some() => name_custom(group, plural),
         None => name_resource(group, plural),
     };
-    Some((ControlPlane::new(without_end(rest, in_kcp(group))?, Some(last)), resource))
+    Some((ControlPlane::new(without_end(rest, group_in_kcp(group))?, Some(last)), resource))
 }
 
 /// The parts of a key, for one choice of the prefix.
@@ -157,12 +165,13 @@ impl<'k> Reading<'k> {
         let segments: Vec<&str> = rest.split('/').collect();
         let (workspace, resource, rest) = match (is_kcp, segments.as_slice()) {
             (true, [group, plural, identity, workspace, rest @ ..]) if is_identity(identity) => {
-                (Some(*workspace), name_in_kcp(group, plural, name_custom), rest)
+                (Some(*workspace), resource_in_kcp(group, plural, name_custom), rest)
             }
             (true, [group, plural, workspace, rest @ ..]) => {
-                (Some(*workspace), name_in_kcp(group, plural, name_resource), rest)
+                (Some(*workspace), resource_in_kcp(group, plural, name_resource), rest)
             }
-            // OpenShift keeps its tokens below `oauth`.
+            // The resource has two segments: `GROUP/PLURAL`, `services/specs`, or one of
+            // OpenShift's tokens below `oauth`.
             (false, [first, second, rest @ ..])
                 if first.contains('.') || ["services", "oauth"].contains(first) =>
             {
@@ -181,8 +190,8 @@ impl<'k> Reading<'k> {
         let has_its_scope = built_in.is_none_or(|row| row.is_namespaced != namespace.is_empty());
 
         // In kcp, a built-in resource follows its own group.
-        let has_its_group =
-            !is_kcp || built_in.is_none_or(|row| segments.first() == Some(&in_kcp(row.group)));
+        let has_its_group = !is_kcp
+            || built_in.is_none_or(|row| segments.first() == Some(&group_in_kcp(row.group)));
         (has_its_scope && has_its_group).then_some(Self {
             prefix,
             workspace,
@@ -193,8 +202,11 @@ impl<'k> Reading<'k> {
     }
 }
 
-fn name_in_kcp(group: &str, plural: &str, name_other: fn(&str, &str) -> String) -> String {
-    let built_in =
-        BUILT_IN.iter().find(|row| in_kcp(row.group) == group && is_resource_of(plural, row.kind));
+/// Returns kube-apiserver's name for a resource in a key of kcp. `name_other` names a resource that
+/// isn't in [`BUILT_IN`].
+fn resource_in_kcp(group: &str, plural: &str, name_other: fn(&str, &str) -> String) -> String {
+    let built_in = BUILT_IN
+        .iter()
+        .find(|row| group_in_kcp(row.group) == group && is_resource_of(plural, row.kind));
     built_in.map_or_else(|| name_other(group, plural), |row| row.resource.to_owned())
 }

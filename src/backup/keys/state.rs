@@ -36,7 +36,7 @@ pub(super) fn objects(keys: &Keys) -> impl Iterator<Item = (&[u8], &Object)> {
 pub(crate) struct State {
     pub(crate) keys: Keys,
     pub(crate) revision: i64,
-    /// What the moment's file has lost.
+    /// What is missing, if the keys were read from a damaged file.
     pub(crate) loss: Arc<Loss>,
 }
 
@@ -55,13 +55,15 @@ pub(crate) struct Version {
     /// Length of the value, in bytes.
     pub(crate) size: usize,
     hash: u64,
-    /// For an object in a known place, the hash of everything but the status and the generation.
+    /// The hash of what a user has asked for. For a readable object with a known control plane,
+    /// that leaves out the status, the generation and the managed fields. Otherwise it is `hash`.
     intent: u64,
     /// The position of the value in [`Values`]. `None` if the value wasn't kept.
     offset: Option<u64>,
     pub(crate) object: Option<Box<Object>>,
-    /// For a version that is part of a deletion: the last version before the deletion began, and
-    /// the revision at which the deletion began.
+    /// Set if this version was written while its object was being deleted, as with a
+    /// `deletionTimestamp`. Has the last version before the deletion began, and the revision at
+    /// which it began.
     pub(crate) intact: Option<Box<(Self, i64)>>,
 }
 
@@ -70,7 +72,7 @@ impl Version {
         let hash = HASHER.hash_one(pair.value);
         let object = Object::read(pair.key, pair.value).map(Box::new);
         let readable =
-            object.as_deref().filter(|object| object.uid.is_some() && object.plane.is_some());
+            object.as_deref().filter(|object| !object.is_opaque() && object.plane.is_some());
         Self {
             create_revision: pair.create_revision,
             mod_revision: pair.mod_revision,
@@ -95,8 +97,9 @@ impl Version {
 
     /// Whether the key has had no write since an earlier version, except to an object's status.
     pub(super) fn is_still(&self, earlier: &Self) -> bool {
+        let is_readable_object = self.uid().is_some();
         self.has_intent_of(earlier)
-            && (self.mod_revision == earlier.mod_revision || self.uid().is_some())
+            && (self.mod_revision == earlier.mod_revision || is_readable_object)
     }
 
     pub(super) fn details(&self) -> &Details {
@@ -120,7 +123,8 @@ impl Version {
         self.object.as_ref()?.uid.as_deref()
     }
 
-    /// Returns the version that an undo writes.
+    /// Returns the version that an undo writes: the last one before a deletion began, if known, and
+    /// otherwise this one.
     pub(super) fn restorable(&self) -> &Self {
         self.intact.as_ref().map_or(self, |intact| &intact.0)
     }
@@ -134,7 +138,7 @@ pub(crate) struct Values {
 }
 
 impl Values {
-    /// Creates the file, whose directory must be private.
+    /// Creates the file. It gets Secrets, so other users must not be able to read its directory.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         Ok(Self { file: File::create_new(path)?, length: AtomicU64::new(0) })
     }
@@ -225,6 +229,8 @@ impl Reader<'_> {
         database: &(impl Changes + ?Sized),
         revision: Option<i64>,
     ) -> Result<State, KeysError> {
+        // The changes arrive newest first, so the first one for a key decides. `None` in the map
+        // stands for a deleted key.
         let add = |found: &mut BTreeMap<_, Option<Version>>, change: Change<'_>, pair: Pair<'_>| {
             if revision.is_some_and(|wanted| change.revision > wanted) {
                 return Ok(());
@@ -235,6 +241,7 @@ impl Reader<'_> {
                     let version = (!change.is_deletion).then(|| self.version(pair)).transpose()?;
                     found.insert(pair.key.to_vec(), version);
                 }
+                // The object is being deleted, so step back to its version from before that began.
                 Some(Some(last))
                     if last.restorable().is_ending()
                         && last.create_revision == pair.create_revision =>
@@ -258,7 +265,8 @@ impl Reader<'_> {
         Ok(State { keys, revision: wanted, loss: database.loss() })
     }
 
-    /// Collects the changes after a revision, the newest first.
+    /// Calls `add` with each change after a revision, the newest first. Returns what `add` has
+    /// collected, and the revisions that the database has. Starts over if etcd writes meanwhile.
     pub(super) fn collect<T: Default>(
         self,
         database: &(impl Changes + ?Sized),
@@ -271,6 +279,7 @@ impl Reader<'_> {
 
         let start = self.values.length.load(Relaxed);
         for _ in 0..ATTEMPTS {
+            // Discards the values that an interrupted attempt has kept.
             self.values.length.store(start, Relaxed);
             let mut found = T::default();
             let mut added = Ok(());

@@ -1,6 +1,8 @@
 //! Follows the keys from a moment on, to find the last value of each deleted key.
 //!
-//! A trail reads the replayed database before every compaction, and then the cluster's history.
+//! A [`Trail`] applies the changes in the order of their revisions: first those of the backup, from
+//! the replayed database before every compaction, and then those of the running cluster. A *gap* is
+//! a range of revisions that can't be read, since they are compacted or lost.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -27,10 +29,11 @@ pub(crate) struct Trail {
     pub(crate) end: State,
     /// The last version of each key whose deletion was seen.
     pub(crate) deleted: Keys,
-    /// The keys in `deleted` that a later gap may have created and deleted again.
+    /// The keys in `deleted` whose deletion precedes a gap. They may have been created and deleted
+    /// again within the gap.
     before_gap: HashSet<Vec<u8>>,
-    /// The objects whose successor of the same name was deleted, too. A successor is mostly an
-    /// empty object that a controller has created.
+    /// The keys under which a later object was created and deleted, after the original. That object
+    /// is mostly an empty one that a controller has created, so `deleted` keeps the original.
     pub(super) replaced: HashSet<Vec<u8>>,
     /// The UID and the `create_revision` of each object at the beginning.
     originals: HashMap<Vec<u8>, (Option<String>, i64)>,
@@ -38,7 +41,7 @@ pub(crate) struct Trail {
     pub(crate) has_gap: bool,
     /// The revision after which the history has no gap.
     pub(crate) complete_since: i64,
-    /// What the file of the moment has lost.
+    /// What is missing in the moment, if it was read from a damaged file.
     pub(crate) loss: Arc<Loss>,
     /// The revision of the moment.
     pub(crate) start: i64,
@@ -84,18 +87,21 @@ impl Trail {
             Ok(())
         };
 
-        let (mut changes, mut has) = reader.collect(database, self.end.revision, add)?;
+        let (mut changes, mut revisions) = reader.collect(database, self.end.revision, add)?;
+        // Read all keys again if changes since the trail's end are compacted, or if the keys so far
+        // come from a damaged file and this database is intact.
         let is_more_complete = !self.end.loss.is_empty() && database.loss().is_empty();
-        if has.compacted > self.end.revision || is_more_complete {
-            self.skip_to(has.compacted);
+        if revisions.compacted > self.end.revision || is_more_complete {
+            self.skip_to(revisions.compacted);
             self.end = State { revision: self.end.revision, ..State::default() };
-            (changes, has) = reader.collect(database, 0, add)?;
+            (changes, revisions) = reader.collect(database, 0, add)?;
         }
 
         for (key, revision, version) in changes.into_iter().rev() {
             match version {
                 Some(version) => self.put(key, version),
-                // The deletion precedes the trail, and the version before it may be compacted.
+                // A deletion from before the trail's end isn't recorded, since the version before
+                // it may be compacted.
                 None if revision <= self.end.revision => _ = self.end.keys.remove(&key),
                 None => {
                     self.forget_if_outdated(&key, revision);
@@ -104,7 +110,7 @@ impl Trail {
             }
         }
 
-        self.end.revision = until.map_or(has.last, |until| until.min(has.last));
+        self.end.revision = until.map_or(revisions.last, |until| until.min(revisions.last));
         Ok(())
     }
 
@@ -133,11 +139,14 @@ impl Trail {
         }
     }
 
+    /// Applies a write. A version that is written during a deletion keeps, in `intact`, the last
+    /// version from before the deletion began.
     pub(super) fn put(&mut self, key: Vec<u8>, mut version: Version) {
-        let is_part_of_deletion = version.is_ending() || self.is_reaction(&version);
+        let is_part_of_deletion = version.is_ending() || self.may_react_to_deletion(&version);
         let before = self.end.keys.remove(&key);
         if is_part_of_deletion && let Some(before) = before {
-            version.intact = if before.is_ending() || before.intact.is_some() {
+            let had_deletion_begun = before.is_ending() || before.intact.is_some();
+            version.intact = if had_deletion_begun {
                 before.intact
             } else {
                 Some(Box::new((before, version.mod_revision)))
@@ -149,7 +158,7 @@ impl Trail {
 
     /// Whether a version may be a Deployment's answer to the deletion of its namespace. Kubernetes
     /// deletes the objects one by one, and the Deployment scales up the `ReplicaSet` that is left.
-    fn is_reaction(&self, version: &Version) -> bool {
+    fn may_react_to_deletion(&self, version: &Version) -> bool {
         let replica_set =
             version.object.as_deref().filter(|object| object.resource == REPLICA_SETS);
         let namespace =
@@ -157,8 +166,10 @@ impl Trail {
         namespace.is_some_and(Version::is_terminating)
     }
 
+    /// Applies a deletion, and records the key's last version.
     pub(super) fn delete(&mut self, key: Vec<u8>) {
         let last = self.end.keys.remove(&key);
+        // Whether the deleted object isn't the moment's, but a later one with the same key.
         let is_successor = match (&last, self.originals.get(&key)) {
             (Some(last), Some((uid, created))) => {
                 last.create_revision != *created && (uid.is_none() || uid.as_deref() != last.uid())
@@ -172,6 +183,7 @@ impl Trail {
                 self.before_gap.remove(&key);
                 self.deleted.insert(key, last);
             }
+            // No version from before this deletion is known, so an earlier record is outdated.
             None => _ = self.deleted.remove(&key),
         }
     }

@@ -14,14 +14,17 @@ pub(crate) struct Undo<'a> {
     pub(crate) running: &'a Running,
     pub(crate) options: &'a Options,
     pub(crate) reader: Reader<'a>,
-    /// A private directory with room for a snapshot.
+    /// A directory with room for a snapshot, which other users can't read.
     pub(crate) scratch: &'a Path,
     pub(crate) progress: Progress<'a>,
 }
 
 impl Undo<'_> {
-    /// Returns the present keys, and adds the revisions that the backup lacks to the trail. Fails
-    /// unless the cluster continues the backup.
+    /// Returns the cluster's present keys. Fails unless the cluster continues the backup's history.
+    ///
+    /// Also completes `backup`. Its trail, the record of each deleted key's last value, gets the
+    /// revisions that only the cluster has. Keys that a damaged file has lost get their present
+    /// versions.
     pub(crate) async fn read_cluster(
         &self,
         backup: &mut Moments,
@@ -46,20 +49,22 @@ impl Undo<'_> {
         Ok(live)
     }
 
-    /// Continues a trail with the cluster's uncompacted revisions. A few come from a watch, and
-    /// many from a snapshot, which is taken only for last values.
+    /// Continues a trail with the cluster's uncompacted revisions, up to `until`. A watch reads the
+    /// newest ones. Older ones need a snapshot, which is taken only if the options ask for the last
+    /// values.
     async fn read_history(&self, trail: &mut Trail, until: i64) -> Result<(), KeysError> {
-        let unwatched = until - WATCHED_REVISIONS_MAX;
+        let watch_start = until - WATCHED_REVISIONS_MAX;
         if self.options.values != RestoredValues::Earlier
-            && trail.end.revision < unwatched
-            && !self.running.endpoint.is_compacted(unwatched).await
+            && trail.end.revision < watch_start
+            && !self.running.endpoint.is_compacted(watch_start).await
         {
             let snapshot = self.running.snapshot(self.scratch, self.progress).await?;
             trail.read_on(self.reader, &snapshot, Some(until))?;
         }
 
-        trail.skip_to(unwatched);
+        trail.skip_to(watch_start);
         match self.running.watch(trail, self.reader, until).await {
+            // The options accept the values of the earlier moment, so the history may have a gap.
             Err(KeysError::NoWatch(_)) if self.options.values != RestoredValues::Last => {
                 trail.skip_to(until);
                 Ok(())

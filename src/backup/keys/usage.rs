@@ -1,4 +1,7 @@
-//! Adds up what fills a database.
+//! Adds up what fills a database, for `backup top`.
+//!
+//! To group keys by kind, namespace or control plane, only one object is parsed for each
+//! *directory*, which is a key up to its last slash.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -21,6 +24,7 @@ pub(crate) struct Usage {
     pub(crate) live_bytes: u64,
     /// Earlier versions and deletions, which a compaction removes.
     pub(crate) history_bytes: u64,
+    /// Number of writes in the WAL, which the caller counts with [`Tally::add_write`].
     pub(crate) writes: u64,
 }
 
@@ -59,8 +63,8 @@ pub(crate) struct Group<'t> {
 pub(crate) struct Tally {
     prefix: Vec<u8>,
     keys: HashMap<Box<[u8]>, Usage, RandomState>,
-    /// One sample for each directory of Kubernetes objects. All objects in a directory have the
-    /// same kind and namespace.
+    /// One sample for each directory, or `None` if it has no Kubernetes objects. All objects in a
+    /// directory have the same kind and namespace.
     objects: HashMap<Box<[u8]>, Option<Box<Sample>>, RandomState>,
 }
 
@@ -84,6 +88,7 @@ impl Tally {
             if is_selected {
                 tally.add(pair, change.is_deletion);
             }
+            // Some keys outside of the prefix are needed to learn the API servers' prefixes.
             if !change.is_deletion && (is_selected || shows_prefix(pair.key)) {
                 tally.sample(pair);
             }
@@ -98,7 +103,8 @@ impl Tally {
     fn add(&mut self, Pair { key, value, .. }: Pair<'_>, is_deletion: bool) {
         let bytes = (key.len() + value.len()) as u64;
         let usage = self.keys.entry(key.into()).or_default();
-        if is_deletion || *usage != Usage::default() {
+        let has_newer_change = *usage != Usage::default();
+        if is_deletion || has_newer_change {
             usage.history_bytes += bytes;
         } else {
             usage.keys = 1;
@@ -107,10 +113,10 @@ impl Tally {
     }
 
     fn sample(&mut self, Pair { key, value, .. }: Pair<'_>) {
-        // The layout follows from each `APIService`.
-        let is_next_service = directory(key).ends_with(API_SERVICES.as_bytes())
+        // `Layout::learn` needs every `APIService`, so all but the first get a slot of their own.
+        let is_further_api_service = directory(key).ends_with(API_SERVICES.as_bytes())
             && self.objects.contains_key(directory(key));
-        let slot = if is_next_service { key } else { directory(key) };
+        let slot = if is_further_api_service { key } else { directory(key) };
         if !self.objects.contains_key(slot) {
             // An object whose key doesn't end with its name says nothing about its neighbours.
             let object = Object::read(key, value).filter(|object| {
@@ -123,6 +129,7 @@ impl Tally {
         }
     }
 
+    /// Finds the control plane of each sample, and the kind and namespace of an encrypted one.
     fn place(&mut self) {
         let layout = Layout::learn(
             self.objects.values().flatten().map(|sample| (sample.key.as_slice(), &sample.object)),

@@ -43,15 +43,18 @@ pub(crate) struct Writer<'a> {
 /// A key that this undo has written.
 struct WrittenKey {
     create_revision: i64,
-    /// When the key's dependents may be written. The garbage collector examines an owner that it
-    /// hasn't seen yet. The collector would delete that owner if the owner's own owner is
-    /// remembered as deleted, and would take the owner for gone while its CRD isn't served.
+    /// The earliest time for writing the key's dependents, so that the garbage collector has seen
+    /// the key by then. `None` if they needn't wait.
+    ///
+    /// If the collector meets a dependent first, it examines the unknown owner. It deletes that
+    /// owner if it remembers the owner's own owner as deleted, and takes it for gone while its CRD
+    /// isn't served.
     known_at: Option<Instant>,
 }
 
 impl Writer<'_> {
-    /// Writes one key at a time: Kubernetes' watches rely on a revision for each object. Each step
-    /// gets its final verdict.
+    /// Writes a plan, and gives each step its final verdict. Each key gets its own transaction,
+    /// since Kubernetes' watches rely on a separate revision for each object.
     pub(crate) async fn write(
         &self,
         plan: &mut UndoPlan<'_>,
@@ -61,13 +64,15 @@ impl Writer<'_> {
         let count = pending.len() as u64;
         let mut written: HashMap<&[u8], WrittenKey> = HashMap::new();
 
-        // For each adopter, when its controller has seen all objects to adopt.
+        // An adopter is an owner that is written after its dependents, such as a Deployment. For
+        // each, the time by which its controller has seen the objects to adopt.
         let mut adoptable: HashMap<Vec<u8>, Instant> = HashMap::new();
         for step in plan.steps.iter_mut().filter(|step| step.verdict == KeyVerdict::Write) {
             progress(Stage::Writes, count - pending.len() as u64, count);
             let key = step.change.key;
 
-            // Owners may form a cycle. Whatever the order, a PV is never written before its PVC.
+            // A needed key that is written later, such as a namespace or an owner in a cycle, gets
+            // no condition. A PV's PVC always gets one, so that a PV is never written without it.
             let needs = || {
                 step.needs.iter().filter(|need| {
                     matches!(need.role, Role::Claim(_)) || !pending.contains(&*need.key)
@@ -84,6 +89,7 @@ impl Writer<'_> {
                 needs().map(|need| self.guard(need, &written)).collect();
             let result = match conditions {
                 Some(conditions) => self.write_step(step, &conditions.concat()).await,
+                // A needed key is missing, which counts like a failed condition.
                 None => Ok(None),
             };
             pending.remove(key);
@@ -111,12 +117,12 @@ impl Writer<'_> {
             };
         }
 
-        self.check_objects(plan, &written).await
+        self.check_objects_stay(plan, &written).await
     }
 
     /// Finds the objects that Kubernetes has deleted again, for a reason that the plan couldn't
     /// see.
-    async fn check_objects(
+    async fn check_objects_stay(
         &self,
         plan: &mut UndoPlan<'_>,
         written: &HashMap<&[u8], WrittenKey>,
@@ -144,16 +150,16 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Returns the conditions that a needed key is still the same object. `None` if the write of
-    /// the needed key has failed.
+    /// Returns the conditions that a needed key is still the same object. `None` if the key neither
+    /// existed when the plan was made, nor has been written since.
     fn guard(
         &self,
         Prerequisite { key, role }: &Prerequisite,
         written: &HashMap<&[u8], WrittenKey>,
     ) -> Option<Vec<TxnCondition>> {
         match written.get(&**key) {
-            // The API server may delete an `IPAddress` while the Service is missing, and then
-            // creates the address again.
+            // No condition: the API server may delete an `IPAddress` while the Service is missing,
+            // and then creates the address again.
             Some(_) if *role == Role::Address => return Some(Vec::new()),
             Some(written) => {
                 return Some(vec![TxnCondition::created_at(key, written.create_revision)]);
@@ -162,12 +168,13 @@ impl Writer<'_> {
         }
 
         let live = self.live.get(key)?;
-        // The deletion of a PVC or a namespace begins with a write. Owners also get many harmless
-        // writes, to their status.
-        let is_quiet = matches!(role, Role::Claim(_))
+        // Any write to a PVC or a namespace may be the start of its deletion, so it must be
+        // unmodified. Other objects get many harmless writes to their status, so they only must not
+        // have been created again.
+        let must_be_unmodified = matches!(role, Role::Claim(_))
             || live.object.as_ref().is_some_and(|object| object.resource == NAMESPACES);
 
-        Some(vec![if is_quiet {
+        Some(vec![if must_be_unmodified {
             TxnCondition::modified_at(key, live.mod_revision)
         } else {
             TxnCondition::created_at(key, live.create_revision)
@@ -218,11 +225,12 @@ impl Writer<'_> {
             return Ok(WriteOp::delete(key));
         };
         let value = self.values.get(old)?;
-        let value = match (old.object.as_deref().filter(|object| object.uid.is_some()), present) {
+        let value = match (old.object.as_deref().filter(|object| !object.is_opaque()), present) {
             (Some(object), Some(present)) => as_update(object, &value, &present.value),
             (Some(_), None) if step.skips_missed_runs() => scheduled_at(&value, Timestamp::now()),
             _ => value,
         };
+        // The garbage collector would delete an object whose owner is only written later.
         Ok(WriteOp::put(key, if step.adopter().is_some() { without_owners(&value) } else { value }))
     }
 

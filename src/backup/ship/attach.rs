@@ -1,5 +1,9 @@
 //! Attaches a member to its timeline: compares the store with the member, carries out the
 //! [`Choice`], and returns where the upload starts.
+//!
+//! A member continues a timeline only on *proof* that both have one history, which is mostly that
+//! the member's WAL has the timeline's last request. Every member of a cluster may run a backup.
+//! The one that uploaded last is *working*, and the others are its *stand-ins*.
 
 use std::time::Duration;
 
@@ -28,9 +32,10 @@ use crate::base::util::moment::TimelineId;
 
 /// Longest time in which another member is expected to upload.
 const OTHER_UPLOAD_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How often a member without proof waits for another member's part of the WAL.
+/// How often a member without proof waits for another member to upload more of the WAL.
 const WAITS_FOR_PART: u32 = 2;
-/// The same for a snapshot, which a stand-in begins only after two minutes.
+/// How often it waits if only snapshots are taken. That is more often, since a stand-in begins a
+/// requested snapshot only after two minutes.
 const WAITS_FOR_SNAPSHOT: u32 = 8;
 /// How much later than planned an upload may arrive.
 const UPLOAD_DELAY_MAX: Duration = Duration::from_secs(10);
@@ -45,7 +50,7 @@ pub(super) struct UploadStart {
     pub(super) is_working: bool,
 }
 
-/// The store and the member, at one time.
+/// The store's listing and the member's status, with the result of comparing them.
 struct Comparison {
     catalog: Catalog,
     look: Look,
@@ -69,11 +74,13 @@ impl Session {
         let timeline = choice.timeline();
         let stored = ends.into_iter().find(|(id, _)| *id == timeline).map(|(_, end)| end);
 
-        let stored = match (choice, stored) {
+        // The end that the upload continues. `None` if it must start with a full snapshot.
+        let continued = match (choice, stored) {
             (Choice::Continue(_), stored) => stored,
-            (Choice::Resume(_), stored) if link.backup.period.is_none() => stored,
+            (Choice::Resume(_), stored) if !link.backup.uploads_wal() => stored,
             (Choice::Resume(_), stored) => {
-                // Another snapshot would end in the same way, and load the member again and again.
+                // A snapshot was just taken for this reason, and the WAL couldn't be continued from
+                // it either. More snapshots would only load the member.
                 if self.resumed_at.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
                     let next = stored.map_or(1, |end| end.last.last.0 + 1);
                     return Err(FollowError::Gap { next, found: look.applied().0 }.into());
@@ -96,13 +103,18 @@ impl Session {
         }
 
         let compared = timeline.number.max(catalog.next_timeline(timeline.cluster).number - 1);
-        let place = UploadPlace { timeline, era: look.era, member: uploader.member, compared };
+        let place = UploadPlace {
+            timeline,
+            history_id: look.history_id,
+            member: uploader.member,
+            compared,
+        };
         drop(catalog);
 
-        let start = if let Some(end) = stored {
+        let start = if let Some(end) = continued {
             let was_working = link.backup.state.borrow().is_working;
             let is_working =
-                was_working || (end.member == header.member && link.may_be_alone().await);
+                was_working || (end.member == header.member && link.may_be_only_backup().await);
             UploadStart { place, header, end, is_working }
         } else {
             let full = link.take_full(place, stop).await?;
@@ -118,36 +130,44 @@ impl Session {
         Ok(Some(start))
     }
 
-    /// Chooses the member's timeline. A member that has just joined has no proof yet, and gets one
-    /// when another member uploads a little more.
+    /// Chooses the member's timeline. A member that has just joined has no proof yet, since its WAL
+    /// begins after the timeline's end. So this waits a few times for another member to extend the
+    /// timeline.
     async fn choose(&mut self, link: &Link) -> Result<(Choice, Comparison), ShipError> {
         let period = link.backup.period;
-        let mut waits = if period.is_some() { WAITS_FOR_PART } else { WAITS_FOR_SNAPSHOT };
+        let uploads_wal = link.backup.uploads_wal();
+        let mut waits_left = if uploads_wal { WAITS_FOR_PART } else { WAITS_FOR_SNAPSHOT };
         loop {
             let comparison = self.compare(link).await?;
             let Comparison { catalog, look, uploader, .. } = &comparison;
             let choice = uploader.choose(catalog);
             link.report(catalog, choice.timeline()).await;
 
+            // The timeline whose proof is worth waiting for, if any.
             let unproved = match choice {
                 Choice::Continue(_) => return Ok((choice, comparison)),
-                // No other member can read the timeline with a replaced key either.
+                // The key no longer decrypts the timeline, so no other member will extend it
+                // either.
                 Choice::Resume(_) if link.backup.state.borrow().key_error.is_some() => None,
-                Choice::Resume(timeline) => period.map(|_| timeline),
+                Choice::Resume(timeline) => uploads_wal.then_some(timeline),
                 Choice::Begin(_) => {
                     let mut heads = catalog.heads(None).into_iter().map(|head| head.id);
                     heads.rfind(|id| uploader.connections.contains(&(*id, Connection::Unknown)))
                 }
             };
+            // Without a quorum, the member may only lag behind the timeline.
             look.confirmed()?;
-            let (Some(timeline), 1..) = (unproved, waits) else { return Ok((choice, comparison)) };
+            let Some(timeline) = unproved else { return Ok((choice, comparison)) };
+            if waits_left == 0 {
+                return Ok((choice, comparison));
+            }
 
-            if period.is_none() && !self.has_asked_for_proof {
+            if !uploads_wal && !self.has_asked_for_proof {
                 link.write_note(timeline, Note::FullWanted(now_in_seconds())).await?;
                 self.has_asked_for_proof = true;
             }
             drop(comparison);
-            waits -= 1;
+            waits_left -= 1;
             sleep(period.unwrap_or(Duration::MAX).min(OTHER_UPLOAD_WAIT_MAX)).await;
         }
     }
@@ -157,7 +177,7 @@ impl Session {
         let header = link.check_member(&link.observer.fresh().await)?;
         let cluster = ClusterId(header.cluster);
         let member = link.read_member(MemberId(header.member));
-        link.mark_wal().await?;
+        link.bookmark_wal().await?;
 
         let catalog = Catalog::read(link.store()).await?;
         // The member is asked after the listing, so that a member with a quorum has applied every
@@ -181,26 +201,28 @@ impl Session {
 
         let origin = Origin::read(&link.backup.data, cluster);
         let set_aside = link.find_set_aside(&catalog, member.etcd);
+        // The data directory may have been replaced during the comparison.
         if link.read_member(member.id) != member {
             return Err(FollowError::Replaced(look.applied().0).into());
         }
 
         let previous = self.place.map(|place| Previous {
             timeline: place.timeline,
-            is_same_data: place.era == look.era && place.member == member,
+            is_same_data: place.history_id == look.history_id && place.member == member,
         });
         let uploader = Uploader { cluster, member, origin, set_aside, previous, connections };
         Ok(Comparison { catalog, look, header, uploader, ends })
     }
 
-    /// Fails while another cluster uploads to the prefix.
+    /// Fails while another cluster may still upload to one of the heads in `owners`.
     fn admit(
         &mut self,
         link: &Link,
         owners: &[&Timeline],
         cluster: ClusterId,
     ) -> Result<(), ShipError> {
-        // A copy usually has its original's period. A stand-in uploads half an idle period later.
+        // The other cluster's period is unknown. It is mostly the original of this copy, so assume
+        // the same period. If idle, it uploads after one idle period, or a stand-in after 1.5.
         let idle = idle_period(link.backup.period.unwrap_or(OTHER_UPLOAD_WAIT_MAX));
         let silence_max = idle * 3 / 2 + UPLOAD_DELAY_MAX;
 
@@ -223,7 +245,7 @@ impl Link {
     fn check_member(&self, look: &Look) -> Result<Header, ShipError> {
         let etcd = look.status.as_ref().map_err(Clone::clone)?.version.clone();
         let answer = look.header();
-        if self.backup.period.is_some() {
+        if self.backup.uploads_wal() {
             let ids = wal::read_in(&self.backup.wal)
                 .and_then(|ids| ids.ok_or_else(|| WalError::NoFile(self.backup.wal.clone())));
             let (member, _) = ids.map_err(FollowError::from)?;
@@ -252,7 +274,8 @@ impl Link {
         MemberData::read(id, &self.backup.wal, etcd)
     }
 
-    /// Identifies the data of the store's clusters that an agent has set aside on this volume.
+    /// Identifies the former data directories that the agent has renamed and kept on this volume,
+    /// for the clusters that the store has. `etcd` is the digest of the Etcd's namespace and name.
     fn find_set_aside(&self, catalog: &Catalog, etcd: u64) -> Vec<MemberData> {
         let data = &self.backup.data;
         let mut clusters: Vec<_> = catalog.timelines.iter().map(|it| it.id.cluster).collect();
@@ -267,9 +290,10 @@ impl Link {
         clusters.into_iter().filter_map(read).collect()
     }
 
-    /// Whether no other member can have been backed up meanwhile. Another member's backup has marks
-    /// that this process lacks.
-    async fn may_be_alone(&self) -> bool {
+    /// Whether this process may be the cluster's only backup: it runs outside a pod, or the cluster
+    /// has one member. Otherwise another member should upload first, since its process knows when
+    /// entries were applied while this process didn't run.
+    async fn may_be_only_backup(&self) -> bool {
         let is_in_pod = self.backup.ends_with_member;
         !is_in_pod
             || self.backup.endpoint.list(None).await.is_ok_and(|list| list.members.len() == 1)

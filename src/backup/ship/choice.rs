@@ -1,7 +1,9 @@
 //! Decides which timeline a member's data belongs to, and which timelines that one replaces.
 //!
-//! A timeline is continued only on proof, since an equal cluster id is none: an empty start,
-//! `etcdutl snapshot restore` and `--force-new-cluster` all keep the id.
+//! A timeline is continued only on proof. An equal cluster id doesn't prove anything: an empty
+//! start, `etcdutl snapshot restore` and `--force-new-cluster` all keep the id. The proof comes
+//! from the member's WAL, or from the timeline's *notes*: empty objects that record its data
+//! directories, and the timelines that it replaces.
 
 use jiff::Timestamp;
 
@@ -39,8 +41,10 @@ pub(crate) struct Previous {
 pub(crate) struct Uploader {
     pub(crate) cluster: ClusterId,
     pub(crate) member: MemberData,
+    /// The restore that has made the member's data directory, if any.
     pub(crate) origin: Option<Origin>,
-    /// The data that a restore, recovery or revert has set aside on the member's volume.
+    /// The former data directories that a restore, recovery or revert has renamed and kept on the
+    /// member's volume.
     pub(crate) set_aside: Vec<MemberData>,
     pub(crate) previous: Option<Previous>,
     /// One for each timeline of the cluster's id that has backups.
@@ -73,7 +77,8 @@ impl Uploader {
             Connection::SharesSnapshot => Some(Choice::Resume(id)),
             Connection::Unknown | Connection::Diverges => None,
         });
-        // This counts less than the WAL, since a clone of a volume has the same directory.
+        // If the WAL can't tell, it is enough that the timeline came from this data directory. That
+        // is the weaker proof, since a clone of the volume seems to have the same directory.
         let noted = self.connections.iter().filter_map(|&(id, connection)| {
             let is_own = connection == Connection::Unknown && self.had_data_of(catalog, id);
             is_own.then_some(Choice::Resume(id))
@@ -87,35 +92,39 @@ impl Uploader {
     /// Whether the member's very data directory has had a timeline's data.
     fn had_data_of(&self, catalog: &Catalog, id: TimelineId) -> bool {
         let Some(timeline) = catalog.find(id.directory()) else { return false };
-        if self.has_watched(id) || timeline.has_member(self.member) {
+        if self.has_uploaded_same_data_to(id) || timeline.has_member(self.member) {
             return true;
         }
 
-        // Releases up to 0.8.0 noted no members, and continued whatever nothing contradicted. A
-        // directory that was created after the newest snapshot can't have had its data.
+        // Releases up to 0.8.0 noted no members, and continued any timeline that the member didn't
+        // contradict. Do the same if the directory is older than one of the timeline's snapshots. A
+        // creation time of 0 is unknown, and doesn't count.
         let created = i128::from(self.member.created);
         timeline.members().next().is_none()
             && timeline.described().any(|full| (1..full.taken.as_nanosecond()).contains(&created))
     }
 
-    fn has_watched(&self, id: TimelineId) -> bool {
+    fn has_uploaded_same_data_to(&self, id: TimelineId) -> bool {
         self.previous.is_some_and(|previous| previous.timeline == id && previous.is_same_data)
     }
 
-    /// Returns the heads whose uploads keep this member from beginning a timeline. There are none
-    /// if the store has backups of the member, or of a cluster that it has replaced in place.
+    /// Returns the heads that own the prefix: while one of them gets uploads, this member may not
+    /// begin a timeline. There are none if the store has backups of the member, or of a cluster
+    /// that a restore has replaced on the member's volume.
     pub(crate) fn find_owners<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
         if self.has_backups(catalog) || !self.find_predecessors(catalog).is_empty() {
             return Vec::new();
         }
 
         let mut heads = catalog.heads(None);
-        // Only this process can extend a timeline whose single member it has backed up.
+        // Leave out this process's previous timeline if it had no other member, and snapshot files
+        // from `backup import`: nothing else uploads to those.
         let previous = self.previous.map(|previous| previous.timeline);
         heads.retain(|head| Some(head.id) != previous || head.members().count() > 1);
         heads.retain(|head| !head.is_imported());
 
-        // A successor inherits its parent's place, whichever other heads there are.
+        // A cluster that was restored from a head, and replaces it, waits only for that head. The
+        // time that is passed here doesn't matter to `applies_to`.
         let parent = self.find_parent(catalog, Timestamp::UNIX_EPOCH);
         match heads.iter().find(|head| parent.is_some_and(|it| it.replacement.applies_to(head))) {
             Some(parent) => vec![parent],
@@ -127,7 +136,7 @@ impl Uploader {
         catalog.select(None).iter().any(|timeline| timeline.has_member(self.member))
     }
 
-    /// Returns the notes that the chosen timeline lacks.
+    /// Returns the notes that must be written to the chosen timeline `id`, and that it lacks.
     pub(crate) fn notes(&self, catalog: &Catalog, id: TimelineId, now: Timestamp) -> Vec<Note> {
         let own = catalog.find(id.directory());
         let mut notes = Vec::new();
@@ -147,21 +156,28 @@ impl Uploader {
         notes
     }
 
-    /// Returns the timeline in this store that the member's data was made of.
+    /// Returns the timeline in this store from which the member's data was restored.
     fn find_parent(&self, catalog: &Catalog, now: Timestamp) -> Option<Parent> {
         let Origin { data, index, plan } = self.origin.as_ref()?;
         let (parent, extent, moment) = match data.from {
             RestoredFrom::Backup { cluster, timeline, .. } => {
                 let RestorePlan { snapshot, extent, moment } = plan.as_ref()?;
                 let parent = catalog.find(TimelineId { cluster, number: timeline }.directory())?;
-                parent.described().find(|full| full.snapshot_name() == *snapshot)?;
-                // The original of a copy may only be hibernated.
+                // The restore may have used another store, which has a timeline with the same id.
+                if !parent.described().any(|full| full.snapshot_name() == *snapshot) {
+                    return None;
+                }
+                // A copy in another Etcd must not replace its original, which may only be
+                // hibernated. Every timeline exceeds the default extent, so that replaces nothing.
                 let extent = if self.is_other_etcd(parent) { Extent::default() } else { *extent };
                 (parent, extent, *moment)
             }
             RestoredFrom::Volume { cluster } => {
                 let mut predecessors = self.find_predecessors(catalog).into_iter();
-                (predecessors.find(|it| it.id.cluster == cluster)?, Extent::default(), 0)
+                let parent = predecessors.find(|it| it.id.cluster == cluster)?;
+                // The note `Replaces` does the replacing here: see `find_newly_replaced`.
+                let no_named_moment = 0;
+                (parent, Extent::default(), no_named_moment)
             }
             RestoredFrom::Druid { .. } => return None,
         };
@@ -170,23 +186,26 @@ impl Uploader {
         Some(Parent { replacement, index: *index, moment })
     }
 
-    /// Whether this member and a timeline belong to Etcds with different namespaces or names.
+    /// Whether this member and a timeline are known to belong to Etcds with different namespaces or
+    /// names. The digest 0 means that the Etcd is unknown.
     fn is_other_etcd(&self, timeline: &Timeline) -> bool {
         let mut etcds = timeline.members().map(|member| member.etcd).filter(|etcd| *etcd != 0);
         let own = self.member.etcd;
         own != 0 && etcds.next().is_some_and(|first| first != own) && etcds.all(|etcd| etcd != own)
     }
 
-    /// Returns the timelines whose data this member had until a restore took its place. Their
-    /// clusters ran on during the restore, and the person gave those writes up. The latest is last.
+    /// Returns the *predecessors*, the latest last: the timelines whose data was on this member's
+    /// volume until a restore took its place. Such a timeline may have grown during the restore,
+    /// but the person has given those writes up.
     fn find_predecessors<'c>(&self, catalog: &'c Catalog) -> Vec<&'c Timeline> {
         let timelines = catalog.select(None);
-        // The agent has named that directory by its cluster, so it needs no creation time.
-        let last_with = |data: &MemberData| {
+        // Unlike `Timeline::has_member`, this accepts an unknown creation time: the name of a
+        // directory that is set aside already says which cluster it belongs to.
+        let last_timeline_with = |data: &MemberData| {
             let having = timelines.iter().filter(|it| it.members().any(|noted| noted == *data));
             Some((data.created, *having.max_by_key(|timeline| timeline.id.number)?))
         };
-        let mut set_aside: Vec<_> = self.set_aside.iter().filter_map(last_with).collect();
+        let mut set_aside: Vec<_> = self.set_aside.iter().filter_map(last_timeline_with).collect();
         set_aside.sort_by_key(|(created, timeline)| (*created, timeline.end()));
         let mut found: Vec<&Timeline> =
             set_aside.into_iter().map(|(_, timeline)| timeline).collect();
@@ -201,8 +220,9 @@ impl Uploader {
         found
     }
 
-    /// Returns the latest predecessor, unless its replacement is noted. That is done once, at the
-    /// member's first upload, so that a predecessor that has returned stays a head.
+    /// Returns the latest predecessor, if this member must still note that it replaces it. That is
+    /// done only once, before the first upload. A second note would replace a predecessor that has
+    /// come back and grown since, and that must stay a head.
     fn find_newly_replaced<'c>(&self, catalog: &'c Catalog) -> Option<&'c Timeline> {
         let latest = self.find_predecessors(catalog).pop()?;
         let own = catalog.timelines.iter().filter(|timeline| timeline.id.cluster == self.cluster);
@@ -211,6 +231,7 @@ impl Uploader {
         let mut notes = family.iter().flat_map(|timeline| &timeline.notes);
         let is_noted = notes
             .any(|note| matches!(note, Note::Replaces(it) if it.directory == latest.directory()));
+        // This cluster had timelines before, and their notes may have expired with them.
         let has_expired = catalog.next_timeline(self.cluster).number > 1
             && catalog.select(Some(self.cluster)).is_empty();
         let has_uploaded = self.previous.is_some_and(|it| it.timeline.cluster == self.cluster);
@@ -220,12 +241,12 @@ impl Uploader {
         Some(latest)
     }
 
-    /// Returns the other heads that the member's WAL continues. A member that had no proof has then
-    /// begun a second timeline of one history.
+    /// Returns the heads other than `chosen` that the member also continues. They exist if a member
+    /// without proof has begun a second timeline of the same history, and `chosen` replaces them.
     fn find_continued<'c>(&self, catalog: &'c Catalog, chosen: TimelineId) -> Vec<&'c Timeline> {
         let is_continued = |&&(id, connection): &&(TimelineId, Connection)| match connection {
             Connection::Continues => true,
-            Connection::SharesSnapshot | Connection::Unknown => self.has_watched(id),
+            Connection::SharesSnapshot | Connection::Unknown => self.has_uploaded_same_data_to(id),
             Connection::Diverges => false,
         };
         let others = self.connections.iter().filter(|(id, _)| *id != chosen).filter(is_continued);

@@ -18,15 +18,18 @@ impl Link {
         place: UploadPlace,
         stop: &CancellationToken,
     ) -> Result<Full, ShipError> {
-        let UploadPlace { timeline, era, member, .. } = place;
+        let UploadPlace { timeline, history_id, member, .. } = place;
         let store = self.store();
         let taken = snapshot::upload(&self.backup.endpoint, store, stop).await?;
         let entry = self.last_request(taken.full.at_least).await;
-        let is_same = taken.cluster == timeline.cluster
+
+        // The member's data may have been replaced meanwhile. Such a snapshot must not get a
+        // description, which would add it to the timeline.
+        let is_same_history = taken.cluster == timeline.cluster
             && !self.has_diverged_from(timeline).await?
             && self.confirm_wal().await?
             && self.read_member(member.id) == member;
-        if !is_same || self.observer.fresh().await.era != era {
+        if !is_same_history || self.observer.fresh().await.history_id != history_id {
             return Err(FollowError::Replaced(taken.full.at_least.0).into());
         }
 
@@ -37,7 +40,8 @@ impl Link {
             "took a full snapshot"
         );
 
-        // The last result stands until this deletion has one.
+        // Keep showing the previous expiry error until the expiry below ends. `report` would drop
+        // an error that is older than the new snapshot.
         self.backup.state.send_modify(|state| {
             if let Some(error) = &mut state.expiry_error {
                 error.after = full.taken;
@@ -55,6 +59,7 @@ impl Link {
         Ok(full)
     }
 
+    /// Deletes the backups that have expired, and updates the reported state.
     async fn expire(&self, timeline: TimelineId) -> Result<(), ShipError> {
         let store = self.store();
         let directory = timeline.directory();

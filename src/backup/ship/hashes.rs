@@ -9,13 +9,15 @@ use crate::backup::index::RaftIndex;
 use crate::backup::note::{Check, Note};
 use crate::backup::snapshot::{self, SnapshotError};
 
+/// Asks the member for one hash at a time, in a task, so that the upload of the WAL goes on.
 pub(super) struct Hashes {
     task: JoinSet<Result<Check, SnapshotError>>,
     /// When the last task started, and the revision of that time.
     started_at: Instant,
     revision: i64,
-    /// A hash whose entries aren't in the store yet. If the entries never get there, other entries
-    /// can take their indices.
+    /// A finished hash that waits until the store has the WAL up to its index. If the member's
+    /// entries never get there, the store may get other entries with these indices, and the hash
+    /// would be wrong.
     waiting: Option<Check>,
 }
 
@@ -29,7 +31,7 @@ impl Hashes {
         let revision = look.header().revision;
         let is_due = backup.hash_every.is_some_and(|every| self.started_at.elapsed() >= every);
         let is_idle = self.task.is_empty() && self.waiting.is_none();
-        if !is_due || !is_idle || revision == self.revision || backup.period.is_none() {
+        if !is_due || !is_idle || revision == self.revision || !backup.uploads_wal() {
             return;
         }
 
@@ -47,8 +49,9 @@ impl Hashes {
         place: UploadPlace,
         stored: RaftIndex,
     ) -> Result<(), ShipError> {
+        // A hash is dropped if the member has changed its history meanwhile, as after a restore.
         match self.task.try_join_next().transpose()? {
-            Some(Ok(check)) if link.observer.fresh().await.era == place.era => {
+            Some(Ok(check)) if link.observer.fresh().await.history_id == place.history_id => {
                 self.waiting = Some(check);
             }
             Some(Err(error)) => tracing::info!(fault = %error, "the member has given no hash"),

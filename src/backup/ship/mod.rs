@@ -1,7 +1,8 @@
 //! Backs an etcd up continuously: uploads the WAL while etcd writes, and takes full snapshots.
 //!
 //! Nothing is kept between two runs: the store itself shows where to continue. [`attach`] finds the
-//! member's timeline, [`upload`] follows the WAL, and [`periodic`] does the rest.
+//! member's timeline, [`upload`] follows the WAL, and [`periodic`] takes snapshots and hashes. The
+//! upload *detaches* when the member may no longer continue its timeline, and then attaches again.
 
 mod attach;
 pub(crate) mod choice;
@@ -82,9 +83,10 @@ pub(crate) struct State {
     pub verified: Option<Timestamp>,
     /// What keeps the backup from going on.
     pub error: Option<String>,
-    /// What the last listing has shown next to this cluster's backups.
+    /// The backups that a restore would use instead of this cluster's, or would ask about,
+    /// according to the last listing.
     pub other_backups: Option<OtherBackups>,
-    /// Why a restore wouldn't use this cluster's backups, although they go on.
+    /// The warning about `other_backups`. This cluster's backup goes on meanwhile.
     pub notice: Option<String>,
     /// Why the present keys don't decrypt all of this cluster's backups.
     pub key_error: Option<String>,
@@ -92,7 +94,8 @@ pub(crate) struct State {
     pub expiry_error: Option<LastExpiryError>,
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
-    /// Whether this member was the last to upload. Such a member continues after an interruption.
+    /// Whether this member was the last to upload. It then uploads first again after an
+    /// interruption, and the other members only stand in.
     pub is_working: bool,
     /// What the store has, while the member has no data.
     pub listing: Option<StoreListing>,
@@ -101,7 +104,8 @@ pub(crate) struct State {
 /// Why expired backups have stayed after a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LastExpiryError {
-    /// When that snapshot was taken. The member that takes a later one reports its own result.
+    /// When that snapshot was taken. The error is dropped once another member takes a later
+    /// snapshot, since that member reports its own result.
     pub after: Timestamp,
     pub message: String,
 }
@@ -137,6 +141,13 @@ pub(crate) struct Backup {
     /// A file in which a snapshot can be requested, if any.
     pub(crate) requests: Option<PathBuf>,
     pub(crate) state: watch::Sender<State>,
+}
+
+impl Backup {
+    /// Whether the WAL is uploaded. Otherwise the backup consists of full snapshots only.
+    const fn uploads_wal(&self) -> bool {
+        self.period.is_some()
+    }
 }
 
 /// Why a backup is interrupted.
@@ -185,7 +196,8 @@ pub(crate) struct Session {
     observer: Observer,
     /// Where the last upload went.
     place: Option<UploadPlace>,
-    /// Since when another cluster keeps this one out of the prefix, and what it has uploaded.
+    /// Since when this cluster waits for another cluster to stop uploading to the prefix, and what
+    /// it has seen of those uploads.
     newcomer: Option<(Instant, Newcomer)>,
     /// Whether this process has asked another member for a snapshot, to compare its WAL with.
     has_asked_for_proof: bool,
@@ -193,17 +205,17 @@ pub(crate) struct Session {
     gap_after: Option<(TimelineId, RaftIndex)>,
     /// When the last snapshot was taken because the store's WAL couldn't be continued.
     resumed_at: Option<Instant>,
-    /// Whether the store or an earlier process has failed, and nothing was written since. The error
-    /// stays until then.
+    /// Whether a request to the store has failed, or an earlier process has left an error. The
+    /// error stays in the state until the next successful upload.
     store_failed: bool,
     /// Whether the warning about a write to the v2 API was logged.
     has_seen_v2: bool,
 }
 
 impl Session {
-    /// Backs up until `stop` is cancelled, and then uploads the rest. Whatever fails is tried
-    /// again, with a new connection and freshly read credentials, unless `is_fatal` holds for an
-    /// error before the first backup.
+    /// Backs up until `stop` is cancelled, and then uploads what is pending. After an error, it
+    /// tries again with a new connection and freshly read credentials. It gives up only if
+    /// `is_fatal` holds for an error before the member was first attached to a timeline.
     pub(crate) async fn run(
         &mut self,
         connect: impl Fn() -> Result<Backup, ShipError>,
@@ -211,7 +223,7 @@ impl Session {
         stop: &CancellationToken,
         is_fatal: impl Fn(&ShipError) -> bool,
     ) -> Result<(), ShipError> {
-        let mut has_worked = false;
+        let mut was_attached = false;
         let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
         self.store_failed |= state.borrow().error.is_some();
         while !stop.is_cancelled() {
@@ -219,10 +231,11 @@ impl Session {
             let done = AssertUnwindSafe(async { Box::pin(self.back_up(connect()?, stop)).await })
                 .catch_unwind()
                 .await;
-            has_worked |= self.place.is_some();
+            was_attached |= self.place.is_some();
             let error = match done {
+                // The backup is stopped, or must connect again with changed credentials.
                 Ok(Ok(())) => continue,
-                Ok(Err(error)) if !has_worked && is_fatal(&error) => return Err(error),
+                Ok(Err(error)) if !was_attached && is_fatal(&error) => return Err(error),
                 Ok(Err(error)) => {
                     self.store_failed |= matches!(error, ShipError::Store(_));
                     error.to_string()
@@ -249,7 +262,8 @@ impl Session {
             let timeline = start.place.timeline;
             let RaftIndex(from) = start.end.last.last + 1;
             tracing::info!(%store, cluster = %timeline, from, "uploads the log");
-            if !Upload::new(&link, self, start).follow(stop).await? {
+            let has_detached = Upload::new(&link, self, start).follow(stop).await?;
+            if !has_detached {
                 break;
             }
         }
@@ -258,11 +272,12 @@ impl Session {
     }
 }
 
-/// A member and a store, with one set of credentials.
+/// The connections to a member and to a store, with one set of credentials.
 #[derive(Clone)]
 struct Link {
     backup: Backup,
-    /// The last known position in the WAL that was compared with the store.
+    /// A position in the member's WAL, set when the WAL is compared with the store and moved along
+    /// with the upload. If the WAL no longer has this position, the member's data was replaced.
     bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
     /// The objects that the keys of these credentials have decrypted.
@@ -279,19 +294,23 @@ impl Link {
         &self.backup.store
     }
 
-    /// Reports what a restore would make of the member's timeline.
+    /// Updates the state from a listing: which period of the member's timeline can be recovered,
+    /// and what would keep a restore from using it.
     async fn report(&self, catalog: &Catalog, id: TimelineId) {
         let timeline = catalog.find(id.directory()).filter(|timeline| timeline.has_backups());
         let others = timeline.and_then(|_| OtherBackups::find(catalog, id));
         let key_error = self.check_keys(timeline).await;
 
-        let whole = timeline.filter(|timeline| choose_fulls(timeline, Target::Latest).is_ok());
-        let newest = whole.and_then(|timeline| timeline.periods().pop());
-        let taken = timeline.and_then(|timeline| Some(timeline.fulls.last()?.taken));
+        let restorable = timeline.filter(|timeline| choose_fulls(timeline, Target::Latest).is_ok());
+        let newest = restorable.and_then(|timeline| timeline.periods().pop());
+        let last_snapshot_at = timeline.and_then(|timeline| Some(timeline.fulls.last()?.taken));
         self.backup.state.send_modify(|state| {
-            // Another member's new snapshot belongs to no timeline for a moment.
-            let may_pass = others == Some(OtherBackups::Foreign) && state.other_backups.is_none();
-            let lasting = if may_pass { None } else { others };
+            // Another member's new snapshot belongs to no timeline until its description is
+            // written. So a snapshot without a timeline gets a notice only from the second listing
+            // on.
+            let may_be_transient =
+                others == Some(OtherBackups::Foreign) && state.other_backups.is_none();
+            let lasting = if may_be_transient { None } else { others };
             let notice = lasting.map(|others| others.describe(id, &self.store_argument()));
             for (before, now) in [(&state.notice, &notice), (&state.key_error, &key_error)] {
                 if let (None, Some(warning)) = (before, now) {
@@ -302,7 +321,7 @@ impl Link {
             state.other_backups = others;
             state.notice = notice;
             state.key_error = key_error;
-            state.expiry_error.take_if(|error| taken > Some(error.after));
+            state.expiry_error.take_if(|error| last_snapshot_at > Some(error.after));
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
             state.verified = timeline.and_then(Timeline::verified);
@@ -342,8 +361,9 @@ impl Link {
 /// What the upload does next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Turn {
+    /// The upload goes on as it is.
     Keep,
-    /// The upload takes over from the leader's upload.
+    /// This member takes the upload over from etcd's leader, which has asked for that.
     TakeOver,
     /// The upload compares the store with the member again.
     Detach,
@@ -351,13 +371,15 @@ enum Turn {
     Reconnect,
 }
 
-/// A timeline, and the era of the member's history that belongs to the timeline.
+/// The timeline that a member uploads to, and what identified the member's data when that timeline
+/// was chosen. If the data changes its identity, the upload must detach.
 #[derive(Clone, Copy, Debug)]
 struct UploadPlace {
     timeline: TimelineId,
-    /// See [`observer::Look::era`].
-    era: u64,
+    /// See [`observer::Look::history_id`].
+    history_id: u64,
     member: MemberData,
-    /// The highest number among the timelines that the member was compared with.
+    /// The highest number among the cluster's timelines at that time. The member wasn't compared
+    /// with a timeline that has a higher number.
     compared: u64,
 }

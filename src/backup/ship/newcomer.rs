@@ -1,7 +1,8 @@
-//! Keeps a cluster without backups out of a prefix while another cluster uploads there.
+//! Keeps a *newcomer*, a cluster without backups, out of a prefix while another cluster uploads
+//! there.
 //!
-//! No data depends on this, so it may use clocks: a newcomer that gets in is a second head, and a
-//! restore then asks. It spares the prefix's users that question.
+//! This only spares people a second head, about which a restore would have to ask. No data is lost
+//! if a newcomer gets in by mistake, so the decision may rely on clocks.
 
 use std::time::Duration;
 
@@ -17,20 +18,22 @@ pub(crate) enum Admission {
     Granted,
     /// This head has a recent upload, and may get another one.
     Waits(TimelineId),
-    /// This head is extended while the newcomer runs.
+    /// This head has still grown after the newcomer had waited in full, so both clusters run.
     Refused(TimelineId),
 }
 
 /// What a newcomer has seen of the heads. Times count from its first listing.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Newcomer {
+    /// How far each head went in the last listing.
     extents: Vec<Extent>,
+    /// When a head was last seen to grow. Zero if none has grown.
     changed_at: Duration,
 }
 
 impl Newcomer {
-    /// Decides by the heads of a new listing. A running backup is silent for less than
-    /// `silence_max`.
+    /// Decides by the heads of a new listing. `clock` is the wall clock, and `elapsed` the time
+    /// since the first listing. A running backup never pauses for as long as `silence_max`.
     pub(crate) fn admit(
         &mut self,
         heads: &[&Timeline],
@@ -45,20 +48,22 @@ impl Newcomer {
         }
         self.extents = extents;
 
-        // The two clusters have run side by side, so the head's outage or hibernation is no reason
-        // to let this one in.
+        // The refusal lasts even if the head falls silent later. The two clusters have run side by
+        // side, so that silence may only be an outage or a hibernation.
         if self.changed_at > silence_max
             && let Some(head) = heads.last()
         {
             return Admission::Refused(head.id);
         }
 
-        // A head whose clock is ahead delays the newcomer no longer than any other.
+        let has_seen_growth = !self.changed_at.is_zero();
         let may_be_active = |head: &&&Timeline| {
             let age = clock.duration_since(head.end().unwrap_or_default());
             let is_recent = age.is_negative() || age.unsigned_abs() < silence_max;
-            (head.ended().is_none() && is_recent) || !self.changed_at.is_zero()
+            let has_exited = head.ended().is_some();
+            (!has_exited && is_recent) || has_seen_growth
         };
+        // `elapsed` limits the wait, since a head whose clock is ahead would seem recent for long.
         match heads.iter().rfind(may_be_active) {
             Some(head) if elapsed < self.changed_at + silence_max => Admission::Waits(head.id),
             _ => Admission::Granted,

@@ -1,5 +1,6 @@
-//! Asks the member for its status once a second, and keeps the resulting marks until the store has
-//! them.
+//! Asks the member for its status once a second. A prompt answer with a quorum gives a *mark*: a
+//! time, with the index and the revision that the member had applied. The marks are kept until the
+//! store has them.
 //!
 //! The observer is a separate task, so that a slow or unreachable store costs no marks.
 
@@ -23,15 +24,18 @@ pub(super) const EVERY: Duration = Duration::from_secs(1);
 /// Maximum number of marks that are kept, which is enough for a day.
 const MARKS_MAX: usize = 86_400;
 
-/// What the member has answered.
+/// One observation of the member.
 #[derive(Clone, Debug)]
 pub(super) struct Look {
+    /// When the observer began to ask.
     pub(super) began: Instant,
     pub(super) status: Result<StatusResponse, EtcdError>,
-    /// Whether the status contains everything that the cluster had acknowledged at `began`.
+    /// The result of a linearizable read before the status. If it is `Ok`, the status contains
+    /// everything that the cluster had acknowledged at `began`.
     pub(super) quorum: Result<(), EtcdError>,
-    /// Grows whenever the member is found to have another history than before.
-    pub(super) era: u64,
+    /// A counter that grows whenever the member's data turns out to be replaced or rewound, as by a
+    /// restore. If two observations have different values, they aren't of one history.
+    pub(super) history_id: u64,
 }
 
 impl Look {
@@ -56,23 +60,25 @@ impl Look {
     }
 }
 
-/// The marks of one history.
+/// The marks of the member's present history.
 #[derive(Debug, Default)]
 struct Marks {
-    era: u64,
+    history_id: u64,
+    /// The member's cluster id, or 0 before the first answer.
     cluster: u64,
-    /// The last confirmed index.
+    /// The last index that the member had applied while it had a quorum.
     index: RaftIndex,
+    /// The marks that the store doesn't have yet, the oldest first.
     waiting: VecDeque<Mark>,
 }
 
 impl Marks {
     fn start_over(&mut self) {
-        *self = Self { era: self.era + 1, ..Self::default() };
+        *self = Self { history_id: self.history_id + 1, ..Self::default() };
     }
 
-    /// Notes what a member has applied. The index of a cluster with a quorum only decreases if the
-    /// cluster was rewound.
+    /// Notes a member's cluster and index, and starts over if they show another history. The index
+    /// of a member with a quorum only decreases if the cluster was rewound.
     fn see(&mut self, cluster: u64, confirmed: Option<RaftIndex>) {
         if (self.cluster != 0 && self.cluster != cluster)
             || confirmed.is_some_and(|index| index < self.index)
@@ -89,7 +95,8 @@ impl Marks {
             return;
         }
 
-        // Of the marks of one index, only the first and the last say something.
+        // Two marks per index are enough: the first says when the entry was applied, and the last
+        // says until when nothing followed. So a third mark replaces the second.
         if self.waiting.iter().rev().take(2).filter(|earlier| earlier.index == mark.index).count()
             == 2
         {
@@ -149,13 +156,14 @@ impl Handle {
             let quorum = endpoint.confirm_quorum().await;
             let status = endpoint.status().await;
             let time = Timestamp::now().as_millisecond();
-            self.record(Look { began, status, quorum, era: 0 }, time);
+            self.record(Look { began, status, quorum, history_id: 0 }, time);
 
             // Waits for the next second, or for a call of `fresh`.
             let _ = timeout_at(began + EVERY, self.wanted.notified()).await;
         }
     }
 
+    /// Makes a mark of an observation, and publishes the observation with its real `history_id`.
     fn record(&self, look: Look, time: i64) {
         let mut marks = self.marks();
         let header = look.header();
@@ -167,7 +175,7 @@ impl Handle {
         {
             marks.add(Mark { time, index, revision: header.revision });
         }
-        self.looks.send_replace(Some(Look { era: marks.era, ..look }));
+        self.looks.send_replace(Some(Look { history_id: marks.history_id, ..look }));
     }
 
     /// Returns the last observation.
@@ -193,11 +201,15 @@ impl Handle {
         }
     }
 
-    /// Returns the marks of an era that are later than a time and before an entry.
-    pub(super) fn marks_after(&self, era: u64, time: i64, next: RaftIndex) -> Vec<Mark> {
+    /// Returns the marks after `time`, in milliseconds, and before the entry `next`. Returns none
+    /// if the member's history is no longer `history_id`.
+    pub(super) fn marks_after(&self, history_id: u64, time: i64, next: RaftIndex) -> Vec<Mark> {
         let marks = self.marks();
         let later = marks.waiting.range(marks.waiting.partition_point(|mark| mark.time <= time)..);
-        later.take_while(|mark| marks.era == era && mark.raft_index() < next).copied().collect()
+        later
+            .take_while(|mark| marks.history_id == history_id && mark.raft_index() < next)
+            .copied()
+            .collect()
     }
 
     /// Drops the marks up to a time, which the store has.
@@ -228,7 +240,10 @@ mod tests {
             marks.see(7, Some(RaftIndex(50)));
             marks.add(Mark { time: 1, index: 50, revision: 9 });
             marks.see(cluster, confirmed.map(RaftIndex));
-            assert_eq!((marks.era, marks.waiting.len()), if is_kept { (0, 1) } else { (1, 0) });
+            assert_eq!(
+                (marks.history_id, marks.waiting.len()),
+                if is_kept { (0, 1) } else { (1, 0) }
+            );
         }
     }
 

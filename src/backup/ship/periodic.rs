@@ -1,6 +1,7 @@
 //! The work of a backup next to uploading the WAL: reads the notes, lists the store, and runs the
 //! jobs for [snapshots](super::snapshots), [hashes](super::hashes) and the
-//! [handover](super::handover).
+//! [handover](super::handover). *Notes* are empty objects in the timeline's directory, through
+//! which members and commands signal each other.
 
 use std::time::Duration;
 
@@ -71,6 +72,7 @@ impl PeriodicWork {
         }
     }
 
+    /// Does the work that is due, and returns what the upload must do next. Called once a second.
     pub(super) async fn run(&mut self, look: &Look, progress: UploadProgress) -> Turn {
         self.run_jobs(look, progress).await.unwrap_or_else(|error| {
             tracing::error!(%error, "the store has failed, and is tried again soon");
@@ -97,7 +99,8 @@ impl PeriodicWork {
             }
 
             let notes = self.read_notes().await?;
-            // The directory was deleted, or has expired.
+            // This member wrote that note when it attached. So the timeline was deleted, or has
+            // expired.
             if !notes.contains(&Note::Member(self.place.member)) {
                 return Ok(Turn::Detach);
             }
@@ -111,12 +114,13 @@ impl PeriodicWork {
             return Ok(turn);
         }
 
-        // Another member may have taken the snapshot. After a failure of the store, that listing
-        // waits for the next notes.
+        // List the store before a snapshot, since another member may have taken it already. After
+        // an error of the store, wait until the notes can be read again.
         let may_be_due = self.snapshots.is_due(is_working) && self.store_error.is_none();
         if (may_be_due || self.is_listing_due()) && self.list(progress).await? == Turn::Detach {
             return Ok(Turn::Detach);
         }
+        // `is_due` is asked again, since the listing may have shown a new snapshot.
         if self.snapshots.is_requested() || (may_be_due && self.snapshots.is_due(is_working)) {
             self.snapshots.begin();
         }
@@ -135,7 +139,8 @@ impl PeriodicWork {
     }
 
     fn is_listing_due(&self) -> bool {
-        // A person who has chosen between two heads waits for the report.
+        // List more often while other backups are reported: after `backup keep`, a person waits for
+        // the warning to clear.
         let period = if self.link.backup.state.borrow().other_backups.is_some() {
             self.notes_period() + self.listing_delay / NOTES_PER_LISTING
         } else {
@@ -144,7 +149,8 @@ impl PeriodicWork {
         self.listed_at.elapsed() >= period
     }
 
-    /// Lists the store, and reports what can be recovered.
+    /// Lists the store, and reports what can be recovered. Returns `Detach` if the member must be
+    /// compared with the store again.
     async fn list(&mut self, progress: UploadProgress) -> Result<Turn, ShipError> {
         self.listed_at = Instant::now();
         let catalog = Catalog::read(self.link.store()).await?;
@@ -156,16 +162,17 @@ impl PeriodicWork {
         let timeline = catalog.find(id.directory());
         self.link.report(&catalog, id).await;
         self.snapshots.read_listing(timeline);
-        // Without a WAL, only a snapshot shows that a replaced cluster still runs.
+        // This cluster still runs although its timeline is replaced, so the timeline must grow to
+        // be a head again. Without uploads of the WAL, that takes a snapshot.
         let is_replaced = timeline.and_then(|own| catalog.replaced_at(own)).is_some();
-        if is_replaced && self.link.backup.period.is_none() {
+        if is_replaced && !self.link.backup.uploads_wal() {
             self.snapshots.make_due();
         }
 
         let last = timeline.map_or_default(|timeline| timeline.extent().index);
         let has_lost_parts =
-            progress.is_working && self.link.backup.period.is_some() && last < progress.stored;
-        // Another member of this cluster may have begun it.
+            progress.is_working && self.link.backup.uploads_wal() && last < progress.stored;
+        // Another member of this cluster may have begun a timeline since this member attached.
         let has_new_timeline = catalog.next_timeline(id.cluster).number > compared + 1;
         Ok(if has_lost_parts || has_new_timeline { Turn::Detach } else { Turn::Keep })
     }

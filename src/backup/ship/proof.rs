@@ -1,6 +1,8 @@
-//! Compares the last entries in the store with the member's WAL. Equal ids and indices don't show
-//! that two histories are the same: `etcdutl snapshot restore` and `--force-new-cluster` keep the
-//! cluster's id.
+//! Compares the last entries in the store with the member's WAL, to prove that both have one
+//! history. Equal ids and indices don't show that: `etcdutl snapshot restore` and
+//! `--force-new-cluster` keep the cluster's id. An equal *request*, an entry with data, does.
+//!
+//! The store has the WAL in *parts*, together with *marks* of when the entries were applied.
 
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -20,6 +22,7 @@ use crate::backup::index::RaftIndex;
 use crate::backup::object::{Full, Part};
 use crate::backup::plan::choose_fulls;
 use crate::backup::replay::read_part;
+use crate::backup::request::ENTRY_NORMAL;
 use crate::backup::snapshot::Fingerprint;
 use crate::backup::store::StoreError;
 use crate::backup::timeline::Timeline;
@@ -47,8 +50,10 @@ pub(super) enum Proof {
 pub(super) struct Tail {
     /// The entries from the last request on.
     pub(super) entries: Vec<Fingerprint>,
-    /// Whether `entries` has a request. Other entries can be equal in two histories.
+    /// Whether `entries` has a request. Entries without one, such as that of an election, can be
+    /// equal in two histories.
     pub(super) has_request: bool,
+    /// The last mark of the last part.
     pub(super) mark: Option<Mark>,
     /// The member that has uploaded the last part.
     pub(super) member: u64,
@@ -80,14 +85,15 @@ impl TimelineEnd {
 
     fn after_part(last: Part, tail: &Tail) -> Self {
         let RaftIndex(index) = last.first - 1;
-        let unknown = Mark { time: last.until.as_millisecond(), index, revision: 0 };
-        let mark = tail.mark.unwrap_or(unknown);
+        // A part without marks has the time of the previous part, which ended before `first`.
+        let previous_end = Mark { time: last.until.as_millisecond(), index, revision: 0 };
+        let mark = tail.mark.unwrap_or(previous_end);
         Self { last, mark, member: tail.member, last_snapshot_at: None }
     }
 }
 
 const fn is_request(entry: &Entry) -> bool {
-    entry.r#type == 0 && !entry.data.is_empty()
+    entry.r#type == ENTRY_NORMAL && !entry.data.is_empty()
 }
 
 /// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails for an
@@ -107,10 +113,10 @@ fn if_readable<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, ShipError
 }
 
 impl Link {
-    /// Notes where the member's WAL ends. What is proven from now on holds while
-    /// [`Self::confirm_wal`] succeeds.
-    pub(super) async fn mark_wal(&self) -> Result<(), ShipError> {
-        if self.backup.period.is_some() {
+    /// Sets the bookmark to the end of the member's WAL. A proof from now on stays valid as long as
+    /// [`Self::confirm_wal`] finds the bookmark.
+    pub(super) async fn bookmark_wal(&self) -> Result<(), ShipError> {
+        if self.backup.uploads_wal() {
             let wal = self.backup.wal.clone();
             let bookmark = spawn_blocking(move || Bookmark::at_end(&wal)).await?;
             self.bookmark.send_replace(bookmark?);
@@ -143,8 +149,11 @@ impl Link {
         Ok(connection == Connection::Diverges)
     }
 
-    /// Looks a timeline's last requests up in the member's WAL. `look` is later than the listing.
-    /// The member's WAL is known to have a gap after the entry `gap_after`.
+    /// Looks a timeline's last requests up in the member's WAL: that of its newest snapshot, and
+    /// that of its last part. Returns the result, and where an upload would continue.
+    ///
+    /// `look` must be later than the listing. `gap_after` is an entry after which the member's WAL
+    /// is known to have a gap, so that the upload can't continue there.
     pub(super) async fn compare_timeline(
         &self,
         timeline: &Timeline,
@@ -158,8 +167,8 @@ impl Link {
             Some(full) => if_readable(read_description(self.store(), directory, full).await)?,
             None => None,
         };
-        let is_whole = description.is_some() && choose_fulls(timeline, Target::Latest).is_ok();
-        let snapshot = match description.and_then(|description| description.entry) {
+        let is_restorable = description.is_some() && choose_fulls(timeline, Target::Latest).is_ok();
+        let snapshot_proof = match description.and_then(|description| description.entry) {
             Some(entry) => self.compare(&[entry], look.applied()).await?,
             None => Proof::Unknown,
         };
@@ -168,37 +177,41 @@ impl Link {
         parts.sort_by_key(|part| (part.last, part.until));
         let last = parts.last().filter(|last| Some(last.last) != gap_after);
         let tail = if last.is_some() { self.read_tail(directory, &parts).await? } else { None };
-        let wal = match &tail {
+        let wal_proof = match &tail {
             Some(tail) => self.compare(&tail.entries, look.applied()).await?,
             None => Proof::Unknown,
         };
 
+        // A member with a quorum has every listed entry, unless the cluster was rewound.
         let is_behind = look.confirmed().is_ok_and(|index| {
             index < stored || newest.is_some_and(|full| look.header().revision < full.revision)
         });
-        let is_last = |full: &&Full| full.at_least == stored && Some(stored) != gap_after;
+        let is_timeline_end = |full: &&Full| full.at_least == stored && Some(stored) != gap_after;
         let unconnected = TimelineEnd::after_entry(stored, Timestamp::UNIX_EPOCH);
-        let (connection, mut end) = match (wal, snapshot) {
+        // Any contradiction outranks a match.
+        let (connection, mut end) = match (wal_proof, snapshot_proof) {
             _ if is_behind => (Connection::Diverges, unconnected),
             (Proof::Differs, _) | (_, Proof::Differs) => (Connection::Diverges, unconnected),
+            // Equal entries without a request prove nothing, unless the snapshot matches too.
             (Proof::Same, _)
                 if let (Some(last), Some(tail)) = (last, &tail)
-                    && (tail.has_request || snapshot == Proof::Same) =>
+                    && (tail.has_request || snapshot_proof == Proof::Same) =>
             {
                 (Connection::Continues, TimelineEnd::after_part(*last, tail))
             }
-            (_, Proof::Same) if let Some(full) = newest.filter(is_last) => {
+            (_, Proof::Same) if let Some(full) = newest.filter(is_timeline_end) => {
                 (Connection::Continues, TimelineEnd::after(full))
             }
             (_, Proof::Same) => (Connection::SharesSnapshot, unconnected),
             (_, Proof::Unknown) => (Connection::Unknown, unconnected),
         };
 
-        end.last_snapshot_at = if is_whole { newest.map(|full| full.taken) } else { None };
+        end.last_snapshot_at = if is_restorable { newest.map(|full| full.taken) } else { None };
         Ok((connection, end))
     }
 
-    /// Reads the end of consecutive parts. Returns `None` if a part can't be read.
+    /// Reads consecutive parts backwards from their end, until it finds a request. Returns `None`
+    /// if a part can't be read.
     pub(super) async fn read_tail(
         &self,
         directory: ClusterId,
@@ -218,7 +231,10 @@ impl Link {
             }
 
             for entry in content.entries().rev() {
-                if tail.entries.first().is_none_or(|later| entry.raft_index() + 1 == later.index) {
+                // Parts may overlap, and then repeat entries that the tail already has.
+                let precedes_tail =
+                    tail.entries.first().is_none_or(|later| entry.raft_index() + 1 == later.index);
+                if precedes_tail {
                     tail.entries.insert(0, Fingerprint::from_entry(entry));
                     if is_request(entry) {
                         return Ok(Some(Tail { has_request: true, ..tail }));
@@ -243,8 +259,8 @@ impl Link {
         let range = first.index..=last.index.min(applied);
         let found = match spawn_blocking(move || read_entries(&wal, range)).await? {
             Ok(found) => found,
-            // A backup of only snapshots may be unable to read the WAL.
-            Err(error @ FollowError::Wal(_)) if self.backup.period.is_some() => {
+            // An unreadable WAL is an error only if it is to be uploaded.
+            Err(error @ FollowError::Wal(_)) if self.backup.uploads_wal() => {
                 return Err(error.into());
             }
             Err(_) => return Ok(Proof::Unknown),
@@ -262,6 +278,7 @@ impl Link {
         let wal = self.backup.wal.clone();
         let first = (index - SEARCHED_ENTRIES).max(RaftIndex(1));
         let read = spawn_blocking(move || match read_entries(&wal, first..=index) {
+            // The WAL begins after `first`, at the entry `found`.
             Err(FollowError::Gap { found, .. }) => read_entries(&wal, RaftIndex(found)..=index),
             read => read,
         });

@@ -11,7 +11,7 @@ use crate::backup::object::Full;
 use crate::base::member::{SnapshotRequest, TaskResult, format};
 use crate::base::text::{escaped, shortened};
 
-/// A requested snapshot that isn't there yet.
+/// A requested snapshot that isn't in the store yet.
 struct Requested {
     request: SnapshotRequest,
     /// When the request was first seen, by the monotonic clock and by the wall clock.
@@ -37,12 +37,12 @@ impl Requests {
         }
 
         self.0 = None;
-        let done =
+        let answered_id =
             link.backup.state.borrow().requested.as_ref().map(|done| done.request_id.clone());
-        let Some(request) = request.filter(|request| done.as_ref() != Some(&request.request_id))
-        else {
+        let Some(request) = request else { return };
+        if answered_id.as_ref() == Some(&request.request_id) {
             return;
-        };
+        }
 
         let time = Timestamp::now();
         match link.observer.fresh().await.confirmed() {
@@ -52,21 +52,21 @@ impl Requests {
             }
         }
 
-        if self.wants_wal() && link.backup.period.is_none() {
+        if self.wants_wal() && !link.backup.uploads_wal() {
             let hint = "only full snapshots are taken: set spec.backup.deltaSnapshotPeriod, or \
                         request a full one";
             self.answer(link, Err(hint.to_owned()));
         }
     }
 
-    /// Whether a delta snapshot is requested, which means the changes that the store doesn't
-    /// contain yet.
+    /// Whether a delta snapshot, as etcd-druid calls it, is requested. Here that means an immediate
+    /// upload of the WAL.
     pub(super) const fn wants_wal(&self) -> bool {
         matches!(&self.0, Some(requested) if !requested.request.full)
     }
 
-    /// Whether a full snapshot is requested, and the snapshot that was begun at `begun` is too
-    /// early for the request.
+    /// Whether a full snapshot is requested that must still be begun. `begun` is when the last
+    /// snapshot began, if any. Only a snapshot that began after the request serves it.
     pub(super) fn wants_full(&self, begun: Option<Instant>) -> bool {
         self.0
             .as_ref()
@@ -75,7 +75,7 @@ impl Requests {
 
     /// Answers a request for a delta snapshot, if the store's last entry `stored` covers the
     /// request.
-    pub(super) fn wal_is_stored(&mut self, link: &Link, stored: RaftIndex) {
+    pub(super) fn answer_delta_request(&mut self, link: &Link, stored: RaftIndex) {
         if let Some(Requested { time, index, .. }) = self.0
             && self.wants_wal()
             && stored >= index
@@ -86,8 +86,10 @@ impl Requests {
 
     /// Answers a request for a full snapshot, unless the snapshot was begun before the request and
     /// so lacks writes.
-    pub(super) fn full_is_stored(&mut self, link: &Link, begun: Option<Instant>, full: &Full) {
-        if self.wants_full(None) && !self.wants_full(begun) {
+    pub(super) fn answer_full_request(&mut self, link: &Link, begun: Option<Instant>, full: &Full) {
+        let is_requested = self.0.as_ref().is_some_and(|requested| requested.request.full);
+        let needs_later_snapshot = self.wants_full(begun);
+        if is_requested && !needs_later_snapshot {
             self.answer(
                 link,
                 Ok(format!("{} has revision {}", full.snapshot_name(), full.revision)),

@@ -1,5 +1,8 @@
 //! Decides when a full snapshot is taken: by the schedule, on a request, or because the store has
 //! lost one. A snapshot can take minutes, so it runs in a task while the upload of the WAL goes on.
+//!
+//! The controller sends its request to one member. `backup now` asks all members, with a *note*: an
+//! empty object in the store. The *working* member, which uploaded the WAL last, goes first.
 
 use std::time::Duration;
 
@@ -31,20 +34,23 @@ struct Wanted {
 pub(super) struct Snapshots {
     link: Link,
     place: UploadPlace,
+    /// When this member began to upload to the timeline.
     attached_at: Timestamp,
     /// When the timeline's newest snapshot was taken. `None` if the store needs one now.
     last_snapshot_at: Option<Timestamp>,
     task: JoinSet<Result<Full, ShipError>>,
     stop: CancellationToken,
-    /// When the task started. `None` once it has succeeded.
+    /// When the last task started. It stays set after a failure, which delays the next attempt.
     started_at: Option<Instant>,
     /// Why the last snapshot has failed.
     pub(super) error: Option<String>,
     requests: Requests,
     wanted: Option<Wanted>,
-    /// The last note of `backup now` that was answered. It stays if the credentials can't delete.
+    /// The time of the last note of `backup now` that was answered. The note stays in the store if
+    /// the credentials can't delete it, and must not be answered again.
     last_answered: Option<Timestamp>,
-    /// The time of a new snapshot, until the WAL in the store has reached it.
+    /// The time of a new snapshot, while the WAL in the store ends earlier. The WAL is then
+    /// uploaded at once, so that the time before the snapshot can be recovered.
     wal_needed_until: Option<Timestamp>,
 }
 
@@ -73,7 +79,7 @@ impl Snapshots {
     /// Reads the controller's request. `stored` is the last entry in the store.
     pub(super) async fn read_request(&mut self, stored: RaftIndex) {
         self.requests.read(&self.link).await;
-        self.requests.wal_is_stored(&self.link, stored);
+        self.requests.answer_delta_request(&self.link, stored);
     }
 
     /// Finds the requests of `backup now` among the timeline's notes.
@@ -92,7 +98,7 @@ impl Snapshots {
         }
     }
 
-    /// Finds the snapshot from which a restore would start.
+    /// Sets `last_snapshot_at` to the time of the snapshot from which a restore would start.
     pub(super) fn read_listing(&mut self, timeline: Option<&Timeline>) {
         let fulls = timeline.map(|timeline| choose_fulls(timeline, Target::Latest));
         if let Some(Err(refusal)) = &fulls {
@@ -100,7 +106,8 @@ impl Snapshots {
         }
 
         let mut newest = fulls.and_then(|fulls| Some(fulls.ok()?.first()?.taken));
-        // The snapshot that was there at the start may be one that this key can't read.
+        // A due snapshot stays due unless another member has taken one since this member attached.
+        // An older one may be unreadable with the present key, which a listing doesn't show.
         if self.last_snapshot_at.is_none() && newest <= Some(self.attached_at) {
             newest = None;
         }
@@ -120,10 +127,13 @@ impl Snapshots {
 
     /// Whether the controller waits for a snapshot of this member.
     pub(super) fn is_requested(&self) -> bool {
-        self.requests.wants_full(self.started_at.filter(|at| at.elapsed() < RETRY_DELAY))
+        // An attempt that has failed holds the request off only for `RETRY_DELAY`.
+        let recent_attempt = self.started_at.filter(|at| at.elapsed() < RETRY_DELAY);
+        self.requests.wants_full(recent_attempt)
     }
 
-    /// Whether any member should take a snapshot, and it is this member's turn.
+    /// Whether this member should take a snapshot: by the schedule, for `backup now`, or because
+    /// the store needs one.
     pub(super) fn is_due(&self, is_working: bool) -> bool {
         if self.started_at.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
             return false;
@@ -159,7 +169,7 @@ impl Snapshots {
         };
 
         let started_at = self.started_at.take();
-        self.requests.full_is_stored(&self.link, started_at, &full);
+        self.requests.answer_full_request(&self.link, started_at, &full);
         self.last_snapshot_at = Some(full.taken);
         self.wal_needed_until = Some(full.taken);
         self.error = None;
@@ -185,7 +195,7 @@ impl Snapshots {
         self.wal_needed_until.is_some() || self.requests.wants_wal()
     }
 
-    pub(super) fn wal_is_stored(&mut self, until: Timestamp) {
+    pub(super) fn note_stored_wal(&mut self, until: Timestamp) {
         self.wal_needed_until.take_if(|needed| *needed <= until);
     }
 }

@@ -1,5 +1,9 @@
 //! Reads the member's WAL while etcd writes, and uploads the entries that no other member has
 //! uploaded.
+//!
+//! Each upload is a *part*: entries, and *marks* that say when the member had applied them. If the
+//! member may no longer continue the timeline, the upload *detaches*: it ends, and the member is
+//! compared with the store again.
 
 use std::time::Duration;
 
@@ -35,9 +39,9 @@ const MISSING_ENTRIES_TIMEOUT: Duration = Duration::from_mins(1);
 const LAST_ENTRIES_TIMEOUT: Duration = Duration::from_secs(40);
 /// Time between two checks of a member that is about to exit.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How many parts of other members are remembered, to be compared before this member continues
-/// these parts.
-const FOREIGN_PARTS_MAX: usize = 8;
+/// How many parts of other members are remembered, to compare them with this member's WAL before it
+/// continues them.
+const UNCHECKED_PARTS_MAX: usize = 8;
 
 /// Why the WAL can't be followed any further.
 enum UploadError {
@@ -74,12 +78,12 @@ pub(super) struct Upload<'s> {
     last_part_seen_at: Instant,
     /// The last mark in the store.
     mark: Mark,
-    /// The last parts, if other members have uploaded these parts and the comparison is still due.
-    foreign: Vec<Part>,
-    /// Time of the last mark that was added to `pending`.
-    marked: i64,
-    /// When the WAL last had what the member had applied, or more entries.
-    read: Instant,
+    /// The last parts that other members have uploaded, until they are compared with this WAL.
+    unchecked_parts: Vec<Part>,
+    /// Time of the last mark that was added to `pending`, in milliseconds.
+    last_mark_time: i64,
+    /// When a read of the WAL last found new entries, or found none missing.
+    last_progress_at: Instant,
 }
 
 impl<'s> Upload<'s> {
@@ -94,10 +98,11 @@ impl<'s> Upload<'s> {
             pending: Pending::new(last.last + 1, is_working, now),
             last_part: last,
             last_part_seen_at: now,
-            foreign: Vec::new(),
-            // A snapshot's time is rounded up, so earlier marks can be more exact.
-            marked: mark.time - 1000,
-            read: now,
+            unchecked_parts: Vec::new(),
+            // Begin a second early: `mark` can be a snapshot's, whose time is rounded up, and the
+            // marks within that second are more exact.
+            last_mark_time: mark.time - 1000,
+            last_progress_at: now,
             link,
             session,
             place,
@@ -106,12 +111,15 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// Uploads until the backup stops, detaches or fails. Returns whether to attach again.
+    /// Uploads until the backup stops, detaches, fails or gets new credentials. Returns whether it
+    /// has detached, and so must attach again.
     pub(super) async fn follow(mut self, stop: &CancellationToken) -> Result<bool, ShipError> {
         let mut result = self.run(stop).await;
-        // If the member has failed, the pending entries may be the last that are ever known of the
-        // member.
-        if !matches!(&result, Err(UploadError::Failed(it)) if matches!(**it, ShipError::Store(_))) {
+        // Upload what is pending even after an error. If the member has failed, these entries may
+        // have no other copy.
+        let has_store_failed =
+            matches!(&result, Err(UploadError::Failed(it)) if matches!(**it, ShipError::Store(_)));
+        if !has_store_failed {
             result = self.upload(UploadTime::Now).await.and(result);
         }
 
@@ -124,6 +132,7 @@ impl<'s> Upload<'s> {
             }
             Ok(()) => Ok(false),
             Err(UploadError::Detach) => Ok(true),
+            // The member has exited before its backup, which is an orderly end too.
             Err(UploadError::Failed(error))
                 if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) =>
             {
@@ -133,7 +142,8 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// With this note, a successor needn't wait for this cluster's next upload.
+    /// Notes in the store that this backup has ended. A cluster that takes this one's place then
+    /// needn't wait to see whether more uploads come.
     async fn note_end(&self) -> Result<(), ShipError> {
         self.link.write_note(self.place.timeline, Note::Ended(now_in_seconds())).await
     }
@@ -146,12 +156,13 @@ impl<'s> Upload<'s> {
                 return self.read_the_rest().await;
             }
 
-            // etcd 3.4 can apply an entry just before writing the entry to the WAL. A second later,
-            // the entry is written.
+            // Read only up to the index of the previous observation. etcd 3.4 can apply an entry
+            // just before writing it to the WAL, and a second later it is written.
             let applied = look.applied();
             look = self.link.observer.latest().await;
-            self.check(&look)?;
+            self.check_history(&look)?;
             self.read_until(applied, stop).await?;
+            // A member that doesn't answer is an error, but only after its WAL has been read.
             look.status.as_ref().map_err(Clone::clone)?;
 
             let is_forced = self.session.store_failed || self.periodic.snapshots.wants_wal();
@@ -173,30 +184,36 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// Fails if the member has another history than the timeline.
-    fn check(&self, look: &Look) -> Result<(), UploadError> {
+    /// Detaches if the member has another history than the timeline: its data was replaced, or it
+    /// has a quorum and still lacks entries that the store had before the observation.
+    fn check_history(&self, look: &Look) -> Result<(), UploadError> {
         let is_behind = look.began > self.last_part_seen_at
             && look.confirmed().is_ok_and(|index| index < self.last_part.last);
-        if look.era != self.place.era || is_behind { Err(UploadError::Detach) } else { Ok(()) }
+        if look.history_id != self.place.history_id || is_behind {
+            Err(UploadError::Detach)
+        } else {
+            Ok(())
+        }
     }
 
-    /// Reads all entries that the member has applied. If the member exits together with the backup,
-    /// clients can write until that exit.
+    /// Reads the last entries before the backup stops. If the member exits together with the
+    /// backup, clients can write until that exit, so this keeps reading until then.
     async fn read_the_rest(&mut self) -> Result<(), UploadError> {
         let backup = &self.link.backup;
-        let late = CancellationToken::new();
+        let never_cancelled = CancellationToken::new();
         let deadline = Instant::now() + LAST_ENTRIES_TIMEOUT;
         let mut applied = RaftIndex::default();
-        while backup.period.is_some() && Instant::now() < deadline {
-            // Once the member has exited, the WAL says which entries are committed.
-            let is_last = !backup.ends_with_member || database::is_closed(&backup.data);
+        while backup.uploads_wal() && Instant::now() < deadline {
+            // Checked before the read, so that one more read follows the member's exit. The WAL
+            // itself then says which entries are committed.
+            let is_last_read = !backup.ends_with_member || database::is_closed(&backup.data);
             let look = self.link.observer.fresh().await;
-            self.check(&look)?;
+            self.check_history(&look)?;
             applied = look.applied().max(applied);
             sleep(EXIT_POLL_INTERVAL).await;
-            self.read_until(applied, &late).await?;
+            self.read_until(applied, &never_cancelled).await?;
 
-            if is_last && self.last_read() >= applied {
+            if is_last_read && self.last_read() >= applied {
                 break;
             }
         }
@@ -214,7 +231,8 @@ impl<'s> Upload<'s> {
         applied: RaftIndex,
         stop: &CancellationToken,
     ) -> Result<(), UploadError> {
-        if self.link.backup.period.is_none() {
+        if !self.link.backup.uploads_wal() {
+            // No part is ever uploaded: no mark is needed, and no upload would clear the failure.
             self.link.observer.forget_until(Timestamp::MAX);
             self.session.store_failed = false;
             return Ok(());
@@ -224,9 +242,9 @@ impl<'s> Upload<'s> {
             let has_entries = self.read(applied).await?;
             let is_complete = self.last_read() >= applied;
             if has_entries || is_complete {
-                self.read = Instant::now();
-            } else if self.read.elapsed() > MISSING_ENTRIES_TIMEOUT {
-                return Err(self.gap(&self.missing_until(applied)));
+                self.last_progress_at = Instant::now();
+            } else if self.last_progress_at.elapsed() > MISSING_ENTRIES_TIMEOUT {
+                return Err(self.detach_at_gap(&self.missing_until(applied)));
             }
 
             if !has_entries || is_complete || stop.is_cancelled() {
@@ -238,14 +256,15 @@ impl<'s> Upload<'s> {
 
     /// Returns the next entries of the WAL, about as many as fill one part.
     async fn read_entries(&mut self, applied: RaftIndex) -> Result<Vec<Entry>, UploadError> {
-        // The read runs in its own thread, since a disk may be slow.
+        // The read runs in its own thread, since a disk may be slow. The follower moves there, and
+        // leaves a placeholder.
         let mut follower =
             std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.backup.wal, 0));
         let reading = spawn_blocking(move || (follower.entries(applied.0, PART), follower));
         let (entries, follower) = reading.await?;
         self.follower = follower;
 
-        // The follower itself notices another WAL only from its second read on.
+        // The follower notices a replaced WAL only from its second read on, so check the bookmark.
         if !self.link.confirm_wal().await? {
             return Err(UploadError::Detach);
         }
@@ -255,7 +274,7 @@ impl<'s> Upload<'s> {
                 self.link.bookmark.send_replace(self.follower.bookmark());
                 Ok(entries)
             }
-            Err(error @ FollowError::Gap { .. }) => Err(self.gap(&error)),
+            Err(error @ FollowError::Gap { .. }) => Err(self.detach_at_gap(&error)),
             Err(FollowError::Replaced(_)) => {
                 self.link.observer.start_over();
                 Err(UploadError::Detach)
@@ -277,10 +296,11 @@ impl<'s> Upload<'s> {
         let has_entries = entries.peek().is_some();
         let now = Instant::now();
         let next = RaftIndex(self.follower.next());
-        for mark in self.link.observer.marks_after(self.place.era, self.marked, next) {
+        for mark in self.link.observer.marks_after(self.place.history_id, self.last_mark_time, next)
+        {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
             self.pending.add(before.collect(), Some(mark), now);
-            self.marked = mark.time;
+            self.last_mark_time = mark.time;
         }
 
         self.pending.add(entries.collect(), None, now);
@@ -296,7 +316,8 @@ impl<'s> Upload<'s> {
         FollowError::Gap { next: self.follower.next(), found: applied.0 }
     }
 
-    fn gap(&mut self, error: &FollowError) -> UploadError {
+    /// Remembers a gap in the member's WAL, so that the next attach doesn't continue there.
+    fn detach_at_gap(&mut self, error: &FollowError) -> UploadError {
         tracing::warn!(%error, "the member's WAL has a gap");
         self.session.gap_after = Some((self.place.timeline, self.pending.next() - 1));
         UploadError::Detach
@@ -307,12 +328,14 @@ impl<'s> Upload<'s> {
         let Some(period) = self.link.backup.period else { return Ok(()) };
 
         while self.is_due(when, period) {
-            let ahead = self.skip_what_is_stored().await?;
+            let next_stored = self.skip_what_is_stored().await?;
             if self.is_due(when, period) {
-                self.upload_before(ahead).await?;
+                self.upload_before(next_stored).await?;
             }
 
-            if ahead >= self.pending.next() {
+            // If pending entries remain beyond the filled gap, the next round skips the stored
+            // ones.
+            if next_stored >= self.pending.next() {
                 break;
             }
         }
@@ -327,44 +350,44 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// Uploads one part, which ends before the entry `ahead`.
-    async fn upload_before(&mut self, ahead: RaftIndex) -> Result<(), UploadError> {
-        self.compare_foreign().await?;
+    /// Uploads the pending entries before the entry `next_stored`, as one part.
+    async fn upload_before(&mut self, next_stored: RaftIndex) -> Result<(), UploadError> {
+        self.check_parts_of_others().await?;
         let store = self.link.store();
         let timeline = self.place.timeline;
-        let marks = self.pending.records_before(ahead).filter_map(Record::mark);
+        let marks = self.pending.records_before(next_stored).filter_map(Record::mark);
         let (earlier, later): (Vec<Mark>, Vec<Mark>) =
             marks.partition(|mark| mark.time <= self.mark.time);
 
-        // A snapshot's time is rounded up, so an earlier mark can have more entries than the
-        // snapshot.
+        // The search for gaps between marks begins at the store's last mark. If that is a
+        // snapshot's, its time is rounded up, and an earlier mark can have a higher index.
         let index = earlier.iter().map(|mark| mark.index).fold(self.mark.index, u64::max);
         let marks: Vec<Mark> = std::iter::once(Mark { index, ..self.mark }).chain(later).collect();
 
-        // The notes are written before the part, so that the listing never offers an unmarked
-        // time.
-        let mut known_from = None;
+        // A time without marks can't be recovered. Its note is written before the part, so that no
+        // listing offers that time.
+        let mut recoverable_from = None;
         for gap in find_unmarked(&marks) {
             tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after \
                 its first two seconds, it can be recovered only by index");
             self.link.write_note(timeline, Note::Unmarked(gap)).await?;
-            known_from = Some(next_second(gap.until));
+            recoverable_from = Some(next_second(gap.until));
         }
 
-        let records = self.pending.records_before(ahead);
+        let records = self.pending.records_before(next_stored);
         let since = self.last_part.until;
         let (part, bytes) = part::write(&self.header, self.pending.first(), since, records)?;
 
         store.create(&part.name(timeline.directory()), bytes).await?;
         self.pending.uploaded(&part, Instant::now());
         self.mark = marks.last().copied().unwrap_or(self.mark);
-        self.reached(part, known_from);
+        self.note_stored_part(part, recoverable_from);
         Ok(())
     }
 
-    /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or
-    /// the highest index without a gap. This member only fills the gap, and continues the later
-    /// parts like any other member's parts, with proof.
+    /// Drops the pending entries that other members have uploaded. If the store has more parts
+    /// after a gap, returns their first entry, so that this member only fills the gap. Otherwise
+    /// returns `RaftIndex::MAX`.
     async fn skip_what_is_stored(&mut self) -> Result<RaftIndex, UploadError> {
         let directory = self.place.timeline.directory();
         let last = self.last_part.name(directory);
@@ -384,10 +407,11 @@ impl<'s> Upload<'s> {
 
             if (part.last, part.until) > (last.last, last.until) {
                 self.pending.found(&part, Instant::now());
-                self.foreign.retain(Part::has_entries);
-                self.foreign.drain(..self.foreign.len().saturating_sub(FOREIGN_PARTS_MAX));
-                self.foreign.push(part);
-                self.reached(part, None);
+                self.unchecked_parts.retain(Part::has_entries);
+                self.unchecked_parts
+                    .drain(..self.unchecked_parts.len().saturating_sub(UNCHECKED_PARTS_MAX));
+                self.unchecked_parts.push(part);
+                self.note_stored_part(part, None);
             }
         }
 
@@ -396,31 +420,32 @@ impl<'s> Upload<'s> {
 
     /// Checks that the parts of other members have this member's history, before this member
     /// continues these parts.
-    async fn compare_foreign(&mut self) -> Result<(), UploadError> {
-        let Some(&last) = self.foreign.last() else { return Ok(()) };
-        let tail = self.link.read_tail(self.place.timeline.directory(), &self.foreign).await?;
+    async fn check_parts_of_others(&mut self) -> Result<(), UploadError> {
+        let Some(&last) = self.unchecked_parts.last() else { return Ok(()) };
+        let tail =
+            self.link.read_tail(self.place.timeline.directory(), &self.unchecked_parts).await?;
         let tail = tail.ok_or(UploadError::Detach)?;
         if self.link.compare(&tail.entries, self.last_read()).await? != Proof::Same {
             return Err(UploadError::Detach);
         }
 
         self.mark = tail.mark.unwrap_or(Mark { time: last.until.as_millisecond(), ..self.mark });
-        self.foreign.clear();
+        self.unchecked_parts.clear();
         Ok(())
     }
 
-    /// Reports that the store has a part. `from` is the end of a time for which the part has no
-    /// marks.
-    fn reached(&mut self, part: Part, from: Option<Timestamp>) {
+    /// Notes and reports that the store has a part. If the part has a gap without marks,
+    /// `recoverable_from` is the end of that gap.
+    fn note_stored_part(&mut self, part: Part, recoverable_from: Option<Timestamp>) {
         self.last_part = part;
         self.last_part_seen_at = Instant::now();
         self.session.store_failed = false;
-        self.periodic.snapshots.wal_is_stored(part.until);
+        self.periodic.snapshots.note_stored_wal(part.until);
         self.link.observer.forget_until(part.until);
 
         self.link.backup.state.send_modify(|state| {
             state.until = state.until.max(Some(part.until));
-            state.from = state.from.max(from.map(|from| from.min(part.until)));
+            state.from = state.from.max(recoverable_from.map(|from| from.min(part.until)));
             state.is_working = self.pending.is_working();
         });
     }

@@ -1,12 +1,9 @@
-//! Finds the objects whose restoration would do harm, whatever else is written.
+//! Finds the objects whose restoration would do harm, whatever else is written. An undo writes to
+//! etcd directly, so neither the API server nor admission checks it.
 //!
-//! The garbage collector remembers deleted UIDs until kube-controller-manager restarts. That
-//! endangers an object with several owners, of which one was deleted. It also endangers a custom
-//! resource with dependents, if its owner and its CRD were deleted.
-//!
-//! An encryption key, or an alpha or beta API version, counts as known to the API server if an
-//! existing object of the same kind uses it. A custom resource needs a version that its CRD
-//! defines.
+//! Each rule in [`Cluster::harm`] returns why it refuses a step, or `None`. `object` is the version
+//! that the step would write. An *opaque* object is encrypted or in CBOR, so its fields are
+//! unknown.
 
 use super::needs::{Cluster, scoped, storage};
 use super::{Later, UndoStep};
@@ -40,6 +37,7 @@ pub(crate) struct UndoBlocker {
 }
 
 impl UndoBlocker {
+    /// Returns a blocker if the version is of a namespace, CRD or workspace that is being deleted.
     fn from_version(version: &Version) -> Option<Self> {
         let object = version.object.as_deref().filter(|object| object.is_terminating)?;
         let (what, name) = match object.resource.as_str() {
@@ -93,10 +91,13 @@ impl Cluster<'_> {
         })
     }
 
+    /// Whether a running object of the same resource uses an encryption key or an API version. That
+    /// shows that the API server can read this format.
     fn is_in_use(&self, object: &Object, format: &str) -> bool {
         self.formats.get(&storage(object)).is_some_and(|formats| formats.contains(format))
     }
 
+    /// Refuses an object whose encryption key the API server may no longer have.
     fn lost_encryption_key(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         let encryption = object.encryption.as_ref()?;
         let is_known = self.options.encryption_keys.iter().any(|name| encryption.is_called(name))
@@ -108,6 +109,8 @@ impl Cluster<'_> {
         ))
     }
 
+    /// Refuses an object whose namespace, CRD or workspace was already being deleted at the earlier
+    /// moment, and such a namespace, CRD or workspace itself.
     fn late_moment(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let keys = [object.key_of(NAMESPACES, &object.namespace), step.change.key.to_vec()];
         let late = keys
@@ -118,9 +121,15 @@ impl Cluster<'_> {
         late.map(|late| late.to_string())
     }
 
-    /// One object that the API server can't decode fails every list of its kind.
+    /// Refuses an object in an API version that the API server may no longer read. One object that
+    /// it can't decode fails every list of its kind.
     fn unreadable_version(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
-        let version = Some(&object.version).filter(|version| !version.is_empty())?;
+        // An opaque object shows no version.
+        let version = &object.version;
+        if version.is_empty() {
+            return None;
+        }
+
         let definition = object
             .definition()
             .and_then(|key| self.states.live.get(&key).or_else(|| self.states.from.get(&key)));
@@ -150,19 +159,23 @@ impl Cluster<'_> {
         ))
     }
 
+    /// Refuses to overwrite an existing object if only the API server can make that change, or if
+    /// the present status can't be copied into the earlier value.
     fn unchecked_change(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let live = self.states.live.get(step.change.key)?.object.as_deref();
-        let is_alike = live.is_some_and(|live| {
+        let has_same_uid_and_format = live.is_some_and(|live| {
             (&live.uid, &live.version, live.is_json)
                 == (&object.uid, &object.version, object.is_json)
         });
         let why = match object.resource.as_str() {
-            // Secrets and `ConfigMaps` have neither a status nor a generation.
-            "secrets" | "configmaps" if is_alike || object.uid.is_none() => return None,
+            // Secrets and ConfigMaps have no status or generation to keep, so they may be opaque.
+            "secrets" | "configmaps" if has_same_uid_and_format || object.is_opaque() => {
+                return None;
+            }
             resource if NEVER_REVERTED.contains(&resource) => {
                 "the API server must check such a change"
             }
-            _ if !is_alike || object.uid.is_none() => {
+            _ if !has_same_uid_and_format || object.is_opaque() => {
                 "it is encrypted or in another format, so its status can't be kept"
             }
             _ => return None,
@@ -170,6 +183,7 @@ impl Cluster<'_> {
         Some(format!("{why}: change it with kubectl"))
     }
 
+    /// Refuses a Service whose cluster IP or node port another Service has now, or may have.
     fn taken_address(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let mut others =
             self.live_objects(object, SERVICES, "").filter(|(key, _)| *key != step.change.key);
@@ -194,11 +208,13 @@ impl Cluster<'_> {
         Some(format!("{}: create it from its manifest", why?))
     }
 
+    /// Refuses a PV or a StatefulSet whose restoration could make Kubernetes delete a disk.
     fn endangered_disk(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         let why = match &object.details {
             Details::None if object.resource == VOLUMES => {
                 "it is encrypted, so its PVC can't be checked"
             }
+            // The PV may have been written, and so bound, between this version and its deletion.
             Details::Volume { claim: None, is_retained: false, .. }
                 if step.later != Later::Nothing =>
             {
@@ -222,14 +238,17 @@ impl Cluster<'_> {
         Some(format!("{why}. {}", super::needs::RETAIN))
     }
 
+    /// Refuses a Job or a Pod that would do its work a second time.
     fn repeated_work(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
+        // The object's last version before its deletion, if that is known.
         let last = self.states.trail.deleted.get(step.change.key);
         let last = last.filter(|last| last.uid() == object.uid.as_deref());
         let why = match last {
-            _ if object.uid.is_none() && ["jobs", "cronjobs"].contains(&&*object.resource) => {
+            _ if object.is_opaque() && ["jobs", "cronjobs"].contains(&&*object.resource) => {
                 "it is encrypted, and may have finished"
             }
             _ if !object.details.is_unfinished() => return None,
+            // It was deleted unfinished, in the very state that is restored.
             Some(last) if last.details().is_unfinished() && step.later == Later::Nothing => {
                 return None;
             }
@@ -239,6 +258,7 @@ impl Cluster<'_> {
         Some(format!("{why}, and would run again: if you want that, create it from its manifest"))
     }
 
+    /// Refuses an object with an owner that exists neither at the earlier moment nor now.
     fn missing_owner(&self, _: &UndoStep<'_>, object: &Object) -> Option<String> {
         let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none())?;
         Some(format!(
@@ -248,10 +268,14 @@ impl Cluster<'_> {
         ))
     }
 
-    /// The garbage collector remembers the UIDs of deleted owners until it restarts. That memory
-    /// applies whenever the collector examines a dependent: a dependent that isn't deleted yet, a
-    /// dependent that loses another owner, and an owner of a kind that the collector doesn't watch
-    /// yet.
+    /// Refuses an object that the garbage collector would act on, because it remembers deleted UIDs
+    /// until kube-controller-manager restarts. There are three cases:
+    ///
+    /// - The object was deleted, and a dependent still exists. That dependent is about to be
+    ///   deleted.
+    /// - The object has several owners, of which one was deleted.
+    /// - The object is a custom resource with dependents, and its owner and its CRD were deleted.
+    ///   The collector then examines it before it watches that kind again.
     fn remembered_deletion(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         if self.options.controllers_restarted {
             return None;

@@ -1,7 +1,13 @@
 //! Decides what an undo writes, and in which order.
 //!
+//! An undo compares the earlier moment `from` with the later moment `to`, and writes to the `live`
+//! cluster. Each changed key gets a verdict in four steps: it may be left out as transient or
+//! derived, it may conflict with a newer write, its write may do harm, and it may lack a
+//! dependency.
+//!
 //! The rules are about what Kubernetes' controllers would do next. The rules look only within an
-//! object's control plane, and refuse an object without a control plane.
+//! object's control plane, and refuse an object without a control plane. An *opaque* object is
+//! encrypted or in CBOR, so only its key says what it is.
 
 mod harm;
 mod needs;
@@ -27,7 +33,9 @@ use super::trail::Trail;
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct Options {
+    /// Whether changed keys get their earlier values.
     pub(crate) changed: bool,
+    /// Whether created keys are deleted.
     pub(crate) created: bool,
     /// Whether keys are written that expire, or that a controller creates again.
     pub(crate) transient: bool,
@@ -43,11 +51,12 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Whether a plan may need a value.
+    /// Whether a plan may write this version, so that its value must be kept. Addresses, CRDs,
+    /// Endpoints and PVs can be restored together with a selected object.
     pub(crate) fn may_write(&self, filter: &Filter, key: &[u8], version: &Version) -> bool {
         let resource = version.object.as_ref().map_or("", |object| &object.resource);
         // The resource of an opaque value isn't known yet.
-        version.object.as_ref().is_some_and(|object| object.uid.is_none())
+        version.object.as_deref().is_some_and(Object::is_opaque)
             || [ADDRESSES, DEFINITIONS, ENDPOINTS, VOLUMES].contains(&resource)
             || (filter.may_take(key, version)
                 && (self.transient || skipped::short_lived(resource).is_none()))
@@ -73,7 +82,9 @@ pub(crate) enum KeyVerdict {
 pub(crate) struct UndoStep<'k> {
     pub(crate) change: ChangedKey<'k>,
     pub(crate) verdict: KeyVerdict,
+    /// What happened to the key between the restored version and its deletion.
     pub(crate) later: Later,
+    /// Whether a later object of the same name was created and deleted too.
     was_replaced: bool,
     /// Whether a damaged file may have lost a later write or a deletion of the key.
     may_be_outdated: bool,
@@ -99,7 +110,9 @@ pub(crate) struct UndoPlan<'k> {
 pub(crate) struct States<'k> {
     /// The earlier moment, after [`choose_values`].
     pub(crate) from: &'k Keys,
+    /// The later moment.
     pub(crate) to: &'k Keys,
+    /// The running cluster.
     pub(crate) live: &'k Keys,
     /// The known history between `from` and `to`.
     pub(crate) trail: &'k Trail,
@@ -116,18 +129,19 @@ pub(crate) fn plan<'k>(
 
     let (mut changes, kept): (Vec<_>, Vec<_>) =
         filter.compare(from, to).into_iter().partition(|change| {
-            change.was_deleted()
-                || change.is_being_deleted()
-                || if change.before.is_some() { options.changed } else { options.created }
+            let is_asked_for =
+                if change.before.is_some() { options.changed } else { options.created };
+            change.was_deleted() || change.is_being_deleted() || is_asked_for
         });
 
-    let further: BTreeSet<_> = changes
+    // Some deleted keys return with a selected object, such as the PV of a PVC.
+    let companion_keys: BTreeSet<_> = changes
         .iter()
         .filter(|change| change.before.is_some())
         .filter_map(ChangedKey::object)
         .flat_map(|object| companions(object, filter))
         .collect();
-    for key in further.iter().filter(|key| !to.contains_key(*key)) {
+    for key in companion_keys.iter().filter(|key| !to.contains_key(*key)) {
         if let Some((key, before)) = from.get_key_value(key) {
             changes.push(ChangedKey { key, before: Some(before), after: None });
         }
@@ -160,6 +174,7 @@ pub(crate) fn plan<'k>(
         steps.insert(change.key, step);
     }
 
+    // A write that is refused for a missing dependency may be another write's dependency.
     while let unmet @ [_, ..] = cluster.unmet(&steps).as_slice() {
         for (key, verdict) in unmet {
             if let Some(step) = steps.get_mut(&**key) {
@@ -197,7 +212,8 @@ impl<'k> UndoStep<'k> {
         matches!(self.verdict, KeyVerdict::Conflict(_) | KeyVerdict::Refused(_))
     }
 
-    /// Returns the verdict for a key that another client has written or deleted.
+    /// Returns the verdict for a key that another client has written or deleted. That is no
+    /// conflict if Kubernetes creates an equivalent object by itself.
     pub(super) fn overtaken(&self, how: &str) -> KeyVerdict {
         if self.object().is_some_and(is_replaceable) {
             KeyVerdict::LeftOut(DERIVED)
@@ -206,12 +222,13 @@ impl<'k> UndoStep<'k> {
         }
     }
 
-    /// Whether the step restores a `CronJob` that may have run since, and would repeat that run.
+    /// Whether the step restores a `CronJob` that may have run since the restored version. Its
+    /// `lastScheduleTime` is then set to now, so that it doesn't repeat that run.
     pub(super) fn skips_missed_runs(&self) -> bool {
         self.later != Later::Nothing
             && self
                 .object()
-                .is_some_and(|object| object.resource == "cronjobs" && object.uid.is_some())
+                .is_some_and(|object| object.resource == "cronjobs" && !object.is_opaque())
     }
 
     /// Whether the step writes an older value than the last value, for an object that no controller
@@ -268,25 +285,15 @@ impl<'k> UndoStep<'k> {
     /// Returns the verdict that follows from the step's own key, regardless of other objects.
     fn judge_key(&self, live: Option<&Version>, options: &Options) -> KeyVerdict {
         let change = &self.change;
-        let is_as_after =
-            matches!((live, change.after), (Some(live), Some(after)) if live.is_still(after));
-        let newer = |live: &Version| {
-            KeyVerdict::Conflict(format!("was written at revision {}", live.mod_revision))
-        };
-        let refused = |why: &str| KeyVerdict::Refused(why.to_owned());
-
         let Some(old) = change.before.map(Version::restorable) else {
-            return match live {
-                None => KeyVerdict::Done,
-                Some(_) if change.object().is_some() => {
-                    refused("would skip its finalizers: use kubectl delete")
-                }
-                Some(_) if is_as_after => KeyVerdict::Write,
-                Some(live) => newer(live),
-            };
+            return judge_created_key(change, live);
         };
+        let is_unchanged_since_to =
+            matches!((live, change.after), (Some(live), Some(after)) if live.is_still(after));
 
+        // The first arm that applies wins.
         match live {
+            // The key already has its earlier value. An undo writes without a lease, so 0 counts.
             Some(live) if live.has_intent_of(old) && [0, old.lease].contains(&live.lease) => {
                 KeyVerdict::Done
             }
@@ -311,13 +318,15 @@ impl<'k> UndoStep<'k> {
             {
                 KeyVerdict::Done
             }
+            // The key was created again. Only a key without a Kubernetes object is overwritten
+            // then, like a changed key.
             Some(live)
                 if change.was_deleted()
-                    && !(options.changed && is_as_after && old.object.is_none()) =>
+                    && !(options.changed && is_unchanged_since_to && old.object.is_none()) =>
             {
                 self.overtaken(&format!("was created again, at revision {}", live.create_revision))
             }
-            Some(live) if !is_as_after => newer(live),
+            Some(live) if !is_unchanged_since_to => conflict_with(live),
             None if !change.was_deleted() => {
                 KeyVerdict::Conflict("was deleted after --to".to_owned())
             }
@@ -325,6 +334,26 @@ impl<'k> UndoStep<'k> {
             _ => KeyVerdict::Write,
         }
     }
+}
+
+/// Returns the verdict for a key that the earlier moment lacks, so that an undo would delete it.
+fn judge_created_key(change: &ChangedKey<'_>, live: Option<&Version>) -> KeyVerdict {
+    match live {
+        None => KeyVerdict::Done,
+        Some(_) if change.object().is_some() => {
+            refused("would skip its finalizers: use kubectl delete")
+        }
+        Some(live) if change.after.is_some_and(|after| live.is_still(after)) => KeyVerdict::Write,
+        Some(live) => conflict_with(live),
+    }
+}
+
+fn conflict_with(live: &Version) -> KeyVerdict {
+    KeyVerdict::Conflict(format!("was written at revision {}", live.mod_revision))
+}
+
+fn refused(why: &str) -> KeyVerdict {
+    KeyVerdict::Refused(why.to_owned())
 }
 
 impl<'k> UndoPlan<'k> {
@@ -346,7 +375,7 @@ impl<'k> UndoPlan<'k> {
                 "A Service's load balancer is created again, perhaps with another address.",
             ),
             (
-                objects().any(|object| object.uid.is_none()),
+                objects().any(Object::is_opaque),
                 "An encrypted object doesn't show its owners or a pending deletion: check that it \
                  stays. One with a finalizer may stay only with --earlier-values.",
             ),

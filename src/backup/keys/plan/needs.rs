@@ -1,5 +1,8 @@
 //! Finds the objects that an object depends on, and checks that each dependency exists or is
-//! written.
+//! written by the undo.
+//!
+//! `states.from` is the earlier moment, and `states.live` the running cluster. An *opaque* object
+//! is encrypted or in CBOR, so it shows no UID and no owners.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -80,7 +83,7 @@ pub(super) fn storage(object: &Object) -> (Option<&str>, &str) {
     (object.plane.as_ref().map(|plane| &*plane.prefix), &object.resource)
 }
 
-/// The objects of all control planes, with indices.
+/// The inputs of a plan, with lookup tables over the objects of all control planes.
 pub(super) struct Cluster<'k> {
     pub(super) states: States<'k>,
     pub(super) options: &'k Options,
@@ -103,12 +106,12 @@ pub(super) struct Cluster<'k> {
 /// these keys.
 pub(super) fn companions(object: &Object, filter: &Filter) -> Vec<Vec<u8>> {
     let has_own_endpoints = matches!(object.details, Details::Service { has_selector: false, .. });
-    // With only a part of its objects, a CRD would seem complete.
+    // A CRD returns only with all of its objects. Otherwise the kind would seem fully restored.
     let takes_whole_kind = filter.namespaces.is_empty() && filter.prefix.is_empty();
 
     let mut keys = bound_keys(object);
     if has_own_endpoints {
-        keys.push(object.key_in(ENDPOINTS));
+        keys.push(object.key_with_same_name(ENDPOINTS));
     }
     if takes_whole_kind {
         keys.extend(object.definition());
@@ -207,6 +210,9 @@ impl<'k> Cluster<'k> {
         self.live_with_uid(self.owner_key(object, owner)?, &owner.uid)
     }
 
+    /// Returns a key's present version, if that is the object with this UID. An opaque object
+    /// counts as that object unless it was created again, with another value, since the earlier
+    /// moment.
     fn live_with_uid(&self, key: &[u8], uid: &str) -> Option<&'k Version> {
         let live = self.states.live.get(key)?;
         let is_as_then =
@@ -216,6 +222,7 @@ impl<'k> Cluster<'k> {
             .then_some(live)
     }
 
+    /// Returns the keys that an object depends on.
     pub(super) fn needs(&self, object: &Object) -> Vec<Prerequisite> {
         let exists = |key: &Vec<u8>| {
             self.states.from.contains_key(key) || self.states.live.contains_key(key)
@@ -224,18 +231,21 @@ impl<'k> Cluster<'k> {
         let mut places = vec![object.key_of(NAMESPACES, &object.namespace)];
         places.extend(object.definition());
         if object.resource == ENDPOINTS {
-            places.push(object.key_in(SERVICES));
+            places.push(object.key_with_same_name(SERVICES));
         }
         if object.resource != LOGICAL_CLUSTERS {
             places.extend(object.plane.as_ref().and_then(ControlPlane::logical_cluster));
         }
         places.extend(self.bindings.get(&scoped(object, &object.resource)).map(|key| key.to_vec()));
 
+        // Some of these keys don't apply, such as the namespace of a cluster-scoped object.
         let mut needs: Vec<_> =
             places.into_iter().filter(exists).map(|key| (key, Role::Place)).collect();
         for owner in &object.owners {
             let Some(key) = self.owner_key(object, owner) else { continue };
             let former = self.states.from.get(key).and_then(|version| version.object.as_deref());
+            // The owner is gone too, and is of the built-in kind, not a custom resource of that
+            // name.
             let is_adopted = object.owners.len() == 1
                 && ADOPTIONS.contains(&(&owner.kind, &object.resource))
                 && self.live_with_uid(key, &owner.uid).is_none()
@@ -253,8 +263,9 @@ impl<'k> Cluster<'k> {
             Details::Volume { claim: Some((name, uid)), is_retained: false, .. } => {
                 needs.push((object.key_of(CLAIMS, name), Role::Claim(uid.clone())));
             }
+            // Only a deleted StatefulSet needs its PVCs first.
             Details::Set { templates, ordinals, .. }
-                if !self.states.live.contains_key(&object.key_in(&object.resource)) =>
+                if !self.states.live.contains_key(&object.key_with_same_name(&object.resource)) =>
             {
                 let claims = templates
                     .iter()
@@ -270,8 +281,9 @@ impl<'k> Cluster<'k> {
         needs.into_iter().map(|(key, role)| Prerequisite { key, role }).collect()
     }
 
-    /// Returns the PVCs that a StatefulSet would replace by empty PVCs, except the PVCs that can
-    /// only be written after the StatefulSet.
+    /// Returns the earlier moment's PVCs of one template of a StatefulSet. They must be written
+    /// first, or the StatefulSet would create empty ones. Leaves out a PVC that has several owners
+    /// or a Pod as its owner, since it can only be written after the StatefulSet.
     fn former_claims(&self, set: &Object, template: &str, ordinals: &Range<u64>) -> Vec<Vec<u8>> {
         let prefix = set.key_of(CLAIMS, &format!("{}/{template}-{}-", set.namespace, set.name));
         let later = self.states.from.range(prefix.clone()..);
@@ -295,6 +307,7 @@ impl<'k> Cluster<'k> {
         let unmet = writes().filter_map(|step| {
             let key = step.change.key;
             let object = step.object()?;
+            // An `IPAddress` is restored only for a Service that is restored too.
             if object.resource == ADDRESSES && !needed.contains(key) {
                 return Some((key.to_vec(), KeyVerdict::LeftOut(DERIVED)));
             }
@@ -314,7 +327,8 @@ impl<'k> Cluster<'k> {
         unmet.collect()
     }
 
-    /// Says what is wrong with a needed key.
+    /// Says what is wrong with a key that `object` needs, as the end of "needs KEY, which …".
+    /// Returns `None` if the need is met.
     fn describe_lack(
         &self,
         object: &Object,
@@ -323,9 +337,10 @@ impl<'k> Cluster<'k> {
     ) -> Option<&'static str> {
         let old = self.states.from.get(key);
         let written = written(steps, key);
-        let other = match (written, self.states.live.get(key)) {
+        // The version that the needed key has once the undo is written.
+        let needed = match (written, self.states.live.get(key)) {
             (Some(written), _) => written,
-            (None, Some(live)) if self.is_doomed(live, steps) => {
+            (None, Some(live)) if self.will_be_deleted(live, steps) => {
                 return Some("is being deleted: run this again when it is gone");
             }
             (None, Some(live)) => live,
@@ -334,7 +349,7 @@ impl<'k> Cluster<'k> {
             (None, None) => return Some("was already gone: choose an earlier --from"),
         };
 
-        match (role, other.details()) {
+        match (role, needed.details()) {
             (Role::Owner(uid) | Role::Adopter(uid), _)
                 if written.map_or_else(
                     || self.live_with_uid(key, uid).is_none(),
@@ -343,19 +358,20 @@ impl<'k> Cluster<'k> {
             {
                 Some("has a new UID, so the garbage collector would delete this")
             }
+            // The `IPAddress` was created again while this Service didn't exist.
             (Role::Address, _)
-                if other.uid() != old.and_then(Version::uid)
-                    && !self.states.live.contains_key(&object.key_in(SERVICES)) =>
+                if needed.uid() != old.and_then(Version::uid)
+                    && !self.states.live.contains_key(&object.key_with_same_name(SERVICES)) =>
             {
                 Some("was given away")
             }
-            (Role::Claim(uid), _) if other.uid() != Some(uid) => Some("has another UID"),
+            (Role::Claim(uid), _) if needed.uid() != Some(uid) => Some("has another UID"),
             (Role::Claim(_), Details::Claim { volume })
                 if !["", &object.name].contains(&&**volume) =>
             {
                 Some("is bound to another PV")
             }
-            (Role::Volume, _) if other.is_ending() => Some(
+            (Role::Volume, _) if needed.is_ending() => Some(
                 "is about to lose its disk: give it the reclaim policy Retain now, and run this \
                  again",
             ),
@@ -370,7 +386,8 @@ impl<'k> Cluster<'k> {
 
     /// Whether an object of the running cluster is being deleted: by itself, with its namespace, or
     /// with all of its owners.
-    fn is_doomed(&self, version: &'k Version, steps: &UndoSteps<'_>) -> bool {
+    fn will_be_deleted(&self, version: &'k Version, steps: &UndoSteps<'_>) -> bool {
+        // Walks up the owners. One chain of owners that stays is enough to keep the object.
         let mut open: Vec<&Object> = version.object.as_deref().into_iter().collect();
         let mut seen = HashSet::new();
         while let Some(object) = open.pop() {
@@ -379,10 +396,10 @@ impl<'k> Cluster<'k> {
                 continue;
             }
 
-            let returns = |owner| {
+            let is_restored = |owner| {
                 self.owner_key(object, owner).is_some_and(|key| written(steps, key).is_some())
             };
-            if object.owners.is_empty() || object.owners.iter().any(returns) {
+            if object.owners.is_empty() || object.owners.iter().any(is_restored) {
                 return false;
             }
 
@@ -392,6 +409,7 @@ impl<'k> Cluster<'k> {
             );
         }
 
+        // No chain stays. But Kubernetes deletes only objects, and no plain keys.
         version.object.is_some()
     }
 }

@@ -27,6 +27,8 @@ pub(super) fn sorted(steps: UndoSteps<'_>) -> Vec<UndoStep<'_>> {
 
     let mut ranks: HashMap<&[u8], usize> =
         steps.iter().filter_map(|(key, step)| Some((*key, initial_rank(step, &owners)?))).collect();
+    // Each pass raises a key's rank above the ranks of the keys that must precede it. A PVC's PV is
+    // left out, since it is placed below.
     for _ in 0..DEPTH_MAX {
         for (key, need) in needs().filter(|(_, need)| need.role != Role::Volume) {
             let (earlier, later) = if matches!(need.role, Role::Adopter(_)) {
@@ -41,8 +43,9 @@ pub(super) fn sorted(steps: UndoSteps<'_>) -> Vec<UndoStep<'_>> {
         }
     }
 
-    // An address comes just before its Service, and a PV just after its PVC, because a controller
-    // would act on either object alone.
+    // An address comes just before its Service, and a PV without owners just after its PVC, because
+    // a controller would act on either object alone. Each maps to the key that it is sorted with,
+    // and to its side of that key: -1 for before, 1 for after.
     let mut neighbours: HashMap<Vec<u8>, (&[u8], i8)> = HashMap::new();
     for (key, need) in needs() {
         let needed = steps.get(&*need.key).and_then(UndoStep::object);
@@ -62,11 +65,12 @@ pub(super) fn sorted(steps: UndoSteps<'_>) -> Vec<UndoStep<'_>> {
     steps
 }
 
-/// Returns the rank of a write before its dependencies count. `None` means last.
+/// Returns the rank of a write before its dependencies count. A lower rank is written earlier, and
+/// `None` means last.
 fn initial_rank(step: &UndoStep<'_>, owners: &HashSet<&[u8]>) -> Option<usize> {
     match step.object().map_or("", |object| &object.resource) {
         NAMESPACES if !owners.contains(step.change.key) => None,
-        // An encrypted token doesn't show its account.
+        // A token's Secret needs its account, but doesn't show that if it is encrypted.
         "serviceaccounts" => Some(0),
         // Workloads and operators would create empty objects in their place.
         CLAIMS | ADDRESSES | "secrets" | "configmaps" => Some(1),

@@ -1,5 +1,6 @@
-//! Decides which keys are left to expire, or to Kubernetes. Kubernetes' controllers rely on being
-//! the only writer of derived objects.
+//! Decides which keys an undo skips. A *transient* key expires or is soon replaced, and is written
+//! only on request. A *derived* object is computed by a controller of Kubernetes, which relies on
+//! being its only writer.
 
 use super::needs::{Cluster, DERIVED};
 use crate::backup::keys::details::Details;
@@ -22,6 +23,7 @@ impl Cluster<'_> {
     pub(super) fn left_out(&self, change: &ChangedKey<'_>) -> Option<&'static str> {
         let version = change.before.map(Version::restorable).or(change.after)?;
         let object = version.object.as_deref();
+        // The API server's allocated IPs and ports, and the record of its last compaction.
         if object.is_some_and(|object| object.resource == "ranges")
             || change.key == b"compact_rev_key"
         {
@@ -34,11 +36,14 @@ impl Cluster<'_> {
             return transient;
         }
 
-        let is_status = matches!((change.before, change.after), (Some(old), Some(new)) if old.has_intent_of(new));
+        let is_only_status = match (change.before, change.after) {
+            (Some(old), Some(new)) => old.has_intent_of(new),
+            _ => false,
+        };
         if self.is_derived(change, object?) {
             Some(DERIVED)
         } else {
-            (is_status && !change.was_deleted()).then_some("only its status has changed")
+            (is_only_status && !change.was_deleted()).then_some("only its status has changed")
         }
     }
 
@@ -46,9 +51,11 @@ impl Cluster<'_> {
         match object.resource.as_str() {
             _ if object.details == Details::Derived => true,
             "volumeattachments" => true,
-            "endpointslices" => object.uid.is_none(),
+            // An encrypted slice doesn't show who wrote it, and nearly all are Kubernetes' own.
+            "endpointslices" => object.is_opaque(),
+            // Kubernetes writes them, unless their Service is known to have no selector.
             ENDPOINTS => {
-                let key = object.key_in(SERVICES);
+                let key = object.key_with_same_name(SERVICES);
                 let mut services = [self.states.from, self.states.live]
                     .into_iter()
                     .filter_map(|keys| keys.get(&key));
@@ -71,7 +78,7 @@ impl Cluster<'_> {
 fn transient(object: &Object) -> Option<&'static str> {
     match (&object.details, object.controller()) {
         (Details::Pod { .. }, Some(_)) => Some("its controller creates a new Pod"),
-        // Provisioners start such Pods to erase a disk.
+        // Provisioners start such Pods to erase a disk, which must not happen again.
         (Details::Pod { runs_once: true, .. }, _) => Some("a Pod that runs once"),
         (Details::Job { .. }, Some(controller)) if controller.kind == "CronJob" => {
             Some("a Job of a CronJob")

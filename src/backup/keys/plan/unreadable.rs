@@ -9,14 +9,16 @@ use crate::backup::keys::object::Object;
 use crate::base::text::{escaped, printable};
 
 impl Cluster<'_> {
-    /// Returns why a step must not be written. `step.needs` must be filled in.
+    /// Returns why a step must not be written, if the snapshot file is damaged and the step relies
+    /// on a lost part. `step.needs` must be filled in.
     pub(super) fn unreadable(&self, step: &UndoStep<'_>) -> Option<String> {
         let loss = &self.states.trail.loss;
         if loss.is_empty() {
             return None;
         }
 
-        if step.change.before.is_none() {
+        let would_delete_key = step.change.before.is_none();
+        if would_delete_key {
             let why =
                 "may have been in the lost end of the file: if it is new, delete it with etcdctl";
             return loss.lacks_end().then(|| why.to_owned());
@@ -29,6 +31,7 @@ impl Cluster<'_> {
             );
         }
 
+        // Only an object with a known control plane has dependencies that can be looked up.
         let object = step.object().filter(|object| object.plane.is_some())?;
         let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none());
         let what = match owner {
@@ -48,7 +51,8 @@ impl Cluster<'_> {
         let namespace =
             (!object.namespace.is_empty()).then(|| object.key_of(NAMESPACES, &object.namespace));
 
-        // A kind of an aggregated API server has no CRD.
+        // A kind of an aggregated API server has no CRD. So the CRD is demanded only if no running
+        // object shows that the kind is served.
         let definition = match object.definition() {
             Some(key) if self.live_objects(object, &object.resource, "").next().is_none() => {
                 Some(key)
@@ -61,6 +65,8 @@ impl Cluster<'_> {
             return Some(key);
         }
 
+        // A deleted StatefulSet needs a PVC for each ordinal. `step.needs` has only the PVCs that
+        // the file still has.
         let Details::Set { templates, ordinals, .. } = &object.details else { return None };
         if !step.change.was_deleted() {
             return None;

@@ -1,4 +1,5 @@
-//! Decides which version of a deleted key is restored.
+//! Decides which version of a deleted key is restored: that of the earlier moment, or the last one
+//! before the deletion, which has the writes in between.
 //!
 //! If an object has a `deletionTimestamp` at the earlier moment, its last version from before that
 //! deletion is restored, unless that version is compacted.
@@ -38,7 +39,10 @@ impl<'k> UndoPlan<'k> {
             (RestoredValues::Earlier, _) => None,
             (RestoredValues::Last, keys) if !keys.is_empty() => Some(UndoFinding::Values(keys)),
             _ if !self.omitted.is_empty() => Some(UndoFinding::Omitted),
-            _ => (self.trail.complete_since > self.trail.start).then_some(UndoFinding::Gap),
+            _ => {
+                let has_skipped_revisions = self.trail.complete_since > self.trail.start;
+                has_skipped_revisions.then_some(UndoFinding::Gap)
+            }
         }
     }
 }
@@ -48,7 +52,8 @@ impl<'k> UndoPlan<'k> {
 pub(crate) enum UndoFinding<'k> {
     /// The last values of these keys are unknown, so nothing may be written.
     Values(Vec<&'k [u8]>),
-    /// The omitted keys have neither a known last value nor an earlier one.
+    /// Some keys were created after the earlier moment and then deleted, and aren't restored: see
+    /// `UndoPlan::omitted`.
     Omitted,
     /// Keys may have been created and deleted in revisions that can't be read.
     Gap,
@@ -57,6 +62,7 @@ pub(crate) enum UndoFinding<'k> {
 /// What happened to a key between the restored version and the key's deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Later {
+    /// The key wasn't deleted, or had the restored value until its deletion.
     Nothing,
     /// The key's last write has this revision.
     Written(i64),
@@ -82,8 +88,9 @@ impl Later {
     }
 }
 
-/// Puts the last versions of deleted keys into the earlier moment, if the options ask for last
-/// values or only a status differs.
+/// Replaces the versions in the earlier moment `from` by the last versions of the `deleted` keys,
+/// so that the plan restores those. Does so if the options ask for last values, or if only the
+/// status differs.
 pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) {
     for (key, last) in deleted {
         let old = from.get(key);
@@ -91,22 +98,27 @@ pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) 
         let is_wanted = (options.values != RestoredValues::Earlier && !may_hide_deletion(last))
             || old.is_some_and(|old| old.has_intent_of(last));
 
-        // A version that is being deleted shows that the moment is too late, and must stay for that
-        // check.
+        // A version that is already being deleted stays, so that the plan refuses the moment as too
+        // late.
         if is_wanted && !old.is_some_and(Version::is_ending) {
             let mut last = last.clone();
-            // A lease that the key got afterwards may be the mistake.
-            last.lease = old.filter(|old| old.lease == 0).map_or(last.lease, |old| old.lease);
+            // A key with a lease is skipped as transient. But a lease that the key only got after
+            // the moment may be the very mistake that has deleted it.
+            if old.is_some_and(|old| old.lease == 0) {
+                last.lease = 0;
+            }
             from.insert(key.clone(), last);
         }
     }
 }
 
-/// Whether an opaque object may have a `deletionTimestamp`. Secrets and `ConfigMaps` rarely have
-/// finalizers, and their deletion deletes nothing else.
+/// Whether a version may have a `deletionTimestamp` that can't be seen, since the value is opaque:
+/// encrypted or in CBOR. Secrets and `ConfigMaps` don't count: they rarely have finalizers, and
+/// their deletion deletes nothing else.
 fn may_hide_deletion(last: &Version) -> bool {
     let is_opaque = last.object.as_ref().is_some_and(|object| {
-        object.uid.is_none() && !["secrets", "configmaps"].contains(&&*object.resource)
+        object.is_opaque() && !["secrets", "configmaps"].contains(&&*object.resource)
     });
-    is_opaque && last.mod_revision != last.create_revision
+    let was_updated = last.mod_revision != last.create_revision;
+    is_opaque && was_updated
 }
