@@ -177,12 +177,13 @@ async fn run_agent(args: Args) -> Result<(), CommandError> {
 
     let address = args.listen.unwrap_or_else(all_addresses);
     let stop = CancellationToken::new();
-    let (tell_port, port) = oneshot::channel();
+    // The probe server gets its port from the agent, which first has to read the configuration.
+    let (port_sender, probe_port) = oneshot::channel();
     let settings =
         args.setting.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
 
-    let context = build_context(args, cluster, address, tell_port).await;
-    let probes = tokio::spawn(probes::serve(address, port, Arc::clone(&context.local)));
+    let context = build_context(args, cluster, address, port_sender).await;
+    let probes = tokio::spawn(probes::serve(address, probe_port, Arc::clone(&context.local)));
     let reaper = tokio::spawn(crate::agent::process::reap::run());
     let work = Agent::new(context).with_settings(settings).run(stop.clone());
 
@@ -199,7 +200,7 @@ async fn build_context(
     args: Args,
     cluster: Cluster,
     address: IpAddr,
-    tell_port: oneshot::Sender<u16>,
+    port_sender: oneshot::Sender<u16>,
 ) -> Context {
     let identity = Identity {
         etcd: args.etcd_name.unwrap_or_default(),
@@ -208,7 +209,7 @@ async fn build_context(
         uid: args.pod_uid.unwrap_or_default(),
     };
 
-    let search = std::env::var_os("PATH").unwrap_or_default();
+    let search_path = std::env::var_os("PATH").unwrap_or_default();
     let mode = |port| Mode {
         is_plain: args.plain.contains(&port),
         is_automatic: args.auto_tls.contains(&port),
@@ -227,7 +228,8 @@ async fn build_context(
         Mounted::below(Path::new("/")).of_pod(&identity.etcd, &identity.namespace, modes, user);
     let mut endpoints = args.service_endpoints;
 
-    // The Service may lead to a member with either scheme.
+    // With `--plain clients`, the client Service (the first endpoint) may lead to a member with or
+    // without TLS. So also try the Service by plain HTTP.
     if modes.clients.is_plain
         && let Some(service) = endpoints.first()
     {
@@ -235,36 +237,37 @@ async fn build_context(
         endpoints.push(plain);
     }
 
-    let own = if address.is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { address };
+    let local_address =
+        if address.is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { address };
 
     Context {
         pod: identity.pod,
         api,
         endpoints,
         volume: Volume::new(&args.data_dir),
-        binary: Binary::find(&search).await.map_err(|error| error.to_string()),
+        binary: Binary::find(&search_path).await.map_err(|error| error.to_string()),
         local: Arc::new(
-            Local::new(mounted.clone(), in_url(own))
+            Local::new(mounted.clone(), url_host(local_address))
                 .with_health_check(Duration::from_secs(args.health_timeout), args.write_check),
         ),
         mounted,
-        listen: in_url(address),
+        listen: url_host(address),
         patience: Duration::from_secs(args.stalled_after),
-        tell_port: Some(tell_port),
+        tell_port: Some(port_sender),
     }
 }
 
 /// Returns the user root, whose password is read for each login.
-fn root_user(api: ApiServer, place: PasswordRef) -> EtcdUser {
+fn root_user(api: ApiServer, secret: PasswordRef) -> EtcdUser {
     let password = move || {
         let api = api.clone();
-        let place = place.clone();
-        async move { Ok(api.read_password(&place).await?) }.boxed()
+        let secret = secret.clone();
+        async move { Ok(api.read_password(&secret).await?) }.boxed()
     };
     EtcdUser { name: ROOT.to_owned(), password: Box::new(password) }
 }
 
-fn in_url(address: IpAddr) -> String {
+fn url_host(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => address.to_string(),
         IpAddr::V6(address) => format!("[{address}]"),
@@ -284,7 +287,7 @@ mod tests {
 
     #[test]
     fn ipv6_addresses_have_brackets_in_urls() {
-        assert_eq!(in_url("::1".parse().unwrap()), "[::1]");
-        assert_eq!(in_url("0.0.0.0".parse().unwrap()), "0.0.0.0");
+        assert_eq!(url_host("::1".parse().unwrap()), "[::1]");
+        assert_eq!(url_host("0.0.0.0".parse().unwrap()), "0.0.0.0");
     }
 }

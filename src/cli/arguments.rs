@@ -17,10 +17,12 @@ pub(super) fn is_plugin(arguments: &[OsString]) -> bool {
     name.is_some_and(|name| name.as_encoded_bytes().starts_with(b"kubectl-"))
 }
 
+/// Puts the command first. If none is named, the program serves, and the plugin without any
+/// argument prints its help.
 pub(super) fn normalize(root: &Command, arguments: Vec<OsString>) -> Vec<OsString> {
     let mut arguments = with_command_first(root, &arguments).unwrap_or(arguments);
     if !is_plugin(&arguments) {
-        return with_command(arguments);
+        return with_default_command(arguments);
     }
 
     if arguments.len() == 1 {
@@ -40,6 +42,7 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
         let word = rest.next()?;
         match word.to_str()? {
             flag if GLOBAL.contains(&flag) => flags.extend([word, rest.next()?]),
+            // The value is in the same word, as in `-nshop` or `--context=prod`.
             flag if flag.starts_with("-n") || GLOBAL.contains(&flag.split('=').next()?) => {
                 flags.push(word);
             }
@@ -58,16 +61,16 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
 }
 
 /// Inserts `serve` if the arguments are empty or begin with a flag, and so name no command.
-fn with_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    let of_root = ["-h", "--help", "-V", "--version"].map(OsStr::new);
-    let names_none = match arguments.get(1) {
+fn with_default_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    let root_flags = ["-h", "--help", "-V", "--version"].map(OsStr::new);
+    let lacks_command = match arguments.get(1) {
         None => true,
         Some(first) => {
-            first.as_encoded_bytes().starts_with(b"-") && !of_root.contains(&first.as_os_str())
+            first.as_encoded_bytes().starts_with(b"-") && !root_flags.contains(&first.as_os_str())
         }
     };
 
-    if names_none {
+    if lacks_command {
         arguments.insert(arguments.len().min(1), "serve".into());
     }
     arguments

@@ -202,6 +202,7 @@ pub(super) struct ControllerArgs {
 
 /// The flags about what the controller allows pods. The admission server and `lint` take them too,
 /// to warn of the rest.
+// "The rest" is whatever an Etcd asks for beyond these flags, such as another type of volume.
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = CONTROLLER)]
 pub(super) struct AllowanceArgs {
@@ -325,6 +326,7 @@ impl ControllerArgs {
                 pull_secrets: self.image_pull_secrets.clone(),
                 assigns_users: self.member_user == "assigned",
                 init_resources: self.init_resources.iter().cloned().collect(),
+                // `None` stands for the agent's default.
                 drain_seconds: Some(self.member_drain_time.as_secs())
                     .filter(|seconds| *seconds != crate::base::member::DRAIN_SECONDS),
                 reconnect_time: self.client_reconnect_time,
@@ -394,17 +396,20 @@ type StartRecipient = Box<dyn FnOnce(CancellationToken) -> BoxFuture<'static, ()
 pub(super) struct BackgroundTasks {
     /// Readiness conditions and metrics of the tasks.
     pub(super) attached: Attached,
-    /// Finds the stored Etcd for a review of its Scale; `None` without a cluster.
+    /// Looks up an Etcd for a request to its `scale` subresource, which doesn't contain the Etcd.
+    /// `None` if no Etcds are cached.
     pub(super) stored: Option<Arc<dyn Stored>>,
     /// Passes self-managed certificates to the server.
     pub(super) held: CertificateHandle,
     /// The user that the controller acts as; `None` if no controller runs here, or if the user
     /// isn't known.
     pub(super) controller_user: Option<String>,
+    /// Whether this process is an admission server, and not only a controller.
     answers_reviews: bool,
     cluster: Option<Cluster>,
     tasks: Vec<(&'static str, StartTask)>,
-    /// Tasks that pass records on, and so must outlast the last review.
+    /// Tasks that turn audit records into ConfigMaps or Events. Unlike `tasks`, they must keep
+    /// running until the last admission request is answered.
     recipients: Vec<StartRecipient>,
 }
 
@@ -420,13 +425,14 @@ impl BackgroundTasks {
         background.add_metrics(telemetry::register);
         let Some(cluster) = connect(args).await? else { return Ok(background) };
 
-        let renaming = cluster.user.as_deref().and_then(describe_renaming);
-        if let Some(renaming) = &renaming {
-            tracing::warn!("{renaming}");
+        // A warning if the server runs as another ServiceAccount than the manifests expect.
+        let account_warning = cluster.user.as_deref().and_then(describe_renaming);
+        if let Some(account_warning) = &account_warning {
+            tracing::warn!("{account_warning}");
         }
 
         if let Some(certificates) = certificates {
-            background.manage_certificates(&cluster, args, certificates, renaming);
+            background.manage_certificates(&cluster, args, certificates, account_warning);
         }
         if let Some(controller) = controller {
             background.add_controller(&cluster, args, controller);
@@ -511,7 +517,9 @@ impl BackgroundTasks {
         match (self.cluster.clone(), of_file) {
             (Some(cluster), _) => {
                 let etcds = Arc::clone(&etcds);
-                self.start("etcds", move |stop| stored_etcds::watch(cluster.client, etcds, stop));
+                self.add_task("etcds", move |stop| {
+                    stored_etcds::watch(cluster.client, etcds, stop)
+                });
             }
             (None, Some(of_file)) => etcds.fill(of_file),
             (None, None) => return,
@@ -525,12 +533,14 @@ impl BackgroundTasks {
         });
     }
 
+    /// Adds two tasks: `leaf` issues this replica's serving certificate, and `lease` renews the CA
+    /// while this replica holds the Lease.
     fn manage_certificates(
         &mut self,
         cluster: &Cluster,
         cluster_args: &ClusterArgs,
         args: &CertificateArgs,
-        renaming: Option<String>,
+        account_warning: Option<String>,
     ) {
         let settings = args.settings(cluster_args.namespace(cluster));
         let identity = lease::identity();
@@ -549,12 +559,15 @@ impl BackgroundTasks {
 
         self.add_metrics(move |registry| metrics.register(registry));
         self.add_metrics(move |registry| lease_metrics.register(registry));
-        self.attached.conditions.push(Arc::new(readiness::authority(status, renaming)));
+        self.attached.conditions.push(Arc::new(readiness::authority(status, account_warning)));
         self.report_lease("lease", &elector);
 
-        self.start("leaf", move |stop| leaves.run(stop));
-        self.start("lease", move |stop| async move {
-            elector.run(stop, move |over| keeper.clone().run(over)).await.map_err(io::Error::other)
+        self.add_task("leaf", move |stop| leaves.run(stop));
+        self.add_task("lease", move |stop| async move {
+            elector
+                .run(stop, move |term_over| keeper.clone().run(term_over))
+                .await
+                .map_err(io::Error::other)
         });
     }
 
@@ -589,14 +602,15 @@ impl BackgroundTasks {
         self.attached.conditions.push(Arc::new(readiness::watching(health)));
         self.report_lease("controller-lease", &elector);
 
-        self.start("controller", move |stop| async move {
+        self.add_task("controller", move |stop| async move {
             elector
-                .run(stop, move |over| controller.clone().run(over))
+                .run(stop, move |term_over| controller.clone().run(term_over))
                 .await
                 .map_err(io::Error::other)
         });
     }
 
+    /// Adds a readiness condition about the access to a Lease.
     fn report_lease(&mut self, name: &'static str, elector: &Elector<KubernetesLease>) {
         let access = readiness::lease_access(name, elector.watch_error(), self.answers_reviews);
         self.attached.conditions.push(Arc::new(access));
@@ -606,7 +620,8 @@ impl BackgroundTasks {
         self.attached.metrics.push(Arc::new(register));
     }
 
-    fn start<F>(
+    /// Registers a task. It only begins with [`Self::tasks`].
+    fn add_task<F>(
         &mut self,
         name: &'static str,
         task: impl FnOnce(CancellationToken) -> F + Send + 'static,

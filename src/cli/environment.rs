@@ -14,7 +14,8 @@ use crate::base::text::typos::rank_similar;
 /// Prefix of every flag's variable.
 const PREFIX: &str = "ETCD_WARDEN_";
 
-/// Never suggested: this variable starts an operator, which must not run next to etcd-druid.
+/// Never suggested for a typo: this variable starts the controller, which must not run next to
+/// etcd-druid.
 const CONTROLLER_VARIABLE: &str = "ETCD_WARDEN_CONTROLLER";
 
 /// A variable with our prefix that belongs to no flag.
@@ -49,6 +50,8 @@ fn flag_variables(command: &Command) -> BTreeSet<String> {
     variables.map(|variable| variable.to_string_lossy().into_owned()).collect()
 }
 
+/// Returns those of the environment's `names` that have our prefix, but aren't among the flags'
+/// `variables`.
 fn find_unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<UnknownVariable> {
     let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !variables.contains(*name));
     let unknown = ours.filter(|name| !is_service_link(name, names));
@@ -100,18 +103,19 @@ fn without_prefix(variable: &str) -> &str {
 
 /// Adds to an error the variable that the value came from, if the flag isn't on the command line.
 pub(super) fn with_variable(mut error: Error, command: &Command, arguments: &[OsString]) -> Error {
-    let shown = match error.get(ContextKind::InvalidArg) {
+    // clap names the argument with its value, as in `--listen <ADDRESS>`.
+    let flag = match error.get(ContextKind::InvalidArg) {
         Some(ContextValue::String(shown)) => {
             shown.split([' ', '=', '[']).next().unwrap_or_default().to_owned()
         }
         _ => return error,
     };
 
-    let is_given = |argument: &OsString| argument.to_string_lossy().starts_with(&shown);
-    let Some(variable) = find_flag_variable(command, shown.trim_start_matches('-')) else {
+    let is_given = |argument: &OsString| argument.to_string_lossy().starts_with(&flag);
+    let Some(variable) = find_flag_variable(command, flag.trim_start_matches('-')) else {
         return error;
     };
-    if !shown.starts_with("--")
+    if !flag.starts_with("--")
         || arguments.iter().any(is_given)
         || std::env::var_os(&variable).is_none()
     {

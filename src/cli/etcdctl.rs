@@ -1,5 +1,8 @@
 //! `etcdctl`: runs etcdctl as root against an Etcd. etcdctl runs in a member's pod, so keys and
 //! passwords stay in the cluster.
+//!
+//! The command runs twice. On the user's machine, it becomes `kubectl exec`, which runs the same
+//! command with `--in-pod` in the pod. There it gathers the credentials, and becomes etcdctl.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
@@ -46,8 +49,8 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     run_until_done(async {
         let (mut command, remedy) = match &args.in_pod {
-            Some(password) => (
-                in_pod_command(&args.etcd.name, password).await?,
+            Some(password_ref) => (
+                in_pod_command(&args.etcd.name, password_ref).await?,
                 "use an image of etcd that contains it",
             ),
             None => (kubectl_exec_command(args).await?, "install it"),
@@ -94,14 +97,14 @@ fn ready_ordinals(etcd: &Etcd) -> impl Iterator<Item = u32> {
     ready.filter_map(|member| etcd.ordinal(&member.name))
 }
 
-/// Counts the members that may be running. Members keep running while a hibernation or a scale-in
-/// waits.
+/// Counts the members that may be running. That can exceed `spec.replicas`, since members keep
+/// running while a hibernation or a scale-in waits.
 pub(super) fn count_members(etcd: &Etcd) -> u32 {
     ready_ordinals(etcd).map(|ordinal| ordinal + 1).fold(etcd.spec.replicas, u32::max)
 }
 
-/// Chooses a member. Without a quorum no member is ready, but each member can still show its
-/// status.
+/// Returns the ordinal of `member`, by default of the first ready member. If none is ready, as
+/// without a quorum, the default is member 0, which can still show its status.
 pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, CommandError> {
     let members = count_members(etcd);
     if members == 0 {
@@ -118,18 +121,21 @@ pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, CommandE
     })
 }
 
-/// Returns the client URL in etcd's configuration file, if the URL is this pod's. The file is on
-/// the volume, so a copied or swapped volume has the URL of another member, or of another cluster.
+/// Returns this pod's client URL from etcd's configuration file, or `None` if the file was written
+/// for another pod. The file is on the volume, which may have been copied or swapped.
 fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -> Option<String> {
     let settings: serde_json::Value = serde_json::from_slice(file).ok()?;
     let url = settings.get("advertise-client-urls")?.as_str()?.split(',').next()?;
     let host = MemberUrl::read(url).host();
     let own_host = format!("{pod}.{etcd}-peer.{namespace}.svc");
-    if host.starts_with(&format!("{pod}.{etcd}-peer.")) && host.rsplit('.').next() == Some("svc") {
+    let is_own_host_in_any_namespace =
+        host.starts_with(&format!("{pod}.{etcd}-peer.")) && host.rsplit('.').next() == Some("svc");
+    if is_own_host_in_any_namespace {
         return (host == own_host).then(|| url.to_owned());
     }
 
-    // With `overrideDefaultURL`, a member advertises no URL of its pod.
+    // With `overrideDefaultURL`, a member advertises no URL of its pod. Then the member's name
+    // shows whose file this is, and the listener gives the scheme and the port.
     let name = settings.get("name")?.as_str()?;
     let listener = settings.get("listen-client-urls")?.as_str()?.split(',').next()?;
     let (scheme, _) = listener.split_once("://")?;
@@ -138,8 +144,9 @@ fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -
 }
 
 /// Returns an etcdctl command for this pod's etcd. The settings are environment variables, since
-/// other processes can read arguments.
-async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, CommandError> {
+/// other processes can read arguments. `password_ref` has the Secret and the key of root's
+/// password, or is empty.
+async fn in_pod_command(etcd: &str, password_ref: &[String]) -> Result<Command, CommandError> {
     let variable =
         |name| std::env::var(name).map_err(|_| usage("--in-pod only works in a member's pod"));
     let identity = Identity {
@@ -162,7 +169,7 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Comm
     let paths = mounted.paths(&TlsFiles::CLIENT);
     let has_certificate = paths.ca.exists();
 
-    // etcdctl rejects a flag that a variable sets, too.
+    // Leave the variable unset if the user gives the flag: etcdctl rejects having both.
     if !std::env::args().any(|argument| argument.starts_with("--endpoints")) {
         command.env("ETCDCTL_ENDPOINTS", &url);
     }
@@ -180,7 +187,7 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Comm
         ]);
     }
 
-    if let [secret, key] = password
+    if let [secret, key] = password_ref
         && !std::env::args().any(|argument| argument.starts_with("--user"))
     {
         let Some(cluster) = Cluster::connect(None).await.map_err(failed)? else {
@@ -192,7 +199,8 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Comm
             .await
             .map_err(|error| CommandError::Failed(error.to_string()))?;
 
-        // Without a password, etcd takes the user from the client certificate.
+        // Send the password, unless root has none in etcd and there is a client certificate. etcd
+        // then takes the user from the certificate.
         if !has_certificate || !is_root_passwordless(&mounted, &url, &password).await {
             command.envs([("ETCDCTL_USER", ROOT), ("ETCDCTL_PASSWORD", &password)]);
         }
@@ -201,7 +209,8 @@ async fn in_pod_command(etcd: &str, password: &[String]) -> Result<Command, Comm
     Ok(command)
 }
 
-/// Any other failure is left to etcdctl, which reports it.
+/// Tries to log in, and returns whether etcd answers that root has no password. Any other failure
+/// gives `false`, and is left to etcdctl to report.
 async fn is_root_passwordless(mounted: &Mounted, url: &str, password: &str) -> bool {
     let Ok(endpoint) = mounted.connect(url, None) else { return false };
     matches!(endpoint.try_login(ROOT, password).await, Ok(LoginResult::Passwordless))

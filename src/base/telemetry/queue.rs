@@ -96,8 +96,11 @@ impl<W: Write> Writer<W> {
         let mut batch = Vec::new();
         for first in entries {
             for entry in std::iter::once(first).chain(entries.try_iter()) {
-                if !matches!(&entry, QueueItem::Text(text) if batch.len() + text.len() <= BATCH_BYTES)
-                {
+                let ends_batch = match &entry {
+                    QueueItem::Text(text) => batch.len() + text.len() > BATCH_BYTES,
+                    QueueItem::Flush(_) => true,
+                };
+                if ends_batch {
                     self.write_batch(&mut batch, &report);
                 }
                 match entry {
@@ -123,14 +126,14 @@ impl<W: Write> Writer<W> {
         if written.is_err() {
             self.dropped.inc_by(count_lines(rest));
         } else if waiting == 0 {
+            // The report is a log line itself, and only an empty queue surely has room for it.
             self.report(report);
         }
 
         batch.clear();
     }
 
-    /// Reports dropped lines. The report is a line as well, and an empty queue has room for that
-    /// line.
+    /// Reports the lines that were dropped since the last report.
     fn report(&mut self, report: impl Fn(u64)) {
         let dropped = self.dropped.get();
         if dropped > self.reported {
@@ -153,7 +156,8 @@ impl<W: Write> Writer<W> {
                 Ok(bytes) => *rest = rest.get(bytes..).unwrap_or_default(),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => {
-                    self.torn = text.iter().nth_back(rest.len()).is_some_and(|last| *last != b'\n');
+                    let last_written = text.iter().nth_back(rest.len());
+                    self.torn = last_written.is_some_and(|byte| *byte != b'\n');
                     return Err(error);
                 }
             }

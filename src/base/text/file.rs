@@ -21,7 +21,7 @@ impl FileText {
     /// Reads and decodes a file.
     pub(crate) fn read(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
-        // A buffer that grows would leave copies.
+        // Allocate once: a buffer that grows would leave copies of the text in freed memory.
         let size = usize::try_from(file.metadata()?.len().min(SIZE_MAX)).unwrap_or_default();
         let mut bytes = Zeroizing::new(Vec::with_capacity(size));
         if file.take(SIZE_MAX + 1).read_to_end(&mut bytes)? as u64 > SIZE_MAX {
@@ -36,7 +36,8 @@ impl FileText {
         Ok(Self::read(path)?.into_pem())
     }
 
-    /// Returns the text for a parser of PEM, which unlike Go's accepts no tab at the end of a line.
+    /// Returns the text without tabs and byte order marks, for rustls' PEM parser. Unlike Go's,
+    /// that parser accepts no tab at the end of a line.
     pub(crate) fn into_pem(mut self) -> Vec<u8> {
         self.text.retain(|character| character != '\t');
         self.without_inner_marks().lossy().into_bytes()
@@ -44,6 +45,7 @@ impl FileText {
 
     /// Decodes the content of a file.
     pub(crate) fn decode(bytes: &[u8]) -> Self {
+        // `decode` switches to UTF-16 if the bytes begin with its byte order mark.
         let (text, _, has_invalid_bytes) = encoding_rs::UTF_8.decode(bytes);
         Self { text: Zeroizing::new(text.into_owned()), has_invalid_bytes }
     }

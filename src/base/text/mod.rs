@@ -56,8 +56,8 @@ pub(crate) fn is_plain(text: &str) -> bool {
     text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'))
 }
 
-/// Whether a text has a character that [`escaped`] escapes. Decodes only the blocks that aren't
-/// plain.
+/// Whether a text has a character that [`escaped`] escapes. For speed, it skips each block of the
+/// text that is printable ASCII.
 pub(crate) fn has_unsafe(mut text: &str) -> bool {
     const BLOCK_BYTES: usize = 64;
 
@@ -99,6 +99,7 @@ pub(crate) fn printable_json(json: &[u8]) -> Cow<'_, [u8]> {
 
     let mut out = String::with_capacity(json.len());
     for character in String::from_utf8_lossy(json).chars() {
+        // JSON's strings have the lower control characters escaped, so any here is white space.
         if character > '~' && is_unsafe(character) {
             let _ = write!(out, "\\u{:04x}", u32::from(character));
         } else {
@@ -150,6 +151,7 @@ pub(crate) fn causes(error: &dyn Error) -> String {
     let mut cause = error.source();
     while let Some(error) = cause {
         let message = error.to_string();
+        // Many errors already end their own message with that of their cause.
         if !text.ends_with(&message) {
             // Writing to a string can't fail.
             let _ = write!(text, ": {message}");

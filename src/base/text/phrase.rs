@@ -1,9 +1,11 @@
-//! Builds the parts of a message. Each part records which words quote a manifest, and which name a
-//! value to write.
+//! Builds the parts of a message. A [`Phrase`] is text in which two kinds of words are marked:
 //!
-//! A finding's filter looks for credentials only in the quotes, and a test writes each value into
-//! the manifest. Text that is borrowed from a manifest isn't `'static`, and so gets into a phrase
-//! only through a function such as [`quote`].
+//! - A *quote* repeats text of the user's manifest. Before a finding is shown, its filter looks for
+//!   credentials in the quotes, and only there.
+//! - A *suggestion* names an edit of the manifest, such as a value to write. A test applies it.
+//!
+//! A quote can't stay unmarked by accident: a `&str` converts to a phrase only if it is `'static`,
+//! so text from a manifest needs a function such as [`quote`].
 
 use std::borrow::Cow;
 use std::fmt::{self, Display};
@@ -37,7 +39,7 @@ pub(crate) use phrase;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Phrase {
     text: Cow<'static, str>,
-    /// The marks of quotes are in the order of the text.
+    /// The quotes and suggestions in `text`. The quotes are sorted by position.
     marks: Vec<MarkedWords>,
 }
 
@@ -50,7 +52,8 @@ struct MarkedWords {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum WordRole {
-    /// The words quote a manifest.
+    /// The words quote a manifest. `has_marks` means quotation marks. For `substitute`, see
+    /// [`Phrase::if_removed`].
     Quote { original: Original, has_marks: bool, substitute: Option<Cow<'static, str>> },
     /// The words are the value or the key of an edit, as YAML.
     Suggestion(Suggestion),
@@ -66,9 +69,11 @@ enum QuoteStyle {
 /// The text of a manifest from which a quote was made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Original {
+    /// The quote shows the text unchanged, so no copy is kept.
     AsShown,
     /// The quote has escaped or shortened this text.
     Altered(String),
+    /// The text is longer than [`ORIGINAL_MAX`], and isn't kept.
     TooLong,
 }
 
@@ -84,7 +89,7 @@ pub(crate) struct Quote<'p> {
 }
 
 impl Quote<'_> {
-    /// Returns another text in the form of this quote.
+    /// Escapes and shortens `text`, and puts it in quotation marks if this quote has them.
     pub(crate) fn show(self, text: &str) -> String {
         if self.has_marks { quoted(text) } else { escaped(&shortened(text, VALUE_MAX)) }
     }
@@ -103,8 +108,8 @@ pub(crate) struct Suggestion {
 pub(crate) enum FixAction {
     /// Writes a value.
     Write,
-    /// Writes one of all values that the field allows. Most of these values need other fields to
-    /// match.
+    /// Writes one value from the full list of those that the field allows. Unlike with `Write`,
+    /// the edit may not be enough: most of these values need changes in other fields too.
     Choose,
     /// Gives the field another key.
     Rename,
@@ -184,14 +189,17 @@ impl Phrase {
     }
 
     /// Replaces each quote, with its quotation marks, for which `replace` returns other words.
-    /// Returns whether there was one. The phrase is then only for printing.
+    /// Returns whether any was replaced. If so, the phrase forgets its quotes and suggestions,
+    /// whose ranges no longer fit the text.
     pub(crate) fn replace_quotes(&mut self, replace: impl Fn(Quote<'_>) -> Option<String>) -> bool {
         let mut replaced: Option<String> = None;
+        // Back to front, so that a replacement doesn't shift the ranges that are still to come.
         for MarkedWords { range, role } in self.marks.iter().rev() {
             let WordRole::Quote { original, has_marks, substitute } = role else { continue };
-            let mark = usize::from(*has_marks);
+            let quotation_mark_bytes = usize::from(*has_marks);
+            let inner = range.start + quotation_mark_bytes..range.end - quotation_mark_bytes;
             let text = match original {
-                Original::AsShown => self.text.get(range.start + mark..range.end - mark),
+                Original::AsShown => self.text.get(inner),
                 Original::Altered(text) => Some(text.as_str()),
                 Original::TooLong => None,
             };
@@ -208,7 +216,8 @@ impl Phrase {
         true
     }
 
-    /// Sets the words that a fix has instead of this quote, if the quote may be a credential.
+    /// Sets the words, such as "the stored value", that a fix shows instead of this quote if the
+    /// filter removes the quote as a possible credential.
     pub(crate) fn if_removed(mut self, words: &'static str) -> Self {
         for mark in &mut self.marks {
             if let WordRole::Quote { substitute, .. } = &mut mark.role {
@@ -247,8 +256,9 @@ impl Phrase {
     fn quoting(text: &str, style: QuoteStyle) -> Self {
         let has_marks = style == QuoteStyle::Quoted;
         let shown = Quote { text: None, has_marks, substitute: None }.show(text);
-        let mark = usize::from(has_marks);
-        let original = if shown.get(mark..shown.len() - mark) == Some(text) {
+        let quotation_mark_bytes = usize::from(has_marks);
+        let inner = quotation_mark_bytes..shown.len() - quotation_mark_bytes;
+        let original = if shown.get(inner) == Some(text) {
             Original::AsShown
         } else if text.len() <= ORIGINAL_MAX {
             Original::Altered(text.to_owned())

@@ -6,7 +6,8 @@ use std::ops::Range;
 /// How the values that SOPS has encrypted begin.
 const SOPS_PREFIX: &str = "ENC[";
 
-/// The beginning and the end of placeholders. Of two beginnings at one place, the first one counts.
+/// The beginning and the end of placeholders. If two pairs match at the same place, the one that is
+/// listed first wins, so `${{` must precede `${`.
 const DELIMITERS: [(&str, &str); 7] = [
     ("${{", "}}"),   // OpenShift's templates
     ("${", "}"),     // envsubst, Flux
@@ -35,7 +36,8 @@ pub(crate) fn find_unfilled(text: &str) -> Option<&str> {
     find(text).or_else(in_braces).or_else(|| find_key(text))
 }
 
-/// Whether a placeholder is surely meant as one. `$word` may as well be the end of a password.
+/// Whether a match is surely meant as a placeholder. Only a `$name` with lower case isn't: it may
+/// be the end of a password, as in `pa$word`.
 pub(crate) fn is_evident(placeholder: &str) -> bool {
     let Some(name) = placeholder.strip_prefix('$') else { return true };
     name.starts_with(['{', '(']) || !name.contains(char::is_lowercase)
@@ -59,8 +61,8 @@ pub(crate) fn may_equal(one: &str, other: &str) -> bool {
     }
 }
 
-/// Returns the text before and after the first placeholder. The second part is empty if another
-/// placeholder follows.
+/// Returns the prefix and the suffix that a text keeps whatever replaces its placeholders, or
+/// `None` if it has no placeholder. With several placeholders, the suffix is empty.
 fn known_ends(text: &str) -> Option<(&str, &str)> {
     let first = locate(text)?;
     let rest = text.get(first.end..).filter(|rest| locate(rest).is_none());
@@ -94,8 +96,8 @@ fn find_shell_variable(text: &str) -> Option<Range<usize>> {
     })
 }
 
-/// Whether a whole text refers to a secret, as for vals, 1Password and Bank-Vaults. `vault:1.20` is
-/// an image.
+/// Whether a whole text refers to a secret, as for vals (`ref+vault://…`), 1Password (`op://…`) and
+/// Bank-Vaults (`vault:PATH#KEY`, also after `>>`). The `#` rules out the image `vault:1.20`.
 fn is_secret_reference(text: &str) -> bool {
     (text.starts_with("ref+") && text.contains("://"))
         || text.starts_with("op://")

@@ -1,8 +1,8 @@
 //! Compares a typed name with known ones, to recognize a typo and to suggest the name that was
 //! meant.
 //!
-//! The metrics differ for some names, and some callers reject or warn by a threshold. For those
-//! callers, another metric is another verdict.
+//! The metrics here aren't interchangeable. Some callers reject or warn at a threshold, so giving
+//! them another metric would change which names they accept.
 
 use super::{VALUE_MAX, shortened};
 
@@ -17,10 +17,10 @@ pub(crate) fn count_typos(typed: &str, known: &str) -> usize {
     strsim::osa_distance(typed, known)
 }
 
-/// Whether [`count_typos`] gives at most `most`. That is much quicker for most names.
+/// Whether [`count_typos`] gives at most `most`. For most names, this is quicker than counting.
 pub(crate) fn has_typos_at_most(typed: &str, known: &str, most: usize) -> bool {
-    // Counting takes a step for each pair of characters. But each character that the known name
-    // lacks is a typo, and so is each by which the lengths differ.
+    // Counting takes quadratic time, so two cheap lower bounds come first: the difference of the
+    // lengths, and the number of typed characters that the known name lacks.
     let foreign = typed.chars().filter(|character| !known.contains(*character));
     typed.chars().count().abs_diff(known.chars().count()) <= most
         && foreign.count() <= most

@@ -1,8 +1,9 @@
 //! Lets rustls present the certificates and keys that Go's TLS accepts.
 //!
-//! rustls parses the local certificate only for a comparison with the key, and can parse neither
-//! X.509 version 1 nor critical policies. OpenSSL writes that version for a request without
-//! extensions. rustls omits the comparison if a key has no public part.
+//! rustls can't parse a certificate with critical policies, or of X.509 version 1, which OpenSSL
+//! writes for a request without extensions. But rustls parses its own side's certificate only to
+//! check that it matches the key, and skips that check if the key doesn't reveal its public part.
+//! So for such a certificate, this module hides the public part.
 
 use std::cell::Cell;
 use std::error::Error;
@@ -18,6 +19,7 @@ use rustls::{SignatureAlgorithm, SignatureScheme};
 use crate::base::text::causes;
 
 thread_local! {
+    // Tells `LenientKeyProvider`, which gets only the key from rustls, to hide the public part.
     static HIDES_PUBLIC_KEYS: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -45,7 +47,8 @@ pub(crate) fn is_unsupported_certificate(error: &impl Error) -> bool {
         .any(|name| causes.contains(name))
 }
 
-/// Configures a client, whose own certificate may have a form that rustls can't parse.
+/// Calls `configure`, which builds a TLS client. If rustls rejects the form of the client's own
+/// certificate, such as its X.509 version, calls it again with the public key hidden.
 pub(crate) fn with_any_version<T, E: Error>(configure: impl Fn() -> Result<T, E>) -> Result<T, E> {
     match configure() {
         Err(error) if is_unsupported_certificate(&error) => {
@@ -71,6 +74,7 @@ impl KeyProvider for LenientKeyProvider {
     }
 }
 
+/// Hides a key's public part: it leaves `SigningKey::public_key` at its default, which is `None`.
 #[derive(Debug)]
 struct PrivateOnlyKey(Arc<dyn SigningKey>);
 

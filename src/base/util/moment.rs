@@ -18,7 +18,7 @@ pub(crate) enum Target {
     Latest,
     /// A time.
     Time(Timestamp),
-    /// Before the entry with this index.
+    /// Just before the request with this index in the WAL.
     Before(u64),
     /// After the change with this revision, and before the next one.
     Revision(i64),
@@ -29,7 +29,8 @@ pub(crate) enum Target {
 pub(crate) struct Moment {
     /// The moment.
     pub target: Target,
-    /// The cluster. If `None`, the newest cluster, or for a time the cluster that has the time.
+    /// The cluster, or one of its timelines as a [`TimelineId::selector`]. If `None`, the newest
+    /// cluster, or for a time the cluster whose backup covers that time.
     pub cluster: Option<ClusterId>,
 }
 
@@ -48,9 +49,11 @@ impl FromStr for Moment {
     fn from_str(text: &str) -> Result<Self, ParseMomentError> {
         let Self { target, cluster } =
             Self::parse_with(text, parse_date_and_time).ok_or(ParseMomentError)?;
-        let is_lasting =
-            cluster.is_some() || !matches!(target, Target::Before(_) | Target::Revision(_));
-        is_lasting.then_some(Self { target, cluster }).ok_or(ParseMomentError)
+        let needs_cluster = matches!(target, Target::Before(_) | Target::Revision(_));
+        if needs_cluster && cluster.is_none() {
+            return Err(ParseMomentError);
+        }
+        Ok(Self { target, cluster })
     }
 }
 
@@ -99,7 +102,8 @@ impl fmt::Display for Moment {
     }
 }
 
-/// Highest number of a timeline. The ids of two clusters are practically never this close.
+/// Highest number of a timeline. A timeline is encoded as its cluster's id plus its number. That is
+/// unambiguous, since the ids of two clusters are practically never this close.
 pub(crate) const TIMELINES_MAX: u64 = 0xffff;
 
 /// Names a timeline.
@@ -112,18 +116,20 @@ pub(crate) struct TimelineId {
 }
 
 impl TimelineId {
-    /// Returns the timeline of a cluster that has this directory, if there is one.
+    /// Inverts [`Self::directory`]. Returns `None` if `directory` is no timeline of `cluster`.
     pub(crate) fn for_directory(cluster: ClusterId, directory: ClusterId) -> Option<Self> {
         let offset = directory.0.wrapping_sub(cluster.0);
         (offset <= TIMELINES_MAX).then_some(Self { cluster, number: offset.max(1) })
     }
 
-    /// Returns the id in the names of the timeline's objects.
+    /// Returns the id that names the timeline's directory in the store: the cluster's own id for
+    /// the first timeline, and that id plus the number for a later one.
     pub(crate) const fn directory(self) -> ClusterId {
         if self.number == 1 { self.cluster } else { self.selector() }
     }
 
-    /// Returns the id that stands for this timeline alone in a [`Moment`].
+    /// Returns the id that selects only this timeline in a [`Moment`]. The number is added even for
+    /// the first timeline, since the cluster's own id selects all of its timelines.
     pub(crate) const fn selector(self) -> ClusterId {
         ClusterId(self.cluster.0.wrapping_add(self.number))
     }

@@ -34,8 +34,8 @@ impl Signals {
     /// Listens like [`Self::listen`], and lets the process survive SIGHUP. That signal only counts
     /// if the terminal has closed.
     pub(crate) fn listen_as_daemon() -> io::Result<Self> {
-        // Beyond `ulimit -f`, a write then fails as on a full disk, and doesn't kill the process.
-        // The handler outlives its listener.
+        // Catch SIGXFSZ, so that a write beyond `ulimit -f` fails as on a full disk instead of
+        // killing the process. tokio keeps the handler installed after the listener is dropped.
         drop(signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
 
         let hangup = Hangup {
@@ -80,7 +80,8 @@ async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
     pending::<()>().await;
 }
 
-/// A shell passes the signal on before exiting, and the terminal only closes then.
+/// Whether the terminal is gone a second from now. A shell passes SIGHUP on before it exits, so the
+/// terminal is still open when the signal arrives.
 async fn terminal_closes_soon() -> bool {
     tokio::time::sleep(Duration::from_secs(1)).await;
     !has_controlling_terminal()
@@ -90,7 +91,7 @@ fn has_controlling_terminal() -> bool {
     File::open("/dev/tty").is_ok()
 }
 
-/// `nohup` takes all three streams off the terminal.
+/// Whether a standard stream is a terminal. Under `nohup` none is, so the process keeps running.
 fn uses_terminal() -> bool {
     io::stdin().is_terminal() || io::stdout().is_terminal() || io::stderr().is_terminal()
 }

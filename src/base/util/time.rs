@@ -45,13 +45,15 @@ fn parse_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
 
 /// Returns when a clock last showed this time, such as `9:05` or `14:05:30+02:00`.
 fn parse_time_of_day(text: &str, now: Timestamp) -> Option<Timestamp> {
-    // A bare number may be a duration without a unit, an index or a revision.
+    // Require a leading `T` or a colon: a bare `1405` may be a duration, an index or a revision.
     let clock = text.trim().strip_prefix('T').or_else(|| text.contains(':').then_some(text))?;
+    // The parser needs a date, which is then ignored.
     let (_, time, offset) = parse_pieces(&format!("2000-01-01 {clock}"))?;
     let today = offset.to_timestamp(offset.to_datetime(now).date().to_datetime(time?)).ok()?;
     if today <= now { Some(today) } else { today.checked_sub(SignedDuration::from_hours(24)).ok() }
 }
 
+/// Rewrites a text such as `2026-11-29 9:05 +01:00` to ISO 8601, and parses that.
 fn parse_pieces(text: &str) -> Option<(Date, Option<Time>, Offset)> {
     let text = text.trim();
     let text =
@@ -59,7 +61,8 @@ fn parse_pieces(text: &str) -> Option<(Date, Option<Time>, Offset)> {
     let iso = match text.split_once([' ', 'T', 't']) {
         Some((date, clock)) => {
             let clock = clock.trim_start().replace(" +", "+").replace(" -", "-");
-            let zero = if clock.find(':') == Some(1) { "0" } else { "" };
+            let hour_has_one_digit = clock.find(':') == Some(1);
+            let zero = if hour_has_one_digit { "0" } else { "" };
             format!("{date}T{zero}{clock}")
         }
         None => text.to_owned(),
@@ -68,7 +71,7 @@ fn parse_pieces(text: &str) -> Option<(Date, Option<Time>, Offset)> {
     let pieces = Pieces::parse(&iso).ok()?;
     let offset = match pieces.to_numeric_offset() {
         Some(offset) => offset,
-        // A zone's clock skips and repeats times, so only an offset names one moment.
+        // Reject `[Europe/Berlin]` without an offset: daylight saving skips and repeats times.
         None if pieces.time_zone_annotation().is_some() => return None,
         None => Offset::UTC,
     };

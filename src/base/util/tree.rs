@@ -59,7 +59,8 @@ pub(crate) fn parse_value(json: &str) -> Value {
     serde_json::from_str(json).unwrap_or_default()
 }
 
-/// Deserializes a field like [`parse_value`]. A field that is `null` gives `Some`.
+/// Deserializes an optional field like [`parse_value`]. A field that is present gives `Some` even
+/// if it is `null`, which serde would turn into `None`.
 pub(crate) fn present<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<Value>, D::Error> {
@@ -102,12 +103,13 @@ impl<'de> Visitor<'de> for Without {
             }
         }
 
-        // The API server sends the fields sorted.
+        // The usual case: the API server sends the fields sorted, and without duplicates.
         if fields.is_sorted_by(|(one, _), (next, _)| one < next) {
             return Ok(Tree::Object(fields));
         }
 
         fields.sort_by(|(one, _), (other, _)| one.cmp(other));
+        // The last of equal names must win, but `dedup_by` drops `later`. Hence the swap.
         fields.dedup_by(|later, kept| {
             let is_duplicate = later.0 == kept.0;
             if is_duplicate {

@@ -45,9 +45,10 @@ fn parse_namespace(text: &str) -> Result<String, &'static str> {
     Ok(text.to_owned())
 }
 
-/// The way to the reader of the logs.
+/// The channels from the thread that fetches the records to the [`Reader`].
 struct Feed {
     batches: mpsc::Sender<io::Result<Vec<u8>>>,
+    /// A sentence that says which period the records cover, and what is missing.
     coverage: watch::Sender<String>,
 }
 
@@ -65,19 +66,18 @@ impl FromCluster {
         let kubeconfig = kubeconfig.map(Path::to_owned);
         let context = context.map(str::to_owned);
 
-        let (batches, received) = mpsc::channel();
-        let (coverage, covered) = watch::channel(String::new());
-        let (opened, is_open) = mpsc::channel();
+        let (batches, batch_receiver) = mpsc::channel();
+        let (coverage, coverage_receiver) = watch::channel(String::new());
+        let (ready_sender, ready_receiver) = mpsc::channel();
         let fetch = async move {
             let cluster = Cluster::of_person(kubeconfig.as_deref(), context.as_deref()).await;
             let client = cluster.map_err(unreadable)?.client;
             let mut records = ClusterRecords::read(client, &namespace).await.map_err(unreadable)?;
-            describe(&records)?;
+            print_coverage(&records)?;
 
             let feed = Feed { batches, coverage };
             feed.send_new(&mut records);
-            // The caller waits for this.
-            let _ = opened.send(());
+            let _ = ready_sender.send(());
             if follow == Follow::Yes {
                 feed.follow(records).await;
             }
@@ -86,11 +86,12 @@ impl FromCluster {
 
         let thread = thread::Builder::new().name("cluster-log".to_owned());
         let thread = thread.spawn(|| run_until_done(fetch)).map_err(failed)?;
-        if is_open.recv().is_err() {
+        // Wait for the first batch. If the thread ends without sending it, return its error.
+        if ready_receiver.recv().is_err() {
             thread.join().map_err(|_| failed("the reader of the cluster's log has panicked"))??;
         }
 
-        reader.add_cluster(received, covered);
+        reader.add_cluster(batch_receiver, coverage_receiver);
         Ok(())
     }
 }
@@ -99,7 +100,8 @@ fn unreadable(error: impl Display) -> CommandError {
     CommandError::Unreadable(error.to_string())
 }
 
-fn describe(records: &ClusterRecords) -> Result<(), CommandError> {
+/// Prints what the records cover, and warns of unreadable ConfigMaps. Fails if none can be read.
+fn print_coverage(records: &ClusterRecords) -> Result<(), CommandError> {
     let sentences = records.describe_unreadable();
     let coverage = records.coverage().ok_or_else(|| unreadable(sentences.join("; ")))?;
 
@@ -127,7 +129,8 @@ impl Feed {
                 Ok(()) => self.send_new(&mut records),
                 Err(error) => {
                     let gap = format!("newer records are missing: {error}");
-                    if self.coverage.send_replace(gap.clone()) != gap {
+                    let already_warned = self.coverage.send_replace(gap.clone()) == gap;
+                    if !already_warned {
                         warn(&gap);
                     }
                 }

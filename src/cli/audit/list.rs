@@ -63,6 +63,7 @@ enum Output {
 /// Lists the records.
 pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut selector = args.selection.selector()?;
+    // Without `--decision`, the list is empty, which selects every decision.
     selector.filter.decisions = args.selection.decisions(&[]);
     let follow = if args.follow { Follow::Yes } else { Follow::No };
     let mut reader = args.logs.open(selector, follow)?;
@@ -71,6 +72,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut printer = Printer::new(args.output);
     match args.limit {
         Some(limit) => print_newest(&mut reader, &mut printer, limit)?,
+        // In the order of reading, like the records that will arrive later.
         None if args.follow => printer.print_all(|| reader.next_record())?,
         None => printer.print_all(|| reader.next_by_time())?,
     }
@@ -89,7 +91,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Prints the newest of the present records.
+/// Prints the newest `limit` records of those that the logs have now.
 fn print_newest(
     reader: &mut Reader,
     printer: &mut Printer,

@@ -56,6 +56,7 @@ impl Logs {
         let mut reader = Reader::open(&self.paths, selector, follow).map_err(|error| {
             let hint = ". To name the servers' namespace, write --from-cluster=NAMESPACE";
             match (&error, &self.cluster.from_cluster) {
+                // In `--from-cluster NAMESPACE`, without `=`, the namespace is taken for a file.
                 (LogError::Missing(_), Some(_)) => {
                     CommandError::Unreadable(format!("{error}{hint}"))
                 }

@@ -9,7 +9,8 @@ use textwrap::core::display_width;
 
 use crate::base::text::{replaced, wrapped};
 
-/// Returns the numbered lines of a text. `places` are the byte ranges of the violations.
+/// Returns the numbered lines of a text, wrapped to `columns`. `places` are the byte ranges of the
+/// violations, and `marks` is the style of their underlines.
 pub(super) fn format(text: &str, places: &[Range<usize>], columns: usize, marks: Style) -> String {
     let digits = text.lines().count().to_string().len();
     let room = columns.saturating_sub(digits + " | ".len()).max(1);
@@ -20,6 +21,7 @@ pub(super) fn format(text: &str, places: &[Range<usize>], columns: usize, marks:
         let mut label = format!("{number}");
         for piece in split_to_width(line, room) {
             let _ = writeln!(shown, "{label:>digits$} | {}", replaced(piece.trim_end()));
+            // Only the first piece of a line shows the line number.
             label.clear();
 
             for line in underline(piece, start, places, room).lines() {
@@ -51,7 +53,8 @@ fn split_to_width(line: &str, room: usize) -> Vec<&str> {
     pieces
 }
 
-/// Returns the marks for the places that begin in a piece, which begins at `start` in the text.
+/// Returns the line below a piece, such as `  ^^^^ (2) (3)`: carets under the first violation that
+/// begins in the piece, and the numbers of all that do. `start` is the piece's offset in the text.
 fn underline(piece: &str, start: usize, places: &[Range<usize>], room: usize) -> String {
     let is_here = |place: &Range<usize>| (start..start + piece.len()).contains(&place.start);
     let here: Vec<_> = (1..).zip(places).filter(|(_, place)| is_here(place)).collect();

@@ -71,14 +71,18 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 
     let mut settings = args.rules.levels.policy(&args.allowed)?;
     settings.rules = args.rules.settings(None);
+
+    // The user may have forgotten `--with-controller`. To tell, each record whose verdict differs
+    // is validated once more as with that flag, which sets an empty `controller_user`.
     let mut for_controller = settings.clone();
     for_controller.rules.controller_user.get_or_insert_default();
+    let mut counts_for_controller = ChangeCounts::default();
 
-    let mut same_for_controller = ChangeCounts::default();
     let mut selector = args.selection.selector()?;
     selector.filter.decisions = args.selection.decisions(&VALIDATED);
     let mut reader = args.logs.open(selector, Follow::No)?;
-    if reader.coverage().is_some() {
+    let reads_from_cluster = reader.coverage().is_some();
+    if reads_from_cluster {
         warn(
             "the cluster keeps no ordinary accepted requests: to see whether these would be \
              rejected now, replay the complete log of a server with --audit all",
@@ -90,10 +94,10 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     written(printer.begin())?;
 
     let decide = |recorded: &Recorded| decide_again(recorded, &settings);
-    let print = |recorded: &Recorded, now| {
-        let Some(difference) = counts.add(recorded, now) else { return Ok(()) };
+    let print = |recorded: &Recorded, new_verdict| {
+        let Some(difference) = counts.add(recorded, new_verdict) else { return Ok(()) };
         if settings.rules.controller_user.is_none() {
-            same_for_controller.add(recorded, decide_again(recorded, &for_controller));
+            counts_for_controller.add(recorded, decide_again(recorded, &for_controller));
         }
         written(printer.print(&difference))
     };
@@ -101,8 +105,8 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 
     reader.finish();
     written(printer.end(&counts))?;
-    if same_for_controller.same > 0 {
-        let records = counted(same_for_controller.same, "more record");
+    if counts_for_controller.same > 0 {
+        let records = counted(counts_for_controller.same, "more record");
         warn(&format!(
             "with --with-controller, {records} would be as before: give the server's flags"
         ));

@@ -124,7 +124,7 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
     let directory = html.parent().unwrap_or_else(|| Path::new("."));
     let permissions = Permissions::from_mode(FILE_MODE);
     let temporary = tempfile::Builder::new().permissions(permissions).tempfile_in(directory);
-    // The error would name the temporary file.
+    // Keep only the error's kind: its text names the temporary file, which the user doesn't know.
     let temporary = temporary.map_err(|error| error.kind())?;
     write_to(temporary.as_file(), report)?;
     temporary.persist(&html)?;
@@ -141,12 +141,12 @@ fn print_result(
     summary: &Summary,
     newest: &Groups<Recorded>,
 ) -> Result<(), CommandError> {
-    let whole = summary.records - newest.left_out();
-    let shown = match (summary.records, whole) {
+    let on_page = summary.records - newest.left_out();
+    let shown = match (summary.records, on_page) {
         (_, 0) => "none".to_owned(),
         (1, 1) => "it".to_owned(),
-        (all, whole) if all == whole => "all".to_owned(),
-        (_, whole) => format!("the newest {whole}"),
+        (all, _) if all == on_page => "all".to_owned(),
+        _ => format!("the newest {on_page}"),
     };
 
     let records = counted(summary.records, "record");

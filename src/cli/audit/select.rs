@@ -108,7 +108,8 @@ impl RecordSelection {
         }
     }
 
-    /// Returns a selector for everything but the decision.
+    /// Returns a selector for all flags but `--decision`, whose default depends on the command:
+    /// see [`Self::decisions`].
     pub(super) fn selector(&self) -> Result<Selector, CommandError> {
         if let (Some(since), Some(until)) = (self.since, self.until) {
             check_time_order(since, until).map_err(CommandError::Usage)?;
@@ -145,7 +146,7 @@ impl RecordSelection {
             vec![decisions.iter().map(|decision| decision.word()).collect::<Vec<_>>().join(", ")];
         words.extend(self.since.map(|since| format!("since {since}")));
         words.extend(self.until.map(|until| format!("until {until}")));
-        for (flag, values) in self.texts() {
+        for (flag, values) in self.text_flags() {
             if !values.is_empty() {
                 words.push(format!("{flag} {}", values.join(" or ")));
             }
@@ -165,7 +166,7 @@ impl RecordSelection {
             flags += &moment.map_or_default(|moment| format!(" --{flag} {moment}"));
         }
 
-        for (flag, values) in self.texts() {
+        for (flag, values) in self.text_flags() {
             for value in values {
                 let _ = write!(flags, " --{flag} {}", in_shell(value));
             }
@@ -176,7 +177,7 @@ impl RecordSelection {
         flags
     }
 
-    fn texts(&self) -> [(&'static str, &[String]); 6] {
+    fn text_flags(&self) -> [(&'static str, &[String]); 6] {
         [
             ("namespace", &self.namespace),
             ("name", &self.name),
@@ -238,7 +239,8 @@ fn select_warnings(pattern: &Pattern) -> Vec<&'static str> {
 /// can have.
 fn explain_unknown_rule(rule: &str) -> Option<String> {
     let id = without_brackets(rule);
-    if OWN.iter().any(|own| own.id == id) {
+    let is_only_in_lint = OWN.iter().any(|own| own.id == id);
+    if is_only_in_lint {
         return Some(format!("{id} is said by lint alone, of files: no record has it"));
     }
 

@@ -24,8 +24,8 @@ use super::list::{document, stage};
 use super::logs::Logs;
 use super::numbered;
 
-/// Maximum number of records that are shown for one uid. People who write reviews often use one uid
-/// for all.
+/// Maximum number of records that are shown for one uid. The API server's uids are unique, but
+/// people who write test requests by hand often reuse one.
 const SHOWN_MAX: usize = 10;
 
 /// The flags of `audit show`.
@@ -72,37 +72,40 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 
     let filter = Filter { uids: vec![args.uid.clone()], ..Filter::default() };
     let mut reader = args.logs.open(Selector::new(filter, Vec::new()), Follow::No)?;
-    let mut found = Newest::new(SHOWN_MAX);
-    let mut uids = Vec::new();
-    let mut exact = Newest::new(SHOWN_MAX);
-    let mut by_crd = std::collections::BTreeSet::new();
+    let mut exact_matches = Newest::new(SHOWN_MAX);
+    let mut prefix_matches = Newest::new(SHOWN_MAX);
+    let mut longer_uids = Vec::new();
+    // If the CRD rejected a request after `/mutate` had recorded it as `found`, the reader returns
+    // that record a second time, as a rejection. Its time identifies the original.
+    let mut crd_rejection_times = std::collections::BTreeSet::new();
     reader.selector.add_crd_rejections(&[Decision::Rejected]);
 
     while let Some(recorded) = reader.next_record()? {
         if recorded.entry.is_crd_rejection() {
-            by_crd.insert(recorded.entry.time.at);
+            crd_rejection_times.insert(recorded.entry.time.at);
             continue;
         }
         if recorded.entry.uid == args.uid {
-            exact.add(recorded);
+            exact_matches.add(recorded);
             continue;
         }
 
-        if !uids.contains(&recorded.entry.uid) && uids.len() <= SHOWN_MAX {
-            uids.push(recorded.entry.uid.clone());
+        if !longer_uids.contains(&recorded.entry.uid) && longer_uids.len() <= SHOWN_MAX {
+            longer_uids.push(recorded.entry.uid.clone());
         }
-        found.add(recorded);
+        prefix_matches.add(recorded);
     }
 
     reader.finish();
     reader.check_is_log()?;
 
-    // The uid 1 is also the beginning of 10.
-    if exact.kept().next().is_some() {
-        found = exact;
+    // An exact match wins, or the uid 1 couldn't be shown if there is also a uid 10.
+    let found = if exact_matches.kept().next().is_some() {
+        exact_matches
     } else {
-        check_unique(&args.uid, &uids)?;
-    }
+        check_unique(&args.uid, &longer_uids)?;
+        prefix_matches
+    };
 
     let mut out = io::stdout().lock();
     for recorded in found.kept() {
@@ -114,10 +117,10 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
         }
 
         let recorded = &*shown;
-        let is_by_crd =
-            recorded.entry.decision == Decision::Found && by_crd.contains(&recorded.entry.time.at);
+        let is_rejected_by_crd = recorded.entry.decision == Decision::Found
+            && crd_rejection_times.contains(&recorded.entry.time.at);
         let text = match args.output {
-            Output::Text => format_record(recorded, is_by_crd, args.color)?,
+            Output::Text => format_record(recorded, is_rejected_by_crd, args.color)?,
             Output::Json => json_line(recorded.line()),
             Output::Yaml => document(recorded)?,
         };
@@ -155,15 +158,15 @@ fn check_unique(asked: &str, uids: &[String]) -> Result<(), CommandError> {
 /// Formats a record for people. On a terminal, long lines are wrapped.
 fn format_record(
     recorded: &Recorded,
-    is_by_crd: bool,
+    is_rejected_by_crd: bool,
     color: ColorArgs,
 ) -> Result<String, CommandError> {
     let entry = &recorded.entry;
     let Evidence { manifest, manifest_bytes, before } = recorded.evidence();
 
-    let mut text = format_facts(entry, is_by_crd, recorded.describe_levels());
+    let mut text = format_facts(entry, is_rejected_by_crd, recorded.describe_levels());
     text += &format_block("Warnings", entry.warnings.iter().map(|warning| escaped(warning)));
-    text += &format_block("Stored before", before.iter().flatten().map(stored));
+    text += &format_block("Stored before", before.iter().flatten().map(format_stored_value));
 
     match manifest {
         Some(manifest) => {
@@ -228,7 +231,7 @@ fn sentence(Found { field, message, .. }: &Found) -> String {
     format!("{}: {}", escaped(field), escaped(message))
 }
 
-fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
+fn format_facts(entry: &Entry, is_rejected_by_crd: bool, levels: String) -> String {
     let code = entry.code.map_or_default(|code| format!(" (code {code})"));
     let generation = entry.object.generation.map_or_default(|number| number.to_string());
     let facts = [
@@ -236,7 +239,7 @@ fn format_facts(entry: &Entry, is_by_crd: bool, levels: String) -> String {
         ("Time", entry.time.text.clone()),
         ("Webhook", format!("/{}", stage(entry.stage))),
         ("Decision", format!("{}{code}", entry.decision.word())),
-        ("Rejected by", if is_by_crd { "the CRD".to_owned() } else { String::new() }),
+        ("Rejected by", if is_rejected_by_crd { "the CRD".to_owned() } else { String::new() }),
         ("Levels", levels),
         ("Overrides", entry.describe_overrides().join(", ")),
         ("Answer", entry.message.clone().unwrap_or_default()),
@@ -267,7 +270,8 @@ fn format_line(line: &str, indent: &str) -> String {
     wrapped(line, terminal_width(), indent) + "\n"
 }
 
-fn stored(Before { path, value }: &Before) -> String {
+/// Formats the value that a field had in the stored object, before the request.
+fn format_stored_value(Before { path, value }: &Before) -> String {
     let value = value.as_ref().map_or_else(|| "nothing".to_owned(), ToString::to_string);
     format!("{} {}", escaped(path.as_str()), escaped(&value))
 }

@@ -64,15 +64,15 @@ enum Output {
 pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut reader = args.logs.open(args.selection.selector()?, Follow::No)?;
     let summary = summarize(&mut reader, &args.selection, drop)?;
-    let object = summary.told(reader.finish());
+    let document = summary.told(reader.finish());
     reader.check_is_log()?;
     reader.check_result(summary.records)?;
     reader.warn_of_nothing();
 
     let text = match args.output {
         Output::Text => format_summary(&summary, args.top, terminal_width()),
-        Output::Json => pretty_json(&object)?,
-        Output::Yaml => printable_yaml(&object)?,
+        Output::Json => pretty_json(&document)?,
+        Output::Yaml => printable_yaml(&document)?,
     };
     print_as_is(text.as_bytes())
 }
@@ -92,10 +92,14 @@ pub(super) fn summarize(
 
     while let Some(recorded) = reader.next_record()? {
         if recorded.entry.is_crd_rejection() {
-            // The summary has already seen this record with the decision `found`.
+            // This is a copy of a `found` record, which `add` has already tallied by decision.
             summary.count(&recorded.entry);
-        } else if !summary.add(&recorded.entry) {
-            continue;
+        } else {
+            // `add` tallies every decision, and calls `count` for the selected ones.
+            let is_selected = summary.add(&recorded.entry);
+            if !is_selected {
+                continue;
+            }
         }
 
         summary.count_levels(&recorded);
@@ -134,13 +138,16 @@ fn format_header(summary: &Summary) -> String {
 
     text.push('\n');
     let decisions = summary.decisions.iter();
-    let all: Vec<String> =
+    let by_decision: Vec<String> =
         decisions.map(|(decision, count)| format!("{count} {}", decision.word())).collect();
 
-    let has_only_uncounted = summary.records == 0 && !all.is_empty();
-    if all.len() > 1 || has_only_uncounted {
-        let _ =
-            writeln!(text, "in the log: {} (--decision says which are counted)", all.join(", "));
+    let has_only_uncounted = summary.records == 0 && !by_decision.is_empty();
+    if by_decision.len() > 1 || has_only_uncounted {
+        let _ = writeln!(
+            text,
+            "in the log: {} (--decision says which are counted)",
+            by_decision.join(", ")
+        );
     }
     text
 }
@@ -148,16 +155,18 @@ fn format_header(summary: &Summary) -> String {
 /// Returns the `top` most frequent names with their counts, and one line for all others.
 fn rank_names(tally: &Tally, top: usize, name_max: usize) -> Vec<(String, u64)> {
     let rows = tally.rows();
-    // One more name takes no more room than the line for the others.
-    let has_one_more = tally.folded() == 0 && rows.len() == top + 1;
+    // To bound its memory, a tally forgets rare names, and keeps only the sum of their counts.
+    let nameless_count = tally.folded();
+    // If only one name is left over, show it instead of the line "(1 other)".
+    let has_one_more = nameless_count == 0 && rows.len() == top + 1;
     let top = if has_one_more { top + 1 } else { top };
     let mut lines: Vec<(String, u64)> =
         rows.iter().take(top).map(|row| (format_name(&row.name, name_max), row.count)).collect();
     let more = rows.get(top..).unwrap_or_default();
 
-    let others = more.iter().map(|row| row.count).sum::<u64>() + tally.folded();
+    let others = more.iter().map(|row| row.count).sum::<u64>() + nameless_count;
     if others > 0 {
-        let at_least = if tally.folded() > 0 { "more than " } else { "" };
+        let at_least = if nameless_count > 0 { "more than " } else { "" };
         let names = if more.len() == 1 { "other" } else { "others" };
         lines.push((format!("({at_least}{} {names})", more.len()), others));
     }
@@ -171,8 +180,8 @@ fn format_name(name: &str, most: usize) -> String {
 fn format_timeline(times: &Timeline, terminal: Option<usize>) -> String {
     let (seconds, spans) = times.at_most(SPANS_MAX);
     let title = format!("By {}", span_name(seconds));
-    let minutes = |span: &Span| span.start.to_string().replace(":00Z", "Z");
-    let rows: Vec<_> = spans.iter().map(|span| (minutes(span), span.count)).collect();
+    let start_to_the_minute = |span: &Span| span.start.to_string().replace(":00Z", "Z");
+    let rows: Vec<_> = spans.iter().map(|span| (start_to_the_minute(span), span.count)).collect();
     format_chart(&title, &rows, terminal)
 }
 

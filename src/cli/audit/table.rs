@@ -13,7 +13,8 @@ const MEASURED_ROWS_MAX: usize = 500;
 /// The space between two columns.
 const GAP: usize = 2;
 
-/// A column stays in a row's first line if it has this much room, even if a few cells need more.
+/// A wide column stays in the first line of the rows if at least this many characters are left for
+/// it. Only those of its cells that don't fit then move below their row.
 const ROOM_MIN: usize = 20;
 
 /// A column.
@@ -76,6 +77,7 @@ impl<W: Write> Table<W> {
     /// Computes the widths and prints the headings and the buffered rows. Later rows are printed at
     /// once.
     pub(super) fn settle(&mut self) -> io::Result<()> {
+        // Without a row, keep buffering: an empty table gets no headings.
         let Some(waiting) = self.waiting.take_if(|waiting| !waiting.is_empty()) else {
             return self.out.flush();
         };
@@ -107,7 +109,8 @@ impl<W: Write> Table<W> {
 
     /// Prints text below the table, after an empty line if a table was printed.
     pub(super) fn below(&mut self, text: &str) -> io::Result<()> {
-        if self.waiting.is_none() {
+        let has_printed_table = self.waiting.is_none();
+        if has_printed_table {
             writeln!(self.out)?;
         }
         for line in text.lines() {

@@ -18,6 +18,7 @@ use crate::cli::CommandError;
 /// Number of pages or gaps that a message lists. JSON has all.
 const LISTED_MAX: usize = 8;
 
+/// Help heading of the flags for damaged files.
 pub(super) const DAMAGED: &str = "Damaged files";
 
 /// The flags for a damaged file.
@@ -72,7 +73,7 @@ impl WalArgs {
         format!("etcd-warden backup salvage {} salvaged.db{flag}", word(source))
     }
 
-    /// Returns the failure to open or verify a file.
+    /// Turns an error in opening or verifying a file into a message with the next step.
     pub(super) fn unusable(&self, path: &Path, error: &FileError) -> CommandError {
         let why = escaped(&error.to_string());
         let command = self.salvage_command(path);
@@ -91,14 +92,16 @@ impl WalArgs {
     }
 }
 
+/// The beginning of a sentence that ends with [`WalArgs::salvage_command`].
 pub(super) const USE_THE_REST: &str = "To use the WAL and the member's other files too, run";
 
-/// Returns the failure to verify a file.
+/// Like [`WalArgs::unusable`], for a file without `--wal-dir`.
 pub(super) fn unusable(path: &Path, error: &FileError) -> CommandError {
     WalArgs::default().unusable(path, error)
 }
 
-/// Returns the failure to read a file's keys.
+/// Returns a `map_err` function for reading a file's keys. A database error gets the advice to
+/// salvage, unless the file is being salvaged already.
 pub(super) fn failed_in(file: &SnapshotFile) -> impl Fn(KeysError) -> CommandError {
     |error| match error {
         KeysError::Database(error) if file.salvage.is_none() => {
@@ -121,13 +124,13 @@ pub(super) fn announce(file: &SnapshotFile, loss: &Loss) {
         ));
     }
 
-    if let Some(cut) = &file.cut {
+    if let Some(wrong_length) = &file.cut {
         let cost = if file.loss().is_empty() {
             ". That has cost no key, but no checksum shows other damage"
         } else {
             ""
         };
-        warn(&format!("{name} {cut}{cost}"));
+        warn(&format!("{name} {wrong_length}{cost}"));
     }
 
     for line in describe(loss) {
@@ -152,7 +155,8 @@ pub(super) fn describe_lost(file: &SnapshotFile) -> String {
 pub(super) const USE_ANOTHER: &str = "Use the data directory of another member, or a backup. If \
                                       you gave a packed file, unpack it first";
 
-/// Fails if the file that a command has read is damaged, or has findings.
+/// Decides the exit status of a command that has printed its result: fails if the file that it has
+/// read is damaged, or has findings. `file` is `None` if the command has read no file.
 pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), CommandError> {
     file.map_or(Ok(()), |file| conclude_with(&name(file), &file.loss(), &file.findings))
 }
@@ -191,8 +195,8 @@ pub(super) fn refuse_corrupt(file: &SnapshotFile) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Describes the first key whose value seems overwritten. `keys` has each key with the revision of
-/// its write.
+/// Describes the first *suspect* value: one that a damaged disk seems to have overwritten. `keys`
+/// has each key with the revision of its write.
 pub(super) fn describe_suspect<'k>(
     file: Option<&SnapshotFile>,
     mut keys: impl Iterator<Item = (&'k [u8], i64)>,
@@ -228,8 +232,8 @@ pub(super) fn describe_pages(loss: &Loss) -> Option<String> {
     }
 }
 
-/// Lists the missing revisions. A gap that is open at its end is always listed, however many gaps
-/// precede it.
+/// Lists the missing revisions. A last gap up to `i64::MAX` means that the database's end is lost.
+/// That gap is always listed, however many gaps precede it.
 fn describe_gaps(gaps: &[RangeInclusive<i64>]) -> String {
     match gaps {
         [end] if *end.end() == i64::MAX => format!("{} and later", end.start()),
@@ -247,8 +251,8 @@ fn describe_gap(gap: &RangeInclusive<i64>) -> String {
     }
 }
 
-/// Lists all suspect values if the values were kept, and only the first few if the values were
-/// dropped.
+/// Lists the values that seem overwritten: a line for each if they were kept, or one line with the
+/// first few if they were dropped.
 fn describe_suspects(loss: &Loss) -> Vec<String> {
     let values = loss
         .suspects
@@ -267,8 +271,10 @@ fn describe_suspects(loss: &Loss) -> Vec<String> {
     )]
 }
 
+/// Returns a warning for each kind of loss.
 pub(super) fn describe(loss: &Loss) -> Vec<String> {
-    let roots = loss.is_behind_older_root.then(|| {
+    // bbolt's commits alternate between two meta pages, so the newer should have the later writes.
+    let meta_pages = loss.is_behind_older_root.then(|| {
         "its older meta page leads to later writes: a page write was lost, or etcd's last commit \
          was interrupted"
             .to_owned()
@@ -282,6 +288,7 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
         )
     });
 
+    // A salvage also searches the pages that bbolt's tree no longer leads to.
     let leftovers = loss.may_have_leftovers().then(|| {
         "the search can have found what a compaction had removed, so a key that was written at \
          those revisions may be back even if it was deleted later. backup get --salvage marks each \
@@ -289,19 +296,19 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
             .to_owned()
     });
 
-    let parts = [
+    let bucket_contents = [
         ("lease", "leases"),
         ("authUsers", "users"),
         ("authRoles", "roles"),
         ("auth", "settings of authentication"),
     ];
-    let parts: Vec<_> = parts
+    let affected: Vec<_> = bucket_contents
         .iter()
         .filter(|(bucket, _)| loss.lacks_end() || loss.buckets.contains(bucket))
         .map(|(_, name)| *name)
         .collect();
-    let parts = (!parts.is_empty())
-        .then(|| format!("these may be missing or outdated: {}", parts.join(", ")));
+    let buckets = (!affected.is_empty())
+        .then(|| format!("these may be missing or outdated: {}", affected.join(", ")));
 
     let unlocated = loss.is_unlocated.then(|| {
         "its checksum is wrong, and nothing shows where the damage is: any key or value may have \
@@ -314,7 +321,7 @@ pub(super) fn describe(loss: &Loss) -> Vec<String> {
         found => format!("{pages}. A search of the file has saved {}", counted(found, "change")),
     });
 
-    [roots, pages, gaps, leftovers, parts, unlocated]
+    [meta_pages, pages, gaps, leftovers, buckets, unlocated]
         .into_iter()
         .flatten()
         .chain(describe_suspects(loss))

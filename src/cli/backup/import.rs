@@ -64,7 +64,9 @@ pub(super) async fn import(args: Args) -> Result<(), CommandError> {
         other => failed(other),
     })?;
 
-    let (command, words) = match &args.store.store {
+    // The output ends with the command that restores the snapshot: `restore` if the user has named
+    // an Etcd, and `backup restore` if the user has named the store itself.
+    let (command, arguments) = match &args.store.store {
         StoreName::Of(name) => {
             let namespace =
                 args.store.cluster.namespace().map(|name| vec!["-n".to_owned(), name.to_owned()]);
@@ -88,7 +90,7 @@ pub(super) async fn import(args: Args) -> Result<(), CommandError> {
          latest of {id}\n",
         store.location(),
         file.position.revision,
-        words.iter().map(|word| in_shell(word)).collect::<Vec<_>>().join(" "),
+        arguments.iter().map(|argument| in_shell(argument)).collect::<Vec<_>>().join(" "),
     );
     print_as_is(text.as_bytes())?;
     conclude(Some(&file))

@@ -39,7 +39,7 @@ pub(super) async fn keep(args: Args) -> Result<(), CommandError> {
     let store = args.store.open_existing().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
 
-    // The other timelines expire, so this one must be whole.
+    // Plan a restore of the timeline, to check that it can be restored before the others expire.
     let moment = Moment { cluster: args.timeline.id(), ..DEFAULT };
     let planned = plan(&catalog, moment).map_err(failed)?;
     let kept = match planned {
@@ -62,7 +62,8 @@ pub(super) async fn keep(args: Args) -> Result<(), CommandError> {
         tokio::task::spawn_blocking(|| confirm("keep")).await.map_err(failed)??;
     }
 
-    // Writing to a string can't fail.
+    // The choice is stored as notes: empty objects whose names carry the information. Writing to a
+    // string can't fail.
     let mut text = String::new();
     for note in catalog.keep(kept, now_in_seconds()) {
         store.create(&note.name(kept.directory()), Bytes::new()).await.map_err(failed)?;

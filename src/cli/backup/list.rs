@@ -54,7 +54,9 @@ async fn check_store(args: &Args, report: &mut MonitorReport) -> Result<(), Comm
         RecoveryPlan::Druid(chain) => (None, Some(chain.newest().taken)),
     });
 
-    // A monitoring job may be kept from the key and the objects, but an Etcd's Secret needs both.
+    // Check that the encryption key decrypts each timeline. A monitoring job that names the store
+    // by its URL may have no key and no permission to read objects, and then only gets a warning.
+    // If an Etcd is named, its own Secret is used, which must work for the head.
     let needs_key = matches!(args.store.store, StoreName::Of(_));
     let head = planned.as_ref().ok().and_then(|(head, _)| *head);
     let mut head_error = None;
@@ -108,8 +110,9 @@ fn describe_all(catalog: &Catalog) -> MonitorReport {
         timelines.iter().map(|timeline| timeline_to_json(catalog, timeline)).collect(),
     );
 
-    // A snapshot without a description, as an interrupted upload leaves it, looks like a snapshot
-    // of etcd-druid.
+    // An interrupted upload of ours leaves a snapshot that belongs to no timeline, and so looks
+    // like one of etcd-druid. Therefore list etcd-druid's backup only if the store has its deltas,
+    // or if that snapshot is newer than our last timeline.
     let is_newest =
         |foreign: druid::Snapshot| timelines.last().and_then(|own| own.end()) < Some(foreign.taken);
     if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
@@ -189,8 +192,9 @@ fn describe_timeline(catalog: &Catalog, timeline: &Timeline) -> String {
     text
 }
 
-/// Prints a line for each period. A member that is short of CPU answers too slowly for many marks,
-/// so hundreds of periods can be seconds apart. Those share a line.
+/// Returns a line for each period, but only one for four or more that are close together. A period
+/// ends where the backup couldn't ask the member which index it had applied at that time. So a
+/// member that is short of CPU can cause hundreds of periods that are seconds apart.
 fn describe_periods(periods: &[Period]) -> String {
     let mut text = String::new();
     let gap = |one: &Period, next: &Period| next.from.duration_since(one.until);

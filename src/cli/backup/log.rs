@@ -75,11 +75,12 @@ pub(super) async fn log(args: Args) -> Result<(), CommandError> {
         .cluster
         .cluster
         .map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
-    let none = || failed(PlanBlocker::NoBackup { store: store.location().to_string(), which });
-    let end = timelines.last().and_then(|newest| newest.end()).ok_or_else(none)?;
+    let no_backup = || failed(PlanBlocker::NoBackup { store: store.location().to_string(), which });
+    let end = timelines.last().and_then(|newest| newest.end()).ok_or_else(no_backup)?;
 
     let mut sections = Vec::new();
     for timeline in &timelines {
+        // A part is an uploaded piece of the WAL, with the entries from `first` to `last`.
         let parts = parts_of(timeline, window);
         let found = find_requests(
             &store,
@@ -104,9 +105,10 @@ pub(super) async fn log(args: Args) -> Result<(), CommandError> {
             ));
         }
 
-        if !found.is_empty()
-            && !found.values().any(|applied| applied.request.concerns(args.key.as_bytes()))
-        {
+        // The end of a lease is found whatever `--key` says, since the WAL doesn't name its keys.
+        let has_only_leases = !found.is_empty()
+            && !found.values().any(|applied| applied.request.concerns(args.key.as_bytes()));
+        if has_only_leases {
             warn("no request of that time names such a key. These leases may have had any keys");
         }
 
@@ -120,7 +122,7 @@ pub(super) async fn log(args: Args) -> Result<(), CommandError> {
         }
     }
 
-    let ends = format!(
+    let end_notice = format!(
         "the backup ends at {} UTC, and backup run may not have uploaded later requests yet",
         shown(end)
     );
@@ -141,7 +143,7 @@ pub(super) async fn log(args: Args) -> Result<(), CommandError> {
             .min();
         let why = match start.filter(|start| window.until < *start) {
             Some(start) => format!(": the backup starts at {} UTC", shown(start)),
-            None if end < window.until => format!(": {ends}"),
+            None if end < window.until => format!(": {end_notice}"),
             None => String::new(),
         };
 
@@ -151,7 +153,7 @@ pub(super) async fn log(args: Args) -> Result<(), CommandError> {
     }
 
     if end < around {
-        warn(&ends);
+        warn(&end_notice);
     }
     print_as_is(sections.join("\n").as_bytes())
 }
@@ -163,10 +165,14 @@ fn warn_of_unreadable(part: &Part, error: &RecoveryError) {
 /// Describes the requests of a timeline. Writing to a string can't fail.
 fn describe_requests(id: &str, found: BTreeMap<RaftIndex, Applied>) -> String {
     let mut text = format!("Cluster {id}\n\nINDEX      TIME (UTC)           REQUEST\n");
-    let mut explained = None;
+    // WAL entries have no times, so only a period is known for a request. Its row shows the end.
+    // A long period gets a remark before its first request.
+    let mut explained_until = None;
     for (index, Applied { period, request }) in found {
         let Period { from, until } = period;
-        if until.duration_since(from).as_secs() > 2 && explained.replace(until) != Some(until) {
+        let is_long = until.duration_since(from).as_secs() > 2;
+        if is_long && explained_until != Some(until) {
+            explained_until = Some(until);
             let _ = writeln!(
                 text,
                 "(Those with the next time were applied between {} and then.)",

@@ -69,7 +69,7 @@ impl MomentArgs {
 
 /// The flags that choose two moments.
 #[derive(Debug, clap::Args)]
-#[command(mut_arg("at", |flag| flag.long("from").visible_alias("at").value_parser(earlier).help(
+#[command(mut_arg("at", |flag| flag.long("from").visible_alias("at").value_parser(parse_from).help(
     "The earlier moment: a time such as 14:05 (UTC) or 2h (ago), before:INDEX, or revision:NUMBER. \
      A file needs none"
 )))]
@@ -90,9 +90,10 @@ impl IntervalArgs {
         self.from.target()
     }
 
-    /// Returns `None` for the running cluster.
+    /// Returns the moment of `--to`, or `None` if the flag is missing or says `now`.
     pub(super) fn later(&self) -> Option<Target> {
-        Some(self.to?.0?.target)
+        let Until(moment) = self.to?;
+        moment.map(|moment| moment.target)
     }
 
     pub(super) fn cluster(&self) -> Result<Option<ClusterId>, CommandError> {
@@ -100,6 +101,7 @@ impl IntervalArgs {
     }
 }
 
+/// Returns the cluster that `moment` names (`… of CLUSTER`), or `other`. Fails if they differ.
 fn merge_cluster_ids(
     moment: Option<Moment>,
     other: Option<ClusterId>,
@@ -121,7 +123,8 @@ fn moment(text: &str) -> Result<Moment, String> {
     })
 }
 
-fn earlier(text: &str) -> Result<Moment, String> {
+/// Parses `--from`. The earlier moment is always in the backup, so `now` means the backup's end.
+fn parse_from(text: &str) -> Result<Moment, String> {
     moment(if text.trim() == "now" { "latest" } else { text })
 }
 

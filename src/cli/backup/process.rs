@@ -9,8 +9,15 @@ use crate::base::telemetry;
 use crate::base::util::signals::Signals;
 use crate::cli::{CommandError, run_until_done};
 
-/// Runs the commands that must not depend on their flags being valid. Returns `None` for all
-/// others.
+/// Handles three cases before clap parses the arguments:
+///
+/// 1. `backup exec -- PROGRAM …` becomes PROGRAM, set to exit with its parent. A recovery starts
+///    etcd and etcdutl this way.
+/// 2. `backup run --report`, as in a member's pod, becomes a supervisor, which runs the same
+///    command as a child and restarts it. So not even an invalid flag ends the container.
+/// 3. That child limits its memory and is set to exit with the supervisor, and then goes on.
+///
+/// Returns `None` if the command is still to be parsed and run: in case 3, and for all others.
 pub(crate) fn intercept(arguments: &[OsString]) -> Option<Result<(), CommandError>> {
     let [_, backup, command, rest @ ..] = arguments else { return None };
     if backup != "backup" {
@@ -18,16 +25,18 @@ pub(crate) fn intercept(arguments: &[OsString]) -> Option<Result<(), CommandErro
     }
 
     if command == EXEC
-        && let [_, program, arguments @ ..] = rest
+        && let [_dashes, program, program_arguments @ ..] = rest
     {
-        let error = exec(program, arguments);
+        // `exec` returns only if it fails.
+        let error = exec(program, program_arguments);
         return Some(Err(CommandError::Failed(format!(
             "can't run {}: {error}",
             program.display()
         ))));
     }
 
-    if command != "run" || !rest.iter().any(|flag| flag == "--report") {
+    let runs_in_pod = command == "run" && rest.iter().any(|flag| flag == "--report");
+    if !runs_in_pod {
         return None;
     }
     if is_supervised() {
@@ -61,5 +70,6 @@ pub(super) async fn until_signal_with(
 
     end_progress();
     telemetry::write(format!("error: interrupted; {left}\n").as_bytes());
+    // The exit status that shells give a process which a signal has ended.
     Err(CommandError::Reported(128 + number))
 }

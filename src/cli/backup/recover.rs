@@ -134,11 +134,12 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), CommandError> {
         )));
     }
 
-    // On the target's file system, so that the result appears by one rename.
-    let place = if exists { directory } else { parent(directory) };
+    // Recover on the file system of `directory`, so that the result appears by one rename.
+    let scratch_parent = if exists { directory } else { parent(directory) };
     let Some(RecoveredMoment { outcome, description, tools, scratch }) =
-        args.source.recover(place).await?
+        args.source.recover(scratch_parent).await?
     else {
+        // A dry run, which has printed its plan.
         return Ok(());
     };
 
@@ -151,15 +152,16 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), CommandError> {
         member.revision_bump = None;
     }
 
-    let made = scratch.path.join("data");
-    let revision = outcome.restore(&tools, &made, &member).await.map_err(failed)?;
+    let new_data_dir = scratch.path.join("data");
+    let revision = outcome.restore(&tools, &new_data_dir, &member).await.map_err(failed)?;
     let moved = if exists {
-        fs::rename(made.join("member"), directory.join("member"))
+        // The directory may be a mount point, which a rename can't replace.
+        fs::rename(new_data_dir.join("member"), directory.join("member"))
     } else {
-        fs::rename(made, directory)
+        fs::rename(new_data_dir, directory)
     };
     moved
-        .and_then(|()| fs::File::open(place)?.sync_all())
+        .and_then(|()| fs::File::open(scratch_parent)?.sync_all())
         .map_err(|error| unwritten(directory, &error))?;
 
     let mut text = format!(
@@ -187,6 +189,7 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), CommandError> {
     let Some(RecoveredMoment { outcome, description, scratch: _scratch, .. }) =
         args.source.recover(parent(file)).await?
     else {
+        // A dry run, which has printed its plan.
         return Ok(());
     };
 
@@ -194,6 +197,7 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), CommandError> {
     let database = &outcome.recovered.database;
     append_checksum(database).map_err(|error| unwritten(file, &error))?;
 
+    // Check again: the file may have been created during the recovery.
     must_be_new(file)?;
     fs::rename(database, file).map_err(|error| unwritten(file, &error))?;
     print_as_is((description + &describe_bump(file, bump)).as_bytes())
@@ -246,10 +250,11 @@ fn describe_timeline(prepared: &Prepared, timeline: &Timeline) -> String {
 
 /// Says when a cluster had a state.
 pub(super) fn describe_time(Period { from, until }: Period) -> String {
-    // Marks are a second apart.
-    if until == Timestamp::MAX {
+    let has_no_end = until == Timestamp::MAX;
+    if has_no_end {
         format!("after {}", shown(from))
     } else if until.duration_since(from).as_secs() < 2 {
+        // The backup records the time once a second, so this is as exact as it gets.
         shown(until).to_string()
     } else {
         format!("between {} and {}", shown(from), shown(until))
@@ -287,6 +292,7 @@ pub(crate) fn describe_plan(prepared: &Prepared) -> String {
             );
             let parts = parts_until(timeline, full, *last);
             let bytes = size(parts.iter().filter_map(|part| timeline.sizes.get(part)).sum());
+            // For a revision, only the replay finds the last WAL entry.
             let bound = if last.is_some() { "" } else { "at most " };
             let _ = writeln!(text, "  WAL       {bound}{} of its parts, {bytes}", parts.len());
 

@@ -36,8 +36,8 @@ use crate::etcd_client::{ClientFactory, Endpoint, EtcdError, EtcdUser, Kind, Ser
 const KEPT: &str = "When, and what to keep";
 /// Help heading of the flags for the controller.
 const POD: &str = "Pod";
-/// The command ends after this many rejections in a row. A member that exits during a TLS handshake
-/// seems to reject the certificate, too.
+/// The command ends after the member has rejected it this many times in a row. Once is no proof: a
+/// member that exits during a TLS handshake also seems to reject the certificate.
 const REJECTIONS_MAX: u32 = 3;
 /// Time between two checks of the member.
 const CHECK_DELAY: Duration = Duration::from_secs(1);
@@ -214,20 +214,22 @@ async fn back_up(args: Args) -> Result<(), CommandError> {
     let pod = args.pod.own();
     // Outside a pod, wrong flags fail the command at once. In a pod, the error is only reported,
     // since a container that exits would take the member out of service.
-    let mut unchecked = None;
+    let mut to_check_later = None;
     if pod.is_none() {
         args.location().map_err(usage)?;
         args.check_endpoint()?;
         let backup = connect().map_err(failed)?;
-        let (silence, ()) = tokio::try_join!(check_member(&backup), check_store(&backup.store))?;
-        if let Some(error) = silence {
+        let (no_answer, ()) = tokio::try_join!(check_member(&backup), check_store(&backup.store))?;
+        if let Some(error) = no_answer {
             tracing::warn!("the member doesn't answer: {error}");
-            unchecked = Some(backup);
+            to_check_later = Some(backup);
         }
     }
 
+    // If the member was down at the start, check the flags against it once it answers. This future
+    // ends only with an error.
     let late_check = async {
-        if let Some(backup) = unchecked {
+        if let Some(backup) = to_check_later {
             while check_member(&backup).await?.is_some() {
                 sleep(CHECK_DELAY).await;
             }
@@ -240,6 +242,8 @@ async fn back_up(args: Args) -> Result<(), CommandError> {
     let mut session = Session::default();
     let reports = async {
         let Some(pod) = pod else { return std::future::pending().await };
+        // A member without data also reports what the store has, so that the controller starts no
+        // empty cluster next to a backup.
         let wal = args.wal();
         tokio::select! {
             () = report::report_changes(pod, state.subscribe()) => {}
@@ -256,12 +260,13 @@ async fn back_up(args: Args) -> Result<(), CommandError> {
 }
 
 impl PodArgs {
-    /// A StatefulSet's pods have its name and an ordinal.
+    /// Returns the Etcd of this pod: the pod's name without its `-ORDINAL`.
     fn etcd(&self) -> Option<EtcdName> {
         let OwnPod { namespace, name, .. } = self.own()?;
         Some(EtcdName { namespace, name: name.rsplit_once('-')?.0.to_owned() })
     }
 
+    /// Returns the pod that this process runs in, or `None` without `--report`.
     fn own(&self) -> Option<OwnPod> {
         if !self.report {
             return None;
@@ -334,11 +339,12 @@ impl Args {
     fn check_endpoint(&self) -> Result<(), CommandError> {
         let url = self.url();
         let has_tls = url.starts_with("https://");
-        let is_origin = Url::parse(&url).is_ok_and(|parsed| {
+        let has_only_host_and_port = Url::parse(&url).is_ok_and(|parsed| {
             parsed.as_str() == format!("{}/", parsed.origin().ascii_serialization())
                 && parsed.port() != Some(0)
         });
-        if !(is_origin && (has_tls || url.starts_with("http://"))) || url.contains(',') {
+        let is_http = has_tls || url.starts_with("http://");
+        if !has_only_host_and_port || !is_http || url.contains(',') {
             return Err(usage(
                 "--endpoint isn't the client URL of one member: write such as 127.0.0.1:2379 or \
                  https://127.0.0.1:2379",
@@ -374,15 +380,15 @@ impl Args {
 
 /// Fails if the store rejects the bucket or the credentials. A store that is down may come back.
 async fn check_store(store: &Store) -> Result<(), CommandError> {
-    // This directory is empty, however large the store is.
+    // List a directory that doesn't exist: that tests the access, and is quick in any store.
     match timeout(STORE_TIMEOUT, store.list_after(&format!("{OWN}/none"), "")).await {
         Ok(Err(error)) if error.is_rejection() => Err(failed(error)),
         _ => Ok(()),
     }
 }
 
-/// Fails if the flags don't fit the member. Returns the error of a member that doesn't answer, and
-/// so may still be starting.
+/// Checks the flags against the member. Fails if they don't fit it, and returns `None` if they do.
+/// Returns `Some` with the cause if the member doesn't answer, and so may still be starting.
 async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, CommandError> {
     let endpoint = &backup.endpoint;
     let mut rejections = 0;
@@ -409,23 +415,24 @@ async fn check_member(backup: &Backup) -> Result<Option<EtcdError>, CommandError
         sleep(CHECK_DELAY).await;
     };
 
-    if backup.period.is_none() {
+    let uploads_wal = backup.period.is_some();
+    if !uploads_wal {
         return Ok(None);
     }
-    let Some((holds, _)) = wal::read_in(&backup.wal).map_err(failed)? else {
+    let Some((id_in_wal, _)) = wal::read_in(&backup.wal).map_err(failed)? else {
         return Err(CommandError::Usage(format!(
             "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has one",
             backup.wal.display()
         )));
     };
 
-    let answers = MemberId(status.header.unwrap_or_default().member_id);
-    if answers != holds {
+    let id_at_endpoint = MemberId(status.header.unwrap_or_default().member_id);
+    if id_at_endpoint != id_in_wal {
         return Err(usage(ShipError::OtherMember {
             url: endpoint.url().to_owned(),
-            answers: answers.to_string(),
+            answers: id_at_endpoint.to_string(),
             data: backup.wal.display().to_string(),
-            holds: holds.to_string(),
+            holds: id_in_wal.to_string(),
         }));
     }
     Ok(None)

@@ -1,4 +1,7 @@
 //! `backup salvage`: writes what is left of a damaged database or data directory to a new snapshot.
+//!
+//! etcd replays the member's WAL on a *base*: the source's database, another database among the
+//! member's files, or an empty one. The rescue chooses the best base.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -69,23 +72,32 @@ pub(super) async fn salvage(args: Args) -> Result<(), CommandError> {
 
     let scratch = Scratch::create(parent(&args.file)).map_err(failed)?;
     let suspects = suspects(args.keep_suspect);
-    let given = match SnapshotFile::salvage(&source, &scratch.path, suspects) {
+    // A database that can't be opened isn't the end if there is a WAL to replay on another base.
+    let source_file = match SnapshotFile::salvage(&source, &scratch.path, suspects) {
         Err(error) if files.wal.is_none() || matches!(error, FileError::InUse(_)) => {
             return Err(failed(escaped(&error.to_string())));
         }
         opened => opened.map(Arc::new).map_err(|error| escaped(&error.to_string())),
     };
 
-    let bases = find_bases(given.clone().ok(), &files, &scratch.path, suspects).map_err(failed)?;
-    let tools = if bases.iter().any(|base| base.wal().is_some()) {
-        Some(args.find_tools(&bases).await?)
-    } else {
-        None
-    };
+    let bases =
+        find_bases(source_file.clone().ok(), &files, &scratch.path, suspects).map_err(failed)?;
+
+    // etcd and etcdutl are needed only for a replay. If they are missing, the salvage goes on
+    // without the WAL, unless the user has named them with `--etcd-dir`.
+    let mut tools = None;
+    let mut tools_error = None;
+    if bases.iter().any(|base| base.wal().is_some()) {
+        match args.find_tools(&bases).await {
+            Ok(found) => tools = Some(found),
+            Err(error) if args.tools.etcd_dir.is_some() => return Err(error),
+            Err(error) => tools_error = Some(error),
+        }
+    }
 
     let rescue = Rescue {
         bases: &bases,
-        tools: tools.as_ref().and_then(|found| found.as_ref().ok()),
+        tools: tools.as_ref(),
         scratch: &scratch.path,
         progress: &show_progress,
         failed: &warn_of_failed_replay,
@@ -93,11 +105,10 @@ pub(super) async fn salvage(args: Args) -> Result<(), CommandError> {
     let rescued = rescue.run().await;
     end_progress();
 
-    let without_etcd = tools.as_ref().and_then(|found| found.as_ref().err());
     let Some(rescued) = rescued.map_err(failed)? else {
         announce_findings(&findings_without_database(&bases));
-        let why = given.map_or_else(|why| why, |file| describe_lost(&file));
-        let advice = without_etcd.map_or_else(
+        let why = source_file.map_or_else(|why| why, |file| describe_lost(&file));
+        let advice = tools_error.map_or_else(
             || USE_ANOTHER.to_owned(),
             |why| format!("The WAL can be replayed, but {why}"),
         );
@@ -105,9 +116,12 @@ pub(super) async fn salvage(args: Args) -> Result<(), CommandError> {
     };
 
     let bump = save(&rescued, &args.file).await?;
-    match (given, bases.first()) {
+    // If the source could be opened, it is the first base.
+    match (source_file, bases.first()) {
         (Err(why), _) => warn(&why),
-        (Ok(_), Some(given)) if !std::ptr::eq(given, rescued.base) => warn_of_unused(given),
+        (Ok(_), Some(source_base)) if !std::ptr::eq(source_base, rescued.base) => {
+            warn_of_unused(source_base);
+        }
         (Ok(file), _) if files.wal.is_none() && !file.has_checksum && file.cut.is_none() => {
             warn(&format!(
                 "{} has no checksum, so wrong bytes in it don't show. If its member's WAL is left, \
@@ -119,34 +133,33 @@ pub(super) async fn salvage(args: Args) -> Result<(), CommandError> {
     }
 
     warn_of_losses(&rescued, &bases);
-    let concluded =
+    // An error if anything may be missing or wrong, although the snapshot is saved.
+    let exit_result =
         conclude_with(&escaped(&source.to_string_lossy()), &rescued.loss, &rescued.findings);
-    if let (Some(why), Err(_)) = (without_etcd, &concluded) {
+    if let Some(why) = tools_error
+        && exit_result.is_err()
+    {
         warn(&format!("the WAL wasn't replayed, because {why}"));
     }
 
     print_as_is(
         (describe_result(&rescued, &source) + &describe_bump(&args.file, bump)).as_bytes(),
     )?;
-    concluded
+    exit_result
 }
 
 impl Args {
-    /// Finds etcd and etcdutl. Fails only if `--etcd-dir` names unusable programs. Otherwise, the
-    /// inner error says why the WAL isn't replayed.
-    async fn find_tools(
-        &self,
-        bases: &[Base],
-    ) -> Result<Result<Tools, CommandError>, CommandError> {
-        let found = self.tools.find().await.and_then(|tools| match needed_minor(bases) {
+    /// Finds etcd and etcdutl. Fails if they are older than the member's etcd.
+    async fn find_tools(&self, bases: &[Base]) -> Result<Tools, CommandError> {
+        let tools = self.tools.find().await?;
+        match needed_minor(bases) {
             Some(needed) if tools.release.minor < needed => Err(CommandError::Failed(format!(
                 "etcd {} is older than the member's: give the directory of etcd {needed} or later \
                  with --etcd-dir",
                 tools.release
             ))),
             _ => Ok(tools),
-        });
-        if self.tools.etcd_dir.is_some() { found.map(Ok) } else { Ok(found) }
+        }
     }
 }
 
@@ -159,7 +172,8 @@ async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, CommandError> {
     appended.map_err(|error| unwritten(file, &error))?;
     move_snapshot(&rescued.database, file)?;
 
-    // The lost revisions can be later than all that were read.
+    // Clients may have seen lost revisions beyond the last one that was read. `next_revision`
+    // follows the clock, and so stays ahead of those too.
     Ok(next_revision(rescued.revision, Timestamp::now()).abs_diff(last_change))
 }
 
@@ -209,13 +223,13 @@ fn warn_of_failed_replay(base: &Base, error: &RecoveryError) {
 }
 
 /// Names the damage of a database that the result doesn't come from.
-fn warn_of_unused(given: &Base) {
-    let Some(file) = &given.file else { return };
-    if given.is_exact() {
+fn warn_of_unused(unused: &Base) {
+    let Some(file) = &unused.file else { return };
+    if unused.is_exact() {
         return;
     }
 
-    let (loss, findings) = given.damage();
+    let (loss, findings) = unused.damage();
     let lost_write =
         findings.iter().find(|finding| !finding.is_about_values()).map(DataFinding::to_string);
     let why = describe_pages(&loss)
@@ -238,6 +252,7 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
         );
     }
 
+    // The result comes from a damaged base. Mention an intact one that doesn't reach as far.
     if let Some(used) = &rescued.base.file
         && !rescued.base.is_exact()
     {

@@ -49,6 +49,7 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
     let named = cluster.connect(&name).await?;
     let (snapshot, member) =
         fetch((&cluster, &named, &named.etcd().await?), member.as_deref(), &scratch).await?;
+    // This fails if the download is incomplete or damaged.
     snapshot.checksum().map_err(failed)?;
     move_snapshot(&snapshot.database, &file)?;
 
@@ -68,11 +69,12 @@ pub(super) async fn fetch(
     member: Option<&str>,
     scratch: &Scratch,
 ) -> Result<(SnapshotFile, String), CommandError> {
-    let chosen = etcdctl::ordinal(etcd, member)?;
+    // Without `member`, this only fails for a hibernated Etcd, and all members are asked.
+    let requested = etcdctl::ordinal(etcd, member)?;
     let clients = as_root(named, etcd).await?;
 
-    let ordinals =
-        (0..etcdctl::count_members(etcd)).filter(|ordinal| member.is_none() || *ordinal == chosen);
+    let ordinals = (0..etcdctl::count_members(etcd))
+        .filter(|ordinal| member.is_none() || *ordinal == requested);
     let answers = join_all(ordinals.map(async |ordinal| {
         let tunnel = Tunnel::open(cluster.kubectl(), named, etcd, ordinal, &clients)
             .await
@@ -104,7 +106,8 @@ pub(super) async fn fetch(
     if !errors.is_empty() {
         warn(&format!("some members weren't compared with {name}: {errors}"));
     }
-    if status.leader == 0 {
+    let has_leader = status.leader != 0;
+    if !has_leader {
         warn(&format!("{name} has no quorum, so its snapshot can lack the last writes"));
     }
 

@@ -15,6 +15,7 @@ use crate::backup::data_dir::search::{locate, locate_lost, search};
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::backup::error::RecoveryError;
 use crate::backup::note::OWN;
+use crate::backup::object::SNAPSHOTS;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
@@ -74,6 +75,7 @@ impl KeysSource {
         (self.store.file().is_none() && !is_file_name).then_some(name)
     }
 
+    /// Opens what the argument names. The first arm that fits wins, so a store is the last resort.
     pub(super) async fn open(
         &self,
         scratch: &Scratch,
@@ -83,6 +85,7 @@ impl KeysSource {
             open_file(path, scratch, damage, &self.wal).map(|file| BackupSource::File(file.into()))
         };
         match &self.store.store {
+            // A snapshot file, or a data directory with its database.
             _ if let Some(file) = self.store.file() => {
                 if self.store.may_be_etcd() {
                     warn(&format!(
@@ -92,17 +95,20 @@ impl KeysSource {
                 }
                 open(&file)
             }
+            // A local path that is neither such a file nor a directory.
             StoreName::Of(path)
             | StoreName::At(Location { provider: Provider::Directory, container: path, .. })
                 if self.etcd().is_none() && !Path::new(path).is_dir() =>
             {
                 Err(CommandError::Failed(describe_missing(path.as_ref())))
             }
+            // A data directory that has lost its database. The error then has advice for that.
             StoreName::At(Location { provider: Provider::Directory, container, .. })
                 if locate_lost(container.as_ref()).is_some() =>
             {
                 open(container.as_ref())
             }
+            // Another directory with snapshot files or databases below it.
             _ if let files @ [_, ..] = self.store.files().as_slice() => {
                 open(choose_only_file(files)?)
             }
@@ -159,18 +165,21 @@ pub(super) fn open_file(
     let mut file = opened.map_err(|error| wal.unusable(&path, &error))?;
     let files = wal.member_files(&path);
     let check = files.examine(Some(&file)).map_err(|error| wal.unusable(&path, &error.into()))?;
-    let has_more = check.reach.is_some() || !files.databases.is_empty();
+    // `backup salvage` could also use a WAL that fits the database, or other databases.
+    let has_other_sources = check.reach.is_some() || !files.databases.is_empty();
     let command = wal.salvage_command(&path);
 
     if file.is_lost() {
-        let advice = if has_more { &format!("{USE_THE_REST} {command}") } else { USE_ANOTHER };
+        let advice =
+            if has_other_sources { &format!("{USE_THE_REST} {command}") } else { USE_ANOTHER };
         return Err(CommandError::Failed(format!("{}. {advice}", describe_lost(&file))));
     }
 
     file.add_findings(check.findings(Replay::No));
     announce_findings(&file.findings);
     announce(&file, &file.loss());
-    if has_more && conclude(Some(&file)).is_err() {
+    let is_damaged = || conclude(Some(&file)).is_err();
+    if has_other_sources && is_damaged() {
         warn(&format!("this command reads only the database. {USE_THE_REST} {command}"));
     }
     Ok(file)
@@ -178,7 +187,8 @@ pub(super) fn open_file(
 
 /// Returns the snapshots and databases in a directory, unless the directory has a store.
 pub(super) fn search_files(directory: &Path) -> Vec<PathBuf> {
-    search(directory, &[OWN, "v2"])
+    let store_directories = [OWN, SNAPSHOTS];
+    search(directory, &store_directories)
 }
 
 fn choose_only_file(files: &[PathBuf]) -> Result<&Path, CommandError> {
@@ -214,12 +224,20 @@ fn describe_missing(path: &Path) -> String {
     }
 }
 
+/// Plans the recovery of a moment from a store.
 pub(super) async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, CommandError> {
-    Prepared::read(store, moment).await.map_err(|error| unprepared(error, moment.target))
+    Prepared::read(store, moment)
+        .await
+        .map_err(|error| describe_prepare_error(error, moment.target))
 }
 
-pub(super) fn unprepared(error: RecoveryError, target: Target) -> CommandError {
-    let is_recent = matches!(target, Target::Time(time) if Timestamp::now().duration_since(time).as_mins().abs() < 6);
+/// Says why the recovery of a moment can't be planned.
+pub(super) fn describe_prepare_error(error: RecoveryError, target: Target) -> CommandError {
+    // The backup of an idle cluster lags by up to five minutes.
+    let is_recent = match target {
+        Target::Time(time) => Timestamp::now().duration_since(time).as_mins().abs() < 6,
+        _ => false,
+    };
     match error {
         RecoveryError::Refused(_) if is_recent => CommandError::Failed(format!(
             "{error}. If that time isn't uploaded yet, try again in a minute"

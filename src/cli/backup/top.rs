@@ -151,12 +151,15 @@ impl Args {
         let is_default = self.by.is_empty() && self.prefix.is_none() && self.depth.is_none();
         let [by_kind, by_namespace] =
             [By::Kind, By::Namespace].map(|by| is_default || self.by.contains(&by));
-        // Namespaces of two control planes have nothing in common but their name.
+        // One etcd can hold several Kubernetes clusters, here called control planes. Their
+        // namespaces of the same name are unrelated, so they get separate rows.
         let by_plane =
             self.by.contains(&By::ControlPlane) || (by_namespace && tally.has_several_planes());
         Grouping { by_kind, by_namespace, by_plane, depth: self.depth.map_or(1, NonZero::get) }
     }
 
+    /// Measures a member's snapshot for an Etcd, a file itself, or the newest state of a store.
+    /// Counts the writes too if there is a store with a WAL.
     async fn read(&self, scratch: &Scratch) -> Result<DatabaseUsage, CommandError> {
         let newest = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let access = &self.source.store.cluster;
@@ -165,7 +168,8 @@ impl Args {
             let (named, etcd) = self.source.store.find_etcd(name).await?;
             let (file, _) = save::fetch((access, &named, &etcd), None, scratch).await?;
             let mut found = self.tally(&file, Some(file.size)).map_err(failed)?;
-            if backup_store(&etcd).is_ok() {
+            let has_backups = backup_store(&etcd).is_ok();
+            if has_backups {
                 let count = async {
                     let Some(store) = named.store(&etcd).await? else { return Ok(()) };
                     self.count_writes(&mut found, &store, &prepare(&store, newest).await?).await
@@ -220,22 +224,24 @@ impl Args {
         store: &Store,
         prepared: &Prepared,
     ) -> Result<(), CommandError> {
-        let Some(history) = prepared.timeline().filter(|history| !history.parts.is_empty()) else {
+        let Some(timeline) = prepared.timeline().filter(|it| !it.parts.is_empty()) else {
+            // The backup has no WAL.
             return Ok(());
         };
 
-        let until = history.end().unwrap_or_default();
+        let until = timeline.end().unwrap_or_default();
         let since = until.checked_sub(self.since).unwrap_or(Timestamp::MIN);
-        visit_writes(store, history, since, |key| found.tally.add_write(key))
+        visit_writes(store, timeline, since, |key| found.tally.add_write(key))
             .await
             .map_err(failed)?;
 
-        let first = history
+        // The WAL may begin later than `--since` asks for.
+        let wal_start = timeline
             .periods()
             .iter()
             .find(|period| period.until >= since)
             .map_or(since, |period| period.from);
-        found.period = Some(Period { from: since.max(first), until });
+        found.period = Some(Period { from: since.max(wal_start), until });
         Ok(())
     }
 }
@@ -331,11 +337,11 @@ impl DatabaseUsage {
         ))?;
 
         if args.prefix.is_none()
-            && let Some(file) = self.size
+            && let Some(database_bytes) = self.size
         {
             print_line(&format!(
                 "The database has {}, with its free space, which a defragmentation returns.",
-                size(file)
+                size(database_bytes)
             ))?;
         }
 

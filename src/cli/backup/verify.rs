@@ -84,9 +84,9 @@ impl Args {
             result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, report).await;
         }
 
-        let proof = result.map_err(failed)?;
+        let note_name = result.map_err(failed)?;
         report.newest.map_or(Ok(()), |newest| self.monitor.check_age(newest))?;
-        if let Some(name) = proof
+        if let Some(name) = note_name
             && let Err(error) = store.create(&name, Bytes::new()).await
         {
             warn(&format!("the store doesn't record that its backup was verified: {error}"));
@@ -94,8 +94,9 @@ impl Args {
         Ok(())
     }
 
-    /// Returns the name of the note that records the verification, if the newest backup was
-    /// compared.
+    /// Recovers the selected timelines, and describes them in `report`. If the newest backup was
+    /// compared with a hash, returns the name of the note, an empty object, that the caller creates
+    /// in the store to record the verification.
     async fn verify_catalog(
         &self,
         (store, tools, scratch): (&Store, &Tools, &Path),
@@ -103,8 +104,8 @@ impl Args {
         report: &mut MonitorReport,
     ) -> Result<Option<String>, RecoveryError> {
         let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
-        let newest = plan(catalog, moment)?;
-        let mut proof = None;
+        let restore_plan = plan(catalog, moment)?;
+        let mut note_name = None;
         let mut timelines = Vec::new();
         let mut warnings = Vec::new();
         for timeline in catalog.select(moment.cluster) {
@@ -113,15 +114,17 @@ impl Args {
                     .into_iter()
                     .map(|loss| format!("cluster {}: {loss}", timeline.id)),
             );
-            let (is_newest, fulls): (bool, &[Full]) = match &newest {
-                RecoveryPlan::Wal { timeline: of, fulls }
-                    if of.id == timeline.id && self.newest =>
-                {
-                    (true, fulls.get(..1).unwrap_or_default())
+            let is_newest = match &restore_plan {
+                RecoveryPlan::Wal { timeline: planned, .. } => planned.id == timeline.id,
+                RecoveryPlan::Druid(_) => false,
+            };
+            // With `--newest`, verify only the full snapshot that a restore would try first.
+            let fulls: &[Full] = match &restore_plan {
+                RecoveryPlan::Wal { fulls, .. } if is_newest && self.newest => {
+                    fulls.get(..1).unwrap_or_default()
                 }
                 _ if self.newest || timeline.fulls.is_empty() => continue,
-                RecoveryPlan::Wal { timeline: of, .. } => (of.id == timeline.id, &timeline.fulls),
-                RecoveryPlan::Druid(_) => (false, &timeline.fulls),
+                _ => &timeline.fulls,
             };
 
             let recovery = Recovery {
@@ -145,7 +148,7 @@ impl Args {
                 }
                 report.json.insert("compared".to_owned(), is_newest_compared.into());
                 let note = Note::Verified { until, at: Timestamp::now() };
-                proof = is_newest_compared.then(|| note.name(timeline.directory()));
+                note_name = is_newest_compared.then(|| note.name(timeline.directory()));
             }
         }
 
@@ -155,12 +158,14 @@ impl Args {
         }
 
         report.json.insert("warnings".to_owned(), warnings.into());
-        if let RecoveryPlan::Druid(chain) = newest {
+        // etcd-druid's backup is in no timeline, so the loop has missed it.
+        if let RecoveryPlan::Druid(chain) = restore_plan {
             let outcome = Prepared::read_with(store, moment, plan_druid)
                 .await?
                 .recover(store, tools, scratch, &show_progress)
                 .await?;
 
+            // A restore would fall back to an older snapshot, but a verification must fail.
             if let Some(damage) = outcome.skipped.into_iter().next() {
                 return Err(damage);
             }
@@ -176,7 +181,7 @@ impl Args {
             report.json.insert("compared".to_owned(), false.into());
         }
 
-        Ok(proof)
+        Ok(note_name)
     }
 }
 

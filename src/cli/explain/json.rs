@@ -1,4 +1,7 @@
 //! Writes explanations as JSON. `docs/json.md` documents the format.
+//!
+//! An *entry* is a rule or a warning of the catalogue, and has a Markdown page. A *reason* is that
+//! of a condition in an Etcd's status.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -39,6 +42,7 @@ struct CrdEnforcement<'a> {
     schema: bool,
     cel: bool,
     structural: bool,
+    /// The part of the rule that the CRD can't check.
     not_seen: Option<&'a str>,
 }
 
@@ -52,7 +56,8 @@ struct Example<'a> {
     answer: Option<String>,
 }
 
-/// Kinds of code blocks in an example, each with the operation that the kind stands for.
+/// The tags of the code blocks that hold an example's object in a rule's page, each with the
+/// operation that the tag stands for.
 const OPERATIONS: [(&str, &str); 5] = [
     ("create", "CREATE"),
     ("update", "UPDATE"),

@@ -11,8 +11,8 @@ macro_rules! pages {
     };
 }
 
-/// The pages, by path in `docs/`. Commands have `help` instead, and the pages that only report
-/// measurements are left out.
+/// Each page's path in `docs/`, with its text. Left out are the pages about commands, for which
+/// there is `help`, and the pages that only report measurements.
 const PAGES: &[(&str, &str)] = pages!(
     "README" "alerts" "annotations" "audit" "audit-record" "back-up" "backup-format" "backup-stores"
     "bitnami" "clients" "comparison" "compatibility" "control-plane" "damaged" "database-full"
@@ -62,8 +62,8 @@ impl<'a> Reference<'a> {
         let word = word.trim().trim_matches(['`', '(', ')', '.', ',', ':']);
         let (path, anchor) = word.split_once('#').unwrap_or((word, ""));
         let page = path.strip_prefix("docs/").unwrap_or(path);
-        page.strip_suffix(".md")?;
-        Some(Self { page, anchor })
+        let is_page = page.strip_suffix(".md").is_some();
+        is_page.then_some(Self { page, anchor })
     }
 
     /// Returns the id of the rule, if the reference names a page in `docs/rules/`.
@@ -95,9 +95,10 @@ impl<'a> Reference<'a> {
     }
 }
 
-/// Returns what `explain` takes to follow a link on a page. Returns `None` if the program doesn't
-/// contain the target.
+/// Turns the `target` of a Markdown link on `page` into an argument for `explain`: a reference, or
+/// a rule's id. Returns `None` if the program doesn't contain the target.
 pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
+    // Make the target relative to `docs/`. A page is at most one folder deep.
     let path = match (page.rsplit_once('/'), target.strip_prefix("../")) {
         _ if target.starts_with('#') => format!("{page}{target}"),
         (Some(_), Some(above)) => above.to_owned(),
@@ -135,12 +136,9 @@ fn headings(text: &str) -> Vec<Heading> {
     for line in text.split_inclusive('\n') {
         in_code ^= line.trim_start().starts_with("```");
         let title = line.trim_start_matches('#');
-        if !in_code && title.len() < line.len() {
-            headings.push(Heading {
-                level: line.len() - title.len(),
-                anchor: anchor(title.trim()),
-                offset,
-            });
+        let level = line.len() - title.len();
+        if !in_code && level > 0 {
+            headings.push(Heading { level, anchor: anchor(title.trim()), offset });
         }
         offset += line.len();
     }

@@ -1,5 +1,7 @@
 //! Finds what may be a credential in a malformed URL. The syntax of such a URL says nothing, so a
 //! value is only kept up to the first part that isn't plainly harmless.
+//!
+//! A *mark* is [`REMOVED`] or [`REMOVED_OLD`]: it stands where a credential was removed earlier.
 
 use super::{FieldKind, REMOVED, REMOVED_OLD, has_only_words, is_ordinary_mistake};
 use crate::base::text::key_names::names_credential;
@@ -20,8 +22,8 @@ const HOST_BYTES: [bool; 256] = {
     table
 };
 
-/// Returns where the suspect part of a value begins. The credentials of well-formed URLs must be
-/// removed already.
+/// Finds the tail of a value that may hold a credential, and returns the offset at which that tail
+/// begins. The credentials of well-formed URLs must be removed already.
 pub(super) fn find_suspect_end(text: &str, field: FieldKind) -> Option<usize> {
     let is_url_field = field == FieldKind::Url;
     if (!is_url_field && !may_have_url(text)) || is_plain_url(text) {
@@ -33,19 +35,24 @@ pub(super) fn find_suspect_end(text: &str, field: FieldKind) -> Option<usize> {
     let mut is_first = true;
     for piece in text.split_inclusive(is_separator) {
         let word = piece.trim_end_matches(is_separator);
+        // A stray word is no URL, but stands where only URLs belong: in a URL field, or in a text
+        // that begins with a URL. It may be a login, as in `https://a.io:2379 root hunter2`.
         let may_be_stray = if is_first { is_url_field && !may_begin_url(word) } else { !is_prose };
         let is_stray = may_be_stray && !word.contains("://");
         if !is_empty_or_mark(word) && (is_stray || is_suspect(word, is_url_field)) {
             return Some(start + if is_stray { 0 } else { harmless_bytes(word) });
         }
 
-        is_first &= word.is_empty();
+        if !word.is_empty() {
+            is_first = false;
+        }
         start += piece.len();
     }
 
     None
 }
 
+/// Whether a text has a trace of a URL, or of a login on a command line.
 fn may_have_url(text: &str) -> bool {
     memchr::memchr2(b':', b'%', text.as_bytes()).is_some()
         && [":/", "//", "%40", " -u", "--user", "--pass"].iter().any(|sign| text.contains(sign))
@@ -64,7 +71,8 @@ pub(crate) fn is_plain_url(text: &str) -> bool {
 }
 
 /// Whether a text has only a scheme, a host and a port, although one of them may be mistyped. The
-/// host has a domain or names a Service: `WORD:NUMBER` may be a login.
+/// host must have a domain or resemble a Service's name, since any other `WORD:NUMBER` may be a
+/// user with a password.
 pub(crate) fn is_mistyped_address(text: &str) -> bool {
     const DIGITS_MAX: usize = 9;
 
@@ -75,16 +83,19 @@ pub(crate) fn is_mistyped_address(text: &str) -> bool {
         }
         _ => text,
     };
-    let without_port = (rest != text).then_some((rest, ""));
-    let Some((host, port)) = rest.split_once(':').or(without_port) else {
-        return false;
+    let has_scheme = rest != text;
+    let (host, port) = match rest.split_once(':') {
+        Some(host_and_port) => host_and_port,
+        None if has_scheme => (rest, ""),
+        None => return false,
     };
 
     let host = host.trim_end();
     let port = port.trim_start_matches([' ', '+', '-']).trim_end_matches('/');
     (is_domain(host) || resembles_service(host))
         && port.len() <= DIGITS_MAX
-        // A user's name can look like a host, and a longer number may be that user's password.
+        // Surplus zeros, as in 2379000, are a typo. Any other long number may be the password of a
+        // user whose name looks like a host.
         && is_port(port.trim_end_matches('0'))
         && port.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -145,16 +156,18 @@ fn is_suspect(word: &str, is_url_field: bool) -> bool {
     }
 
     let word = word.replace(REMOVED_OLD, REMOVED);
-    let user = format!("{REMOVED}@");
-    if word.split_once(&user).is_some_and(|(_, rest)| !has_domain_or_port(rest)) {
+    let removed_login = format!("{REMOVED}@");
+    // If no host follows, the `@` may have been within the password, whose end is then still here.
+    if word.split_once(&removed_login).is_some_and(|(_, rest)| !has_domain_or_port(rest)) {
         return true;
     }
 
-    is_suspect_without_marks(&word.replace(&user, "").replace(REMOVED, ""), is_url_field)
+    is_suspect_without_marks(&word.replace(&removed_login, "").replace(REMOVED, ""), is_url_field)
 }
 
 fn is_suspect_without_marks(word: &str, is_url_field: bool) -> bool {
     let lower_case = word.to_ascii_lowercase();
+    // The last pattern is `://`, percent-encoded: an encoded URL hides where its login is.
     if ["password=", "passwd=", "pass=", "pwd=", "%3a%2f%2f"]
         .iter()
         .any(|label| lower_case.contains(label))
@@ -170,12 +183,13 @@ fn is_suspect_without_marks(word: &str, is_url_field: bool) -> bool {
             || (is_url_field && has_odd_sign(word));
     };
 
-    // The path of a link can have any character.
+    // In free text, check only the part before the path: a link's path can have any character.
     let checked = if is_url_field {
         rest
     } else {
         rest.split('/').find(|part| !part.is_empty()).unwrap_or_default()
     };
+    // Two prefixes of a scheme are harmless: `git::https://…`, and a name as in `old-0=http://…`.
     scheme.trim_start_matches("git::").contains([':', '@', '%'])
         || (is_url_field && !scheme.trim_matches(PUNCTUATION).split('=').all(may_be_scheme))
         || has_odd_colon(checked)
@@ -209,6 +223,7 @@ fn has_odd_colon(text: &str) -> bool {
     })
 }
 
+/// Whether a text has only digits, and no more than a port. An empty text passes.
 fn is_port(text: &str) -> bool {
     text.len() <= "65535".len() && text.bytes().all(|byte| byte.is_ascii_digit())
 }

@@ -27,12 +27,14 @@ pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
     let has_password = rest.split(char::is_whitespace).next().is_some_and(|first| {
         first.split_once(':').is_some_and(|(user, after)| !user.contains('@') && !after.is_empty())
     });
-    let is_one_url =
+    let is_url_with_login =
         !scheme.trim_start().contains(char::is_whitespace) && has_password && rest.contains('@');
-    let is_word = !text.contains(char::is_whitespace) && !text.starts_with(['{', '[']);
+    let is_json = text.starts_with(['{', '[']);
+    let is_one_word = !text.contains(char::is_whitespace) && !is_json;
     let has_query =
         rest.split_once('?').is_some_and(|(_, query)| query.contains('=') || !scheme.is_empty());
-    if is_one_url || (is_word && has_query) {
+    if is_url_with_login || (is_one_word && has_query) {
+        // The whole value is one URL, so neither a space nor a quotation mark ends it.
         find_after_scheme(rest, start)
     } else {
         find_in_text(text)
@@ -46,16 +48,21 @@ fn may_have_credentials(text: &str) -> bool {
 /// Finds the credentials in running text or JSON, where a URL ends at a space or a quotation mark.
 fn find_in_text(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
-    let mut end = 0;
+    let mut previous_url_end = 0;
     for (at, separator) in text.match_indices("://") {
         let start = at + separator.len();
-        let Some(rest) = text.get(start..).filter(|_| start > end) else { continue };
+        let is_within_previous_url = start <= previous_url_end;
+        if is_within_previous_url {
+            continue;
+        }
+
+        let Some(rest) = text.get(start..) else { continue };
         let url = rest
             .split(|character: char| character.is_whitespace() || "\"\\".contains(character))
             .next();
         let url = url.unwrap_or_default();
         found.extend(find_after_scheme(url, start));
-        end = start + url.len();
+        previous_url_end = start + url.len();
     }
 
     found
@@ -64,13 +71,14 @@ fn find_in_text(text: &str) -> Vec<Range<usize>> {
 /// Finds the credentials in the part of a URL after the scheme. That part begins at `start` in the
 /// whole text. A password may contain any character.
 fn find_after_scheme(url: &str, start: usize) -> Vec<Range<usize>> {
-    let at = url
+    let login_end = url
         .rmatch_indices('@')
         .map(|(at, _)| at)
         .find(|at| !url.get(at + 1..).is_some_and(is_digest));
-    let parts = match (at, url.find(['?', '#'])) {
-        (Some(at), Some(query)) if query < at => [Some(0..url.len()), None],
-        (at, query) => [at.map(|at| 0..at), query.map(|query| query + 1..url.len())],
+    let parts = match (login_end, url.find(['?', '#'])) {
+        // Either the password has a `?` or `#`, or the query has an `@`. So remove everything.
+        (Some(end), Some(query)) if query < end => [Some(0..url.len()), None],
+        (end, query) => [end.map(|end| 0..end), query.map(|query| query + 1..url.len())],
     };
 
     let secrets =
@@ -78,6 +86,7 @@ fn find_after_scheme(url: &str, start: usize) -> Vec<Range<usize>> {
     secrets.map(|part| start + part.start..start + part.end).collect()
 }
 
+/// Whether a login or a query has content that hasn't been replaced by a mark such as [`REMOVED`].
 fn is_secret(part: &str) -> bool {
     !part.is_empty() && !is_mark(part)
 }

@@ -1,5 +1,6 @@
-//! Tells the words that people type by mistake from passwords and tokens, and finds the values that
-//! a label marks as credentials.
+//! Guesses whether an invalid value is harmless to show, or may be a password or a token. It is
+//! harmless if it consists of *words*: parts that read like names or small numbers, and not like
+//! random text. Also finds the values that a label such as `password=` marks as credentials.
 
 use super::is_mark;
 use crate::base::text::key_names::names_credential;
@@ -30,7 +31,7 @@ pub(crate) fn has_only_words(text: &str) -> bool {
     let is_separator = |character: char| match character {
         '-' | '_' | '.' | '/' | ',' | '*' => true,
         '$' | '{' | '}' | '(' | ')' | '<' | '>' => has_placeholder,
-        // A shortened text may have lost the sign that marks a credential.
+        // A text with an ellipsis must fail: it was shortened, and may have lost an `@` or a `=`.
         '…' => false,
         _ => !character.is_ascii_graphic() && !character.is_alphanumeric(),
     };
@@ -49,6 +50,7 @@ fn is_word(word: &str) -> bool {
     if !word.chars().all(char::is_alphanumeric) || length > WITH_CAPITALS_MAX {
         return false;
     }
+    // An abbreviation such as `gP3`, or lower case with digits such as `v1alpha1`.
     if length <= ABBREVIATION_MAX || !word.contains(char::is_uppercase) {
         return length <= WITH_DIGITS_MAX;
     }
@@ -63,6 +65,7 @@ fn is_word(word: &str) -> bool {
         let letters = word.trim_end_matches(is_digit);
         return !letters.contains(is_digit) && (letters == word || length <= WITH_DIGITS_MAX);
     }
+    // Camel case, such as `ReadWriteOnce`. A random token has more capitals.
     let capitals = word.chars().skip(1).filter(|letter| letter.is_uppercase()).count();
     !word.contains(is_digit) && capitals <= length / LETTERS_PER_CAPITAL
 }
@@ -79,9 +82,10 @@ fn resembles_time(text: &str) -> bool {
 /// Whether a text is a short number with a unit of bytes, or `off`, as in `GOMEMLIMIT`.
 pub(crate) fn is_size(text: &str) -> bool {
     let unit = text.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
-    let is_unit = unit.strip_prefix(['K', 'M', 'G', 'T']);
-    let is_unit = is_unit.is_some_and(|end| ["", "B", "i", "iB"].contains(&end));
-    text == "off" || (is_unit && (1..=5).contains(&(text.len() - unit.len())))
+    let unit_end = unit.strip_prefix(['K', 'M', 'G', 'T']);
+    let is_unit = unit_end.is_some_and(|end| ["", "B", "i", "iB"].contains(&end));
+    let number_length = text.len() - unit.len();
+    text == "off" || (is_unit && (1..=5).contains(&number_length))
 }
 
 /// Returns where a value begins that follows a label such as `password=` or `"token": `.
@@ -102,6 +106,7 @@ pub(crate) fn find_labelled_value(text: &str) -> Option<usize> {
 
         let value = text.get(start..)?.trim_start_matches(is_sign);
         let digits = value.bytes().take_while(u8::is_ascii_digit).count();
+        // In `https://my-secret:2379`, the label is only a host, and the value is its port.
         let is_host = sign == ":" && (is_in_url || label.contains('.'));
         let is_port = is_host && (1..=DIGITS_MAX).contains(&digits);
         if !is_port && !value.is_empty() && !is_mark(value) {

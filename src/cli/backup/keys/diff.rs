@@ -50,26 +50,26 @@ pub(crate) struct Args {
 
 pub(crate) async fn diff(args: Args) -> Result<(), CommandError> {
     let opened = args.common.open(Some(&args.running), SalvageArgs::default()).await?;
-    let other = match (&opened.source, &args.other) {
+    let later_file = match (&opened.source, &args.other) {
         (BackupSource::File(_), Some(path)) => {
             Some(open_file(path, &opened.scratch, SalvageArgs::default(), &WalArgs::default())?)
         }
         _ => None,
     };
 
-    print_changes(&args, &opened, other.as_ref()).await?;
+    print_changes(&args, &opened, later_file.as_ref()).await?;
     conclude(opened.source.file())?;
-    conclude(other.as_ref())
+    conclude(later_file.as_ref())
 }
 
 async fn print_changes(
     args: &Args,
     opened: &OpenedSource,
-    other: Option<&SnapshotFile>,
+    later_file: Option<&SnapshotFile>,
 ) -> Result<(), CommandError> {
     let filter = args.common.filter();
     let values = &opened.values;
-    let mut read = args.read(opened, other, &filter).await?;
+    let mut read = args.read(opened, later_file, &filter).await?;
     let filter = read.resolve(&filter, None)?;
 
     let earlier = &read.earlier;
@@ -77,9 +77,9 @@ async fn print_changes(
     let Moments { from, to, .. } = &read.moments;
     let changes = filter.compare(&from.keys, &to.as_ref().unwrap_or(from).keys);
 
-    let written =
+    let earlier_writes =
         changes.iter().filter_map(|change| Some((change.key, change.before?.mod_revision)));
-    if let Some(suspect) = describe_suspect(opened.source.file(), written) {
+    if let Some(suspect) = describe_suspect(opened.source.file(), earlier_writes) {
         warn(&suspect);
     }
 
@@ -125,10 +125,12 @@ fn change_to_json(change: &ChangedKey<'_>, values: Option<&Values>) -> Result<Va
 }
 
 impl Args {
+    /// Reads both moments. A store has both. For a file, the later moment is in `later_file` if one
+    /// is given, or else in the same file if `--to` names one, or else in the running cluster.
     async fn read(
         &self,
         opened: &OpenedSource,
-        other: Option<&SnapshotFile>,
+        later_file: Option<&SnapshotFile>,
         filter: &Filter,
     ) -> Result<Read, CommandError> {
         let OpenedSource { source, values, scratch } = opened;
@@ -173,10 +175,10 @@ impl Args {
             }
         };
 
-        [&**file].into_iter().chain(other).try_for_each(verify)?;
-        let to_in_file = if other.is_some() { None } else { to };
-        let mut read = Read::from_file(file, (from, to_in_file), reader, Follow::No)?;
-        let later = match (other, to) {
+        [&**file].into_iter().chain(later_file).try_for_each(verify)?;
+        let to_in_same_file = if later_file.is_some() { None } else { to };
+        let mut read = Read::from_file(file, (from, to_in_same_file), reader, Follow::No)?;
+        let later = match (later_file, to) {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {
                 let later = MomentKeys::in_file(other, to.unwrap_or(Target::Latest), reader)?;

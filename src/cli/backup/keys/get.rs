@@ -77,15 +77,17 @@ pub(crate) async fn get(args: Args) -> Result<(), CommandError> {
         }
     };
 
+    // If nothing is selected because the keys were deleted, `or_earlier` advises the `--revision`
+    // at which the file still has them.
     let filter = read
         .resolve(&filter, None)
         .map_err(|error| opened.or_earlier(error, target, &filter, "--revision "))?;
     let found: Vec<_> =
         read.moments.from.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
-    let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
+    let last_writes = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
     print_keys(&args, &found, &read, values)?;
 
-    if let Some(suspect) = describe_suspect(source.file(), written) {
+    if let Some(suspect) = describe_suspect(source.file(), last_writes) {
         return Err(CommandError::Failed(suspect));
     }
     conclude(source.file())

@@ -55,12 +55,13 @@ struct KeyArgs {
 /// A source of keys, with the scratch files that a command needs to read the source.
 struct OpenedSource {
     source: BackupSource,
+    /// A scratch file that holds the values of the keys that were read.
     values: Values,
     scratch: Scratch,
 }
 
 impl OpenedSource {
-    /// Returns the earlier moment. Only a file has a default.
+    /// Returns the moment that `--from` names. For a file, it defaults to the file's last revision.
     fn earlier(&self, from: Option<Target>) -> Result<Target, CommandError> {
         match (from, &self.source) {
             (Some(from), _) => Ok(from),
@@ -74,6 +75,7 @@ impl OpenedSource {
 }
 
 impl KeyArgs {
+    /// Opens the source. `running` is `None` for a command that never uses the running cluster.
     async fn open(
         &self,
         running: Option<&RunningArgs>,
@@ -134,6 +136,8 @@ impl RunningArgs {
         }
     }
 
+    /// Connects to the running cluster. An Etcd is reached through a port forward, which lasts only
+    /// as long as the returned tunnel.
     async fn connect(
         &self,
         source: &KeysSource,
@@ -144,8 +148,9 @@ impl RunningArgs {
             let named = cluster.connect(name).await?;
             let etcd = named.etcd().await?;
             let clients = as_root(&named, &etcd).await?;
-            let ordinal = etcdctl::ordinal(&etcd, None)?;
-            let tunnel = Tunnel::open(cluster.kubectl(), &named, &etcd, ordinal, &clients).await?;
+            let default_member = etcdctl::ordinal(&etcd, None)?;
+            let tunnel =
+                Tunnel::open(cluster.kubectl(), &named, &etcd, default_member, &clients).await?;
             (vec![tunnel.endpoint.clone()], Some(tunnel))
         } else {
             let dialler = self.access.dialler()?;

@@ -30,6 +30,8 @@ fn describe_action<'s>(step: &'s UndoStep<'_>) -> (&'static str, &'s str) {
     }
 }
 
+/// Prints a row for each step, and then for each omitted key. An *omitted* key was deleted, but the
+/// plan has no step that restores it; `omitted` has each with the reason.
 fn print_steps(steps: &[&UndoStep<'_>], omitted: &[(&[u8], &str)]) -> Result<(), CommandError> {
     let rows = steps.iter().map(|step| {
         let (action, _) = describe_action(step);
@@ -110,16 +112,18 @@ pub(super) fn print_plan(
         ))?;
     }
 
-    let created = plan.omitted.iter().filter(|key| !existed_earlier(plan, key)).count();
-    let outdated = writes.iter().filter(|step| step.is_outdated()).count() + created;
-    if outdated > 0 {
+    let created_later = plan.omitted.iter().filter(|key| !existed_earlier(plan, key)).count();
+    let get_older_value = writes.iter().filter(|step| step.is_outdated()).count();
+    let lose_writes = get_older_value + created_later;
+    if lose_writes > 0 {
         print_line(&format!(
             "Written between that moment and their deletion: {}. Those writes aren't restored.",
-            count_keys(outdated)
+            count_keys(lose_writes)
         ))?;
     }
 
-    let unknown = writes.iter().filter(|step| step.later == Later::Unknown).count();
+    // The trail is the history of the keys since the earlier moment, whose revision is `start`.
+    let may_lose_writes = writes.iter().filter(|step| step.later == Later::Unknown).count();
     if plan.trail.has_gap {
         print_line(
             "Some later revisions are compacted or out of reach, so keys that were created and \
@@ -127,11 +131,11 @@ pub(super) fn print_plan(
         )?;
     }
 
-    if plan.trail.has_gap && unknown > 0 {
+    if plan.trail.has_gap && may_lose_writes > 0 {
         print_line(&format!(
             "Known only as of revision {}, although they may have been written since: {}.",
             plan.trail.start,
-            count_keys(unknown)
+            count_keys(may_lose_writes)
         ))?;
     }
     plan.limits().into_iter().try_for_each(print_line)
@@ -142,6 +146,8 @@ fn existed_earlier(plan: &UndoPlan<'_>, key: &[u8]) -> bool {
     plan.trail.deleted.get(key).is_some_and(|last| last.create_revision <= plan.trail.start)
 }
 
+/// Prints the outcome of the writes. Writing has replaced the verdicts in `plan`, so `planned` has
+/// each step's verdict from before.
 pub(super) fn print_result(
     plan: &UndoPlan<'_>,
     planned: &[KeyVerdict],
@@ -150,6 +156,7 @@ pub(super) fn print_result(
         plan.steps.iter().zip(planned).filter(|(_, planned)| **planned == KeyVerdict::Write);
     let (done, mut failing): (Vec<_>, Vec<_>) =
         tried.map(|(step, _)| step).partition(|step| step.verdict == KeyVerdict::Done);
+    // A step that still says `Write` has no result, since an error stopped the undo.
     failing.retain(|step| step.verdict != KeyVerdict::Write);
 
     print_line("")?;
@@ -157,6 +164,7 @@ pub(super) fn print_result(
     print_line(&format!("Wrote {}.", count_keys(done.len())))
 }
 
+/// Prints the plan and its outcome as JSON or YAML. `planned` is as for [`print_result`].
 pub(super) fn print_plan_json(
     output: Output,
     plan: &UndoPlan<'_>,

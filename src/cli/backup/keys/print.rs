@@ -36,6 +36,7 @@ pub(super) fn version_json(
 
     let value = values.map(|values| values.get(version)).transpose().map_err(failed)?;
     let value = value.map(|value| BASE64_STANDARD.encode(value));
+    // A merge omits the fields that are null.
     json_patch::merge(&mut json, &json!({"object": object, "valueBase64": value}));
     Ok(json)
 }
@@ -72,8 +73,9 @@ pub(super) fn print_document(
     let items = items
         .enumerate()
         .map(|(at, item)| Ok(format!("{}\n{}", if at == 0 { "" } else { "," }, item?)));
-    let head = format!("{},\"keys\":[", head.strip_suffix('}').unwrap_or_default());
-    print_all([Ok(head)].into_iter().chain(items).chain([Ok("\n]}\n".to_owned())]))
+    // Reopen the object, to append `keys` as its last field.
+    let opening = format!("{},\"keys\":[", head.strip_suffix('}').unwrap_or_default());
+    print_all([Ok(opening)].into_iter().chain(items).chain([Ok("\n]}\n".to_owned())]))
 }
 
 /// Prints texts until standard output is closed. A closed output is no failure, so that an undo
@@ -100,13 +102,18 @@ pub(crate) fn print_table<const N: usize>(
 
     let all = [headings.map(str::to_owned)].into_iter().chain(rows);
     let all: Vec<Vec<String>> = all.map(|row| keep_used_cells(row, is_used)).collect();
-    if all.len() == 1 {
+    let has_only_headings = all.len() == 1;
+    if has_only_headings {
         return Ok(());
     }
 
     let lines = aligned(&all, &[]).into_iter().enumerate();
     print_all(lines.map(|(at, line)| {
-        Ok(format!("{line}\n{}", at.checked_sub(1).map(&below).transpose()?.unwrap_or_default()))
+        let text_below = match at {
+            0 => String::new(), // The headings.
+            _ => below(at - 1)?,
+        };
+        Ok(format!("{line}\n{text_below}"))
     }))?;
     print_as_is(b"\n")
 }

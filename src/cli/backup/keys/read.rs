@@ -1,4 +1,7 @@
 //! Reads the keys of one or two moments: from a store, from files, or from the running cluster.
+//!
+//! Several Kubernetes clusters can keep their objects in one etcd, each below its API server's
+//! `--etcd-prefix`. A *control plane* here means one such cluster, or one workspace of kcp.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -127,8 +130,8 @@ impl fmt::Display for MomentName {
     }
 }
 
-/// Whether the changes of the keys are followed up to the later moment, or to the end of the
-/// backup.
+/// Whether to record a [`Trail`]: the history of the keys after the earlier moment, with the last
+/// version of each deleted key. It ends at the later moment, or without one at the backup's end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Follow {
     Yes,
@@ -137,7 +140,7 @@ pub(super) enum Follow {
 
 /// The keys of one or two moments.
 pub(super) struct Read {
-    /// The trail is empty unless the keys were followed.
+    /// The keys. Their trail is empty unless they were read with [`Follow::Yes`].
     pub(super) moments: Moments,
     pub(super) earlier: MomentName,
     pub(super) later: Option<MomentName>,
@@ -149,7 +152,7 @@ impl Read {
         Self { moments: Moments { from: earlier.state, to, trail }, earlier: earlier.name, later }
     }
 
-    /// Recovers the moments from a store.
+    /// Recovers the earlier and, if given, the later of `moments`, by replaying a store's WAL.
     pub(super) async fn from_store(
         (common, store, scratch): (&KeyArgs, &Store, &Scratch),
         moments: (&Prepared, Option<&Prepared>),
@@ -160,24 +163,28 @@ impl Read {
         let visitor =
             Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
 
+        // `None` until the replay has reached the earlier moment.
         let trail: Mutex<Option<Trail>> = Mutex::default();
         let lock = || trail.lock().unwrap_or_else(PoisonError::into_inner);
-        let harvest: Harvest<'_> = &|database| match lock().as_mut() {
+        // Adds the changes that a database has to the trail, once that has begun.
+        let extend_trail: Harvest<'_> = &|database| match lock().as_mut() {
             Some(trail) => trail.read_on(reader, database, None).map_err(io::Error::other),
             None => Ok(()),
         };
 
-        let mut read = |database: &Path| {
+        // Called at the earlier moment, which begins the trail, and at the later, which ends it.
+        let mut read_moment = |database: &Path| {
             let state = reader.state(database, None).map_err(io::Error::other)?;
             if follow == Follow::Yes {
-                harvest(database)?;
+                extend_trail(database)?;
                 lock().get_or_insert_with(|| Trail::begin(&state));
             }
             Ok(state)
         };
 
-        let between = (follow == Follow::Yes).then_some(harvest);
-        let found = visitor.visit(moments, &mut read, between).await;
+        // The replay repeats etcd's compactions, which erase history that the trail needs.
+        let before_compaction = (follow == Follow::Yes).then_some(extend_trail);
+        let found = visitor.visit(moments, &mut read_moment, before_compaction).await;
         end_progress();
 
         let (earlier, later) = found.map_err(failed)?;
@@ -207,31 +214,35 @@ impl Read {
         Ok(Self::new(earlier, later, trail))
     }
 
-    fn states(&self) -> Vec<&Keys> {
+    /// Returns the keys of both moments, and those that were deleted after the earlier one.
+    fn key_sets(&self) -> Vec<&Keys> {
         [&self.moments.from.keys, &self.moments.trail.deleted]
             .into_iter()
             .chain(self.moments.to.as_ref().map(|to| &to.keys))
             .collect()
     }
 
-    /// Assigns all objects to their control planes, including the objects in `live`. Returns a
-    /// filter that knows the names of custom resources. Fails if the filter selects nothing.
+    /// Works out the control plane of each Kubernetes object, also in `live`, the running cluster's
+    /// keys. Returns `filter` with the custom resources added that its kinds mean by a short name
+    /// or a category. Fails if the filter selects nothing.
     pub(super) fn resolve(
         &mut self,
         filter: &Filter,
         live: Option<&mut Keys>,
     ) -> Result<Filter, CommandError> {
         let later = self.moments.to.as_mut().map(|to| &mut to.keys);
-        let states =
+        let key_sets =
             [Some(&mut self.moments.from.keys), Some(&mut self.moments.trail.deleted), later, live];
-        Layout::apply(&mut states.into_iter().flatten().collect::<Vec<_>>(), filter.copies());
+        Layout::apply(&mut key_sets.into_iter().flatten().collect::<Vec<_>>(), filter.copies());
         self.check_planes(filter)?;
-        self.check_selection(filter).map(|()| filter.clone().resolve(&self.states()))
+        self.check_selection(filter).map(|()| filter.clone().resolve(&self.key_sets()))
     }
 
+    /// Fails if `--control-plane` names a control plane that has no object.
     fn check_planes(&self, filter: &Filter) -> Result<(), CommandError> {
         filter.planes.iter().try_for_each(|word| {
-            let planes = Filter::default().find_planes(&self.states());
+            let unfiltered = Filter::default();
+            let planes = unfiltered.find_planes(&self.key_sets());
             if planes.iter().any(|plane| plane.is_called(word)) {
                 return Ok(());
             }
@@ -252,7 +263,7 @@ impl Read {
     /// Limits a filter to the one control plane that has selected objects. Fails if there are
     /// several.
     pub(super) fn confine(&self, mut filter: Filter) -> Result<Filter, CommandError> {
-        let planes = filter.find_planes(&self.states());
+        let planes = filter.find_planes(&self.key_sets());
         if planes.len() > 1 {
             return Err(CommandError::Failed(format!(
                 "the selection fits {} control planes: add --control-plane with {}, or with all. \
@@ -262,8 +273,8 @@ impl Read {
             )));
         }
 
-        // A filter that also selects keys other than Kubernetes objects must keep selecting these
-        // keys.
+        // A filter with `planes` selects only Kubernetes objects. So leave them empty if the filter
+        // selects other keys too.
         if filter.is_about_objects() {
             filter.planes = planes.iter().map(ToString::to_string).collect();
         }
@@ -273,13 +284,14 @@ impl Read {
     /// Fails if a filter, or one of its kinds or namespaces, selects nothing. A misspelt word would
     /// look like a cluster without changes.
     fn check_selection(&self, filter: &Filter) -> Result<(), CommandError> {
-        let planes = Filter { planes: filter.planes.clone(), ..Filter::default() };
+        // Build a filter for each kind and each namespace alone, to name the one that is misspelt.
+        let base = Filter { planes: filter.planes.clone(), ..Filter::default() };
         let kinds = filter
             .kinds
             .iter()
-            .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..planes.clone() }));
+            .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..base.clone() }));
         let namespaces = filter.namespaces.iter().map(|word| {
-            ("namespace", word, Filter { namespaces: vec![word.clone()], ..planes.clone() })
+            ("namespace", word, Filter { namespaces: vec![word.clone()], ..base.clone() })
         });
 
         let has_filter = !filter.prefix.is_empty() || filter.is_about_objects();
@@ -312,8 +324,8 @@ impl Read {
     }
 
     fn selects_nothing(&self, filter: &Filter) -> bool {
-        let filter = filter.clone().resolve(&self.states());
-        !self.states().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
+        let filter = filter.clone().resolve(&self.key_sets());
+        !self.key_sets().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
     }
 }
 

@@ -1,4 +1,5 @@
-//! `backup undo`: shows the plan of an undo, asks, and reports the result.
+//! `backup undo`: writes keys from a backup back into the running cluster. Shows the plan, asks,
+//! and reports the result.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -26,7 +27,7 @@ use crate::base::text::{escaped, in_shell, printable};
 use crate::base::util::moment::{Moment, Target};
 use crate::cli::backup::damage::{SalvageArgs, conclude, describe_suspect, refuse_corrupt, verify};
 use crate::cli::backup::moment::IntervalArgs;
-use crate::cli::backup::source::{BackupSource, describe_source, prepare, unprepared};
+use crate::cli::backup::source::{BackupSource, describe_prepare_error, describe_source, prepare};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
@@ -36,7 +37,7 @@ use crate::etcd_client::Kind;
 
 const WHAT: &str = "What to undo (default: deletions)";
 const WRITING: &str = "Writing";
-/// The flag that precedes an earlier revision of a file in advice.
+/// How advice spells the flag for a revision of a file. The number follows: `--from revision:17`.
 const FROM_REVISION_FLAG: &str = "--from revision:";
 
 /// The flags of `backup undo`.
@@ -155,6 +156,8 @@ impl UndoCommand<'_> {
         let mut backup = args.read_backup(input, from, undo.running, undo.reader).await?;
         let mut live = self.read_cluster(&mut backup.moments).await?;
 
+        // One etcd can hold the objects of several Kubernetes control planes. Unless the user names
+        // them, the undo is confined to one.
         let in_all_planes = backup
             .resolve(self.filter, Some(&mut live.keys))
             .map_err(|error| input.or_earlier(error, from, self.filter, FROM_REVISION_FLAG))?;
@@ -194,18 +197,19 @@ impl UndoCommand<'_> {
         }
 
         if let Some(error) = write_error {
+            // What happened after a file was saved is known only from the cluster's own history.
             let uses_history = input.source.file().is_some() && backup.later.is_none();
-            let history = uses_history.then_some(plan.trail.complete_since);
-            return Err(args.describe_stop(&error, live.revision, history));
+            let history_start = uses_history.then_some(plan.trail.complete_since);
+            return Err(args.describe_write_error(&error, live.revision, history_start));
         }
         conclude_undo(&plan, finding, input, &backup.earlier)
     }
 
-    /// Returns the present keys. Fails unless the cluster continues the backup.
+    /// Returns the running cluster's keys. Fails unless its history continues that of the backup.
     async fn read_cluster(&self, backup: &mut Moments) -> Result<State, CommandError> {
         let live = self.undo.read_cluster(backup, self.filter).await;
         end_progress();
-        let live = live.map_err(|error| self.describe_unread(&error, &backup.from))?;
+        let live = live.map_err(|error| self.describe_read_error(&error, &backup.from))?;
 
         if self.args.changed {
             warn_of_lost_values(&backup.from);
@@ -213,9 +217,10 @@ impl UndoCommand<'_> {
         Ok(live)
     }
 
-    /// Says why the running cluster can't be used. If it doesn't seem to continue the backup, the
-    /// cause may be the file, or the moment that has given the `earlier` keys.
-    fn describe_unread(&self, error: &KeysError, earlier: &State) -> CommandError {
+    /// Says why the running cluster can't be used. If it doesn't seem to be the cluster that was
+    /// backed up, the backup may be to blame: the `earlier` moment has no key to compare, or the
+    /// file has a damaged value. The message then says so.
+    fn describe_read_error(&self, error: &KeysError, earlier: &State) -> CommandError {
         let file = self.input.source.file();
         match error {
             KeysError::Unproven if earlier.keys.is_empty() => {
@@ -255,7 +260,7 @@ impl UndoCommand<'_> {
         }
 
         let replaces_values = plan.writes().any(|step| live.contains_key(step.change.key));
-        let saved = if replaces_values { Some(self.args.create_saved()?) } else { None };
+        let saved = if replaces_values { Some(self.args.create_save_file()?) } else { None };
         Ok(Writer { running: self.undo.running, live, values: &self.input.values, saved })
     }
 }
@@ -312,8 +317,10 @@ fn describe_finding(
     }
 }
 
-/// Warns of the changed keys that a damaged file has lost, and whose present versions stand in.
+/// Warns of the changed keys whose earlier values a damaged file has lost.
 fn warn_of_lost_values(earlier: &State) {
+    // `Undo::read_cluster` has filled each lost key with its present version, so a changed one is
+    // newer than the moment itself.
     let lost: Vec<_> =
         revisions(earlier).filter(|(_, written)| *written > earlier.revision).collect();
     if let Some((key, _)) = lost.first() {
@@ -325,8 +332,8 @@ fn warn_of_lost_values(earlier: &State) {
     }
 }
 
-/// Fails if a value that the plan writes seems overwritten. One corrupt object can fail every list
-/// request for its kind.
+/// Fails if the plan would write a value that seems damaged in the file. One corrupt Kubernetes
+/// object can fail every list request for its kind.
 fn check_values(plan: &UndoPlan<'_>, input: &OpenedSource) -> Result<(), CommandError> {
     let written =
         plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
@@ -343,12 +350,12 @@ impl Args {
     }
 
     /// Says how to go on after a failed write. The cluster has reached `revision`. If the last
-    /// values come from the cluster's history, `history` is the revision at which that begins.
-    fn describe_stop(
+    /// values come from the cluster's history, that begins at `history_start`.
+    fn describe_write_error(
         &self,
         error: &KeysError,
         revision: i64,
-        history: Option<i64>,
+        history_start: Option<i64>,
     ) -> CommandError {
         if !matches!(error, KeysError::Etcd(cause) if cause.is(Kind::NoSpace)) {
             return CommandError::Failed(escaped(&format!(
@@ -377,7 +384,9 @@ impl Args {
             ),
         };
 
-        let again = match (history, self.values()) {
+        // The remedy compacts the cluster's history. If the last values come from there, the next
+        // run must take them from the snapshot full.db, which the remedy saves first.
+        let again = match (history_start, self.values()) {
             (None, _) | (_, RestoredValues::Earlier) => "the same command again".to_owned(),
             (Some(since), values) => format!(
                 "the command again with full.db {FROM_REVISION_FLAG}{since} as its source, which \
@@ -396,7 +405,8 @@ impl Args {
         if self.earlier_if_unknown {
             RestoredValues::LastOrEarlier
         } else if self.earlier_values || self.created || (self.changed && !self.last_values) {
-            // Where writes are the mistake, a key's last value may be a part of the mistake.
+            // `--created` and `--changed` undo writes, so a deleted key's last value may itself be
+            // one of the mistaken writes.
             RestoredValues::Earlier
         } else {
             RestoredValues::Last
@@ -467,16 +477,17 @@ impl Args {
             )) if moment.cluster.is_none() => {
                 prepare(store, Moment { target, cluster: Some(running.cluster) }).await?
             }
-            Err(error) => return Err(unprepared(error, target)),
+            Err(error) => return Err(describe_prepare_error(error, target)),
         };
 
-        if let Some(history) = prepared.timeline().filter(|history| !history.is_imported()) {
-            running.check_id(history.id.cluster).map_err(failed)?;
+        // An imported snapshot doesn't have the id of the cluster that it came from.
+        if let Some(timeline) = prepared.timeline().filter(|timeline| !timeline.is_imported()) {
+            running.check_id(timeline.id.cluster).map_err(failed)?;
         }
         Ok(prepared)
     }
 
-    fn create_saved(&self) -> Result<File, CommandError> {
+    fn create_save_file(&self) -> Result<File, CommandError> {
         let path = self.save.clone().unwrap_or_else(|| {
             format!("undo-{}.jsonl", Timestamp::now().strftime("%Y%m%d-%H%M%S%.3f")).into()
         });
