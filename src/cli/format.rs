@@ -13,7 +13,7 @@ pub(super) enum Output {
 }
 
 impl Output {
-    /// Returns a value for programs, or `None` if the output is text.
+    /// Serializes a value as JSON or YAML. Returns `None` for text, which the caller formats.
     pub(super) fn document(
         self,
         value: &impl serde::Serialize,
@@ -48,8 +48,8 @@ pub(super) fn yaml(value: &impl serde::Serialize) -> Result<String, CommandError
 /// interpret is returned as JSON, which is YAML too, and can escape these characters.
 pub(super) fn printable_yaml(value: &impl serde::Serialize) -> Result<String, CommandError> {
     let text = yaml(value)?;
-    let is_hidden = |character| character != '\n' && is_unsafe(character);
-    if text.contains(is_hidden) { pretty_json(value) } else { Ok(text) }
+    let needs_escape = |character| character != '\n' && is_unsafe(character);
+    if text.contains(needs_escape) { pretty_json(value) } else { Ok(text) }
 }
 
 /// Returns one item of a YAML list, so that a list can be printed item by item.

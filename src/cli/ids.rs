@@ -31,20 +31,20 @@ impl TypedValueParser for IdParser {
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new(entries().map(|entry| offered(&entry))))
+        Some(Box::new(entries().map(|entry| completion(&entry))))
     }
 }
 
-/// Accepts any text. Completions offer ids.
+/// Accepts any text, but lets shell completion offer the ids that `offered` returns.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TextParser {
     offered: fn() -> Vec<Entry>,
 }
 
 impl TextParser {
-    /// For ids in a log, which may be of another release.
+    /// For ids in an audit log, which another release may have written. Offers the server's ids.
     pub(super) const RECORDED: Self = Self { offered: || rules::entries().collect() };
-    /// For a search.
+    /// For the words of a search. Also offers the ids that only `lint` reports.
     pub(super) const SEARCH: Self = Self { offered: || entries().collect() };
 }
 
@@ -61,12 +61,12 @@ impl TypedValueParser for TextParser {
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new((self.offered)().into_iter().map(|entry| offered(&entry))))
+        Some(Box::new((self.offered)().into_iter().map(|entry| completion(&entry))))
     }
 }
 
 /// Returns an id as a candidate for shell completion.
-fn offered(entry: &Entry) -> PossibleValue {
+fn completion(entry: &Entry) -> PossibleValue {
     PossibleValue::new(entry.id).help(entry.summary)
 }
 

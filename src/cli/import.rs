@@ -19,6 +19,7 @@ use crate::base::telemetry;
 use crate::base::text::{counted, escaped, size};
 use crate::lint::manifest;
 
+/// Help heading.
 const NEW: &str = "The new Etcd";
 
 /// The flags of `import`.
@@ -82,8 +83,8 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
         let endpoints =
             endpoints.map_err(|error| CommandError::Usage(escaped(&error.to_string())))?;
 
-        let reported = Mutex::new(Instant::now());
-        let progress = |done, all| show_comparison(done, all, &reported);
+        let last_printed_at = Mutex::new(Instant::now());
+        let progress = |done, all| show_comparison(done, all, &last_printed_at);
         let options =
             ComparisonOptions { allows_pause: args.allow_pause, proved: &[], progress: &progress };
         let survey = Survey::collect(&endpoints, Some((&dialler, options))).await;
@@ -110,18 +111,19 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
 }
 
 /// Shows a bar on a terminal, and otherwise a line every ten seconds.
-fn show_comparison(done: u64, all: u64, reported: &Mutex<Instant>) {
+fn show_comparison(done: u64, all: u64, last_printed_at: &Mutex<Instant>) {
     if std::io::stderr().is_terminal() {
         return show_items("comparing keys", done, all);
     }
 
-    let mut reported = reported.lock().unwrap_or_else(PoisonError::into_inner);
-    if reported.elapsed() >= Duration::from_secs(10) {
-        *reported = Instant::now();
+    let mut last_printed_at = last_printed_at.lock().unwrap_or_else(PoisonError::into_inner);
+    if last_printed_at.elapsed() >= Duration::from_secs(10) {
+        *last_printed_at = Instant::now();
         telemetry::write(format!("comparing keys: {done} of {all}\n").as_bytes());
     }
 }
 
+/// Whether the first reachable `https` URL has etcd's automatic TLS. `None` if none is reachable.
 async fn detect_automatic_tls(urls: impl Iterator<Item = &String>) -> Option<bool> {
     join_all(urls.filter(|url| url.starts_with("https:")).map(|url| has_automatic_tls(url)))
         .await
@@ -130,24 +132,29 @@ async fn detect_automatic_tls(urls: impl Iterator<Item = &String>) -> Option<boo
         .next()
 }
 
+/// Prints a summary of the source cluster on standard error, followed by the blockers or, if there
+/// are none, by the notes. Prints the manifest only if there is no blocker.
 fn print_import(
     survey: &Survey,
     Import { manifest, blockers, notes }: &Import,
 ) -> Result<(), CommandError> {
     let releases: Vec<String> = survey.releases().iter().map(ToString::to_string).collect();
-    let agreed =
-        survey.comparison.as_ref().filter(|comparison| comparison.verdict == Verdict::Equal);
-    let agreed = agreed.map_or_default(|comparison| format!("; {}", comparison.message));
+    let equal_data = match &survey.comparison {
+        Some(comparison) if comparison.verdict == Verdict::Equal => {
+            format!("; {}", comparison.message)
+        }
+        _ => String::new(),
+    };
     let members = counted(survey.members.len(), "member");
-    let found = format!(
-        "cluster {}: {members}, etcd {}, {}{agreed}",
+    let summary = format!(
+        "cluster {}: {members}, etcd {}, {}{equal_data}",
         survey.cluster,
         releases.join(" and "),
         size(survey.size())
     );
 
     let (title, lines) = if blockers.is_empty() { ("note", notes) } else { ("error", blockers) };
-    for line in [found].into_iter().chain(lines.iter().map(|line| format!("{title}: {line}"))) {
+    for line in [summary].into_iter().chain(lines.iter().map(|line| format!("{title}: {line}"))) {
         telemetry::write(format!("{}\n", escaped(&line)).as_bytes());
     }
 

@@ -53,7 +53,7 @@ fn pages() -> io::Result<Vec<(String, Vec<u8>)>> {
 }
 
 fn collect_pages(command: &Command, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<()> {
-    // The library would reflow the text after the help, which breaks the lines of examples.
+    // Render `after_help` separately: `clap_mangen` would reflow it, and so break the examples.
     let man = Man::new(command.clone().after_help(None::<&str>).after_long_help(None::<&str>));
     let mut page = Vec::new();
     man.render(&mut page)?;
@@ -78,6 +78,7 @@ fn render_after_help(command: &Command) -> Roff {
     let mut roff = Roff::new();
     for (title, text) in [("EXAMPLES", examples), ("NOTES", notes)] {
         if !text.is_empty() {
+            // In roff, `.SH` begins a section, and lines between `.nf` and `.fi` aren't reflowed.
             roff.control("SH", [title]).control("nf", []);
             text.lines().for_each(|line| {
                 roff.text([roman(line.strip_prefix("  ").unwrap_or(line))]);

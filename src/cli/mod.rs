@@ -190,6 +190,7 @@ fn usage(why: impl Display) -> CommandError {
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     crate::base::util::crypto::install();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
+    // Some `backup` commands of the pods must start even with invalid flags, so they bypass clap.
     let done = match backup::intercept(&arguments) {
         Some(done) => done,
         None => match parse_arguments(arguments, |name| std::env::var_os(name)) {
@@ -273,13 +274,13 @@ fn command() -> clap::Command {
 /// Returns the value of an environment variable.
 type ReadVariable = fn(&OsStr) -> Option<OsString>;
 
-/// Parses the command line. clap itself reads the variables of flags, except the variables that
-/// `read_variable` finds empty.
+/// Parses the command line. clap reads the flags' environment variables itself; `read_variable`
+/// only serves to find the empty ones, which count as unset.
 fn parse_arguments(
     arguments: Vec<OsString>,
     read_variable: ReadVariable,
 ) -> Result<Cli, clap::Error> {
-    let mut command = with_variables(command(), read_variable);
+    let mut command = unset_empty_variables(command(), read_variable);
     if arguments::is_plugin(&arguments) {
         command = command.bin_name("kubectl etcd-warden");
     }
@@ -293,10 +294,10 @@ fn parse_arguments(
     })
 }
 
-fn with_variables(command: clap::Command, read_variable: ReadVariable) -> clap::Command {
+fn unset_empty_variables(command: clap::Command, read_variable: ReadVariable) -> clap::Command {
     command
         .mut_args(|argument| unset_if_empty(argument, read_variable))
-        .mut_subcommands(|subcommand| with_variables(subcommand, read_variable))
+        .mut_subcommands(|subcommand| unset_empty_variables(subcommand, read_variable))
 }
 
 /// Ignores a flag's variable if the variable is empty: templates leave an empty variable for a
@@ -341,7 +342,7 @@ mod tests {
 
     /// Returns the variable that clap reads for `serve --listen`.
     fn listen_variable(read_variable: ReadVariable) -> Option<OsString> {
-        let command = with_variables(command(), read_variable);
+        let command = unset_empty_variables(command(), read_variable);
         let serve = command.find_subcommand("serve")?;
         let listen = serve.get_arguments().find(|flag| flag.get_long() == Some("listen"));
         listen?.get_env().map(OsString::from)

@@ -6,7 +6,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::backup::replay::Progress;
 
-/// The bar of the present stage, and the count at which the stage began.
+/// The bar of the present stage, and its offset: the value of `done` that the bar shows as 0.
 static CURRENT_BAR: Mutex<Option<(ProgressBar, u64)>> = Mutex::new(None);
 
 const BYTES_TEMPLATE: &str =
@@ -35,23 +35,27 @@ pub(super) fn show_items(stage: &'static str, done: u64, all: u64) {
 
 fn show(stage: &'static str, template: &str, done: u64, all: u64) {
     let mut shown = CURRENT_BAR.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some((bar, _)) =
-        shown.take_if(|(bar, first)| bar.prefix() != stage || done < *first + bar.position())
-    {
+    let ended = shown.take_if(|(bar, offset)| {
+        // If `done` has gone back, the same stage has begun again.
+        bar.prefix() != stage || done < *offset + bar.position()
+    });
+    if let Some((bar, _)) = ended {
         bar.finish_and_clear();
     }
 
-    let (bar, first) = shown.get_or_insert_with(|| {
+    let (bar, offset) = shown.get_or_insert_with(|| {
         let style =
             ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
         let bar = ProgressBar::no_length().with_style(style).with_prefix(stage);
-        let first = if template == BYTES_TEMPLATE { 0 } else { done };
-        (bar, first)
+        // Items may not start at 0: a replay begins at the index of its snapshot.
+        let counts_bytes = template == BYTES_TEMPLATE;
+        let offset = if counts_bytes { 0 } else { done };
+        (bar, offset)
     });
 
     bar.update(|state| {
-        state.set_len(all.saturating_sub(*first));
-        state.set_pos(done - *first);
+        state.set_len(all.saturating_sub(*offset));
+        state.set_pos(done - *offset);
     });
 }
 

@@ -25,11 +25,13 @@ impl<F: Fn() -> ReadyState + Send + Sync + 'static> Condition for Check<F> {
     }
 }
 
+/// Reports the cache of the stored Etcds.
 pub(super) fn cache(etcds: Arc<Etcds>) -> impl Condition {
     Check("etcds", move || etcds.health())
 }
 
-/// Reports the self-managed certificates. `renaming` is the likely cause if they never work.
+/// Reports the self-managed certificates. `renaming` is a warning that the server's
+/// `ServiceAccount` was renamed. As the likely cause, it precedes the reason for not being ready.
 pub(super) fn authority(status: Arc<Status>, renaming: Option<String>) -> impl Condition {
     let cause = renaming.map_or_default(|renaming| format!("{renaming}; "));
     Check("certificate-authority", move || match status.state() {
@@ -46,7 +48,8 @@ pub(super) fn watching(health: Arc<controller::Health>) -> impl Condition {
     })
 }
 
-/// Reports a recipient of records as degraded while it can't write. No verdict depends on it.
+/// Reports a task that copies audit records to the cluster as degraded while it can't write. The
+/// server stays ready, since no admission decision depends on the task.
 pub(super) fn delivery(
     name: &'static str,
     failure: impl Fn() -> Option<Arc<String>> + Send + Sync + 'static,

@@ -123,7 +123,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     }
 
     let ca = match (&args.ca, &args.url) {
-        (Some(file), _) => Some(given_ca(file)),
+        (Some(file), _) => Some(read_ca_bundle(file)),
         (None, Some(url)) => Some(generated_ca(&args.certs_dir, url)),
         (None, None) => None,
     };
@@ -146,14 +146,15 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 }
 
 async fn check(args: &Args, shipped: Registration) -> Result<(), CommandError> {
+    // The name is empty, since the check is about no particular Etcd.
     let named = args.cluster.connect("").await?;
     let mut checker =
         Checker::new(named.cluster.client, named.namespace, args.patch.clone(), shipped);
     let start = Instant::now();
     loop {
         let report = checker.check().await?;
-        let is_over = start.elapsed() >= args.wait.unwrap_or_default();
-        if report.is_complete() || report.is_final || is_over {
+        let is_timed_out = start.elapsed() >= args.wait.unwrap_or_default();
+        if report.is_complete() || report.is_final || is_timed_out {
             print_as_is(report.to_string().as_bytes())?;
             return if report.is_complete() { Ok(()) } else { Err(CommandError::Reported(1)) };
         }
@@ -162,7 +163,8 @@ async fn check(args: &Args, shipped: Registration) -> Result<(), CommandError> {
     }
 }
 
-fn given_ca(file: &Path) -> Result<String, CaError> {
+/// Returns only the certificates of a PEM file, so that no private key gets into the `caBundle`.
+fn read_ca_bundle(file: &Path) -> Result<String, CaError> {
     let path = file.display().to_string();
     let text = FileText::read_pem(file)
         .map_err(|cause| CaError::Unreadable { path: path.clone(), cause })?;
@@ -184,7 +186,7 @@ fn generated_ca(directory: &Path, url: &Url) -> Result<String, CaError> {
     if !pki::is_valid_for(&certificate, &host) {
         return Err(CaError::OtherHost { path, host });
     }
-    given_ca(&files.ca_certificate)
+    read_ca_bundle(&files.ca_certificate)
 }
 
 fn is_loopback(url: &Url) -> bool {

@@ -8,11 +8,16 @@
 //! checksums of new keys and passwords are `(random)`. The output can be read again, but has only
 //! the objects that have changed, and its Secrets count as missing.
 //!
-//! A recording has its time as `recordedAt` next to its `items`. In `fixtures/recorded-join`, two
-//! new members join a cluster of one: only the Etcd exists, the first member is a learner, both
-//! members vote, and a pod was deleted afterwards. The controller was stopped during each
-//! recording, so `render` makes its next decision. The third has the time of the real controller's
-//! next reconciliation. The recordings leave out the pods' specs.
+//! A *recording* is a list of a real cluster's objects, with its time as `recordedAt` next to its
+//! `items`. `fixtures/recorded-join` has four recordings of two members that join a cluster of one:
+//!
+//! 1. Only the Etcd exists.
+//! 2. The first member is a learner.
+//! 3. Both members vote. `recordedAt` is the time of the real controller's next reconciliation.
+//! 4. A pod was deleted afterwards.
+//!
+//! The controller was stopped during each recording, so `render` shows the controller's next
+//! decision. The recordings leave out the pods' specs.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -28,7 +33,7 @@ use super::output::{ColorArgs, print_as_is};
 use super::review::read;
 use super::rules::LevelArgs;
 use super::{CommandError, failed, run_until_done, usage};
-use crate::base::member::stamp::VALID;
+use crate::base::member::stamp::VALID as REPORT_LIFETIME;
 use crate::base::member::{MEMBER_REPORT, Report as MemberReport};
 use crate::base::telemetry;
 use crate::base::text::escaped;
@@ -105,6 +110,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let sources: Vec<Source> =
         args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
     let mut policy = args.levels.policy(&args.controller.allowed)?;
+    // `Some` turns the rules for etcd-warden's controller on, as `lint --with-controller` does.
     policy.rules.controller_user = Some(String::new());
     let mut lint = Lint::new(policy, Filter::default());
     lint.namespace.clone_from(&args.namespace);
@@ -132,7 +138,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 
     if args.now.is_none()
         && let Some(written) = last_report(&objects.all)
-        && now.duration_since(written) > VALID
+        && now.duration_since(written) > REPORT_LIFETIME
     {
         note(&format!("the members' reports have expired: for an older file, add --now {written}"));
     }

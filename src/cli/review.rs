@@ -62,6 +62,7 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
 
     let request = ReviewRequest {
         action,
+        // An empty namespace or name is taken from the manifest.
         key: (args.namespace.unwrap_or_default(), args.name.unwrap_or_default()),
         uid: &format!("{:032x}", fastrand::u128(..)),
         user: &args.user,

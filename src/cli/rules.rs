@@ -116,12 +116,13 @@ pub(super) struct LevelArgs {
 struct Entries(Vec<Setting>);
 
 fn parse_entries(text: &str) -> Result<Entries, String> {
-    // The value is empty for "$(cat FILE)" if the file is missing. The default levels would let a
-    // required rule pass unnoticed.
+    // Reject an empty value, which "$(cat FILE)" gives for a missing file. Falling back to the
+    // default levels would silently drop the rules that the file turns on.
     if text.is_empty() {
         return Err("it is empty: give levels or a comment, or leave the flag out".to_owned());
     }
     Setting::parse_all(text).map(Entries).map_err(|error| match &error {
+        // `find` knows more ids than the levels do: those of `lint` alone, and ids in brackets.
         SettingError::UnknownId(id) => match find(id) {
             Err(unknown) => unknown.to_string(),
             Ok(entry) if entry.id == id => {
@@ -134,8 +135,8 @@ fn parse_entries(text: &str) -> Result<Entries, String> {
 }
 
 impl LevelArgs {
-    /// Returns the default policy with today's levels and these allowances, unless two entries
-    /// contradict each other.
+    /// Returns the default policy with these allowances, and with the levels whose date hasn't
+    /// passed. Fails if two entries of `--rule-levels` contradict each other.
     pub(super) fn policy(&self, allowed: &AllowanceArgs) -> Result<Policy, CommandError> {
         let settings = self.rule_levels.iter().flat_map(|entries| entries.0.clone()).collect();
         let levels = Levels::new(settings)
@@ -172,6 +173,7 @@ impl RulesArgs {
     /// Returns the settings for the rules. `controller_user` is the user of the controller in this
     /// process, if one runs; `--controller-user` takes precedence.
     pub(super) fn settings(&self, controller_user: Option<String>) -> Settings {
+        // An empty name turns the rules for the controller on, without naming a user.
         let unknown_user = self.with_controller.then(String::new);
         Settings {
             allowed_images: given(self.allowed_images.clone()),

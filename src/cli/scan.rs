@@ -68,8 +68,8 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
         return Err(usage(EmptyFlagError("--allowed-images")));
     }
 
-    let settings = args.levels.policy(&args.allowed)?;
-    warn_of_ended_levels(&settings.levels);
+    let policy = args.levels.policy(&args.allowed)?;
+    warn_of_ended_levels(&policy.levels);
     run_until_done(async move {
         let unreadable =
             |error: CallError| CommandError::Unreadable(RemoteError::from(error).to_string());
@@ -95,18 +95,20 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
         };
         let rules = Settings {
             allowed_images: given(args.allowed_images),
-            // Without a request, the name of the controller's user makes no difference.
+            // `Some` turns the rules for etcd-warden's controller on. The name can be empty, since
+            // a scan has no request whose user could match it.
             controller_user: has_controller.then(String::new),
             ..Settings::default()
         };
 
-        let settings = Policy { rules, ..settings };
-        let scan = Scan::new(&etcds, &settings);
-        let text = args.output.document(&scan)?.unwrap_or_else(|| describe_scan(&scan, &settings));
+        let policy = Policy { rules, ..policy };
+        let scan = Scan::new(&etcds, &policy);
+        let text = args.output.document(&scan)?.unwrap_or_else(|| describe_scan(&scan, &policy));
         print_as_is(text.as_bytes())?;
 
-        if args.cluster.namespace().is_none() {
-            warn_of_unused_scopes(&settings.levels, &etcds);
+        let has_listed_all_namespaces = args.cluster.namespace().is_none();
+        if has_listed_all_namespaces {
+            warn_of_unused_scopes(&policy.levels, &etcds);
         }
 
         match (scan.unchecked.len(), scan.rejected) {
@@ -117,8 +119,8 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
     })
 }
 
-/// Warns of the namespaces and names that have levels and no Etcd, since a misspelt one has no
-/// effect.
+/// Warns if `--rule-levels` names a namespace without Etcds, or an Etcd that doesn't exist. Such a
+/// name may be misspelt, and its level then has no effect.
 fn warn_of_unused_scopes(levels: &Levels, etcds: &[WatchedEtcd]) {
     let scopes = levels
         .settings()
@@ -136,7 +138,7 @@ fn warn_of_unused_scopes(levels: &Levels, etcds: &[WatchedEtcd]) {
     }
 }
 
-fn describe_scan(scan: &Scan, settings: &Policy) -> String {
+fn describe_scan(scan: &Scan, policy: &Policy) -> String {
     let mut text = String::new();
     for findings in scan
         .findings
@@ -166,13 +168,14 @@ fn describe_scan(scan: &Scan, settings: &Policy) -> String {
         );
     }
 
-    let warned = scan
+    // A rule that is lowered to a warning may still be enforced elsewhere, such as by the CRD.
+    let warnings = scan
         .findings
         .iter()
         .map(|finding| &finding.found)
         .filter(|found| found.level == RuleLevel::Warn);
-    for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
-        if let Some(by) = list_enforcers(rule, &settings.rules).next() {
+    for rule in warnings.map(|found| found.rule).collect::<BTreeSet<_>>() {
+        if let Some(by) = list_enforcers(rule, &policy.rules).next() {
             let _ =
                 writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
         }

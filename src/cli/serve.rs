@@ -353,6 +353,7 @@ impl StdoutUse {
 pub(super) fn run(mut args: Args) -> Result<(), CommandError> {
     check_flags(&args).map_err(usage)?;
     if args.prints_audit_log() && StdoutUse::from_args(&args) == StdoutUse::Terminal {
+        // Silence the log line for each decision: the terminal already shows the audit records.
         args.logs.omit("etcd_warden::webhook::server::log");
     }
 
@@ -363,16 +364,17 @@ pub(super) fn run(mut args: Args) -> Result<(), CommandError> {
 
 async fn serve(args: Args) -> Result<(), CommandError> {
     let signals = Signals::listen_as_daemon().map_err(failed)?;
-    let managed = (args.source() == CertificateMode::SelfManaged).then_some(&args.managed);
+    let managed =
+        (args.certificate_mode() == CertificateMode::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
     let mut policy = args.policy()?;
-    let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
+    let etcds_from_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
 
     let mut background =
         BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(failed)?;
     let output = StdoutUse::from_args(&args);
     policy.rules = args.rules.settings(background.controller_user.clone());
-    background.keep_etcds(policy.clone(), of_file);
+    background.keep_etcds(policy.clone(), etcds_from_file);
     if args.keeps_records_in_cluster() {
         background.keep_records(&args.cluster);
     }
@@ -383,20 +385,24 @@ async fn serve(args: Args) -> Result<(), CommandError> {
 
     let operator = policy.rules.operator();
     let rules = Arc::new(Rules { policy, stored: background.stored.clone() });
-    let (config, certs) = build_config(args, output, &background, rules).map_err(failed)?;
+    let (config, own_files) = build_config(args, output, &background, rules).map_err(failed)?;
     let mut server = Server::bind(config).map_err(failed)?;
-    let answered = CancellationToken::new();
-    let recipients = background.run_recipients(&answered);
+    // The recipients copy audit records to ConfigMaps and Events. They stop only after the server,
+    // so that they get the records of its last requests.
+    let server_stopped = CancellationToken::new();
+    let recipients = background.run_recipients(&server_stopped);
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }
 
     let addresses = server.addresses();
-    if output != StdoutUse::Terminal || certs.is_none() {
+    // Only a server with its own certificate prints the banner, which has the addresses too.
+    let shows_banner_on_terminal = output == StdoutUse::Terminal && own_files.is_some();
+    if !shows_banner_on_terminal {
         tracing::info!(https = %addresses.https, probes = %addresses.probes, version = env!("CARGO_PKG_VERSION"), "listening");
     }
     if output != StdoutUse::AuditLog
-        && let Some((files, done)) = &certs
+        && let Some((files, done)) = &own_files
     {
         banner::print(addresses, files, *done, operator);
     }
@@ -404,11 +410,12 @@ async fn serve(args: Args) -> Result<(), CommandError> {
     let shutdown = server.shutdown();
     let serving = async {
         let ended = server.run().await;
-        answered.cancel();
+        server_stopped.cancel();
         ended
     };
     tokio::select! {
         (ended, _) = join(serving, recipients) => ended.map_err(failed),
+        // The first signal drains the server. `end` returns only at the second signal.
         number = signals.end(|| shutdown.drain()) => Err(CommandError::Signal(number)),
     }
 }
@@ -443,7 +450,8 @@ fn log_levels(policy: &Policy) {
         ("--deletion-protection", "deletion-protected", policy.rules.deletion_protection),
     ];
     for (flag, rule, is_given) in flags {
-        if is_given && policy.levels.in_use().all(|it| it.0 != rule || it.1 == RuleLevel::Off) {
+        let is_on = |(id, level): (&str, RuleLevel)| id == rule && level != RuleLevel::Off;
+        if is_given && !policy.levels.in_use().any(is_on) {
             tracing::warn!(flag, rule, "a flag has no effect, since its rule's level is off");
         }
     }
@@ -453,7 +461,7 @@ fn log_levels(policy: &Policy) {
 }
 
 impl Args {
-    fn source(&self) -> CertificateMode {
+    fn certificate_mode(&self) -> CertificateMode {
         let usual = if self.tls.tls_cert.is_some() {
             CertificateMode::Files
         } else {
@@ -473,15 +481,15 @@ impl Args {
 
 fn check_flags(args: &Args) -> Result<(), ServeFlagsError> {
     let Args { listening, tls, auditing, .. } = args;
-    let source = args.source();
-    let files = tls.tls_cert.is_some();
+    let mode = args.certificate_mode();
+    let has_files = tls.tls_cert.is_some();
     let to_stdout = auditing.audit_log.as_os_str() == "-";
     let contradictions = [
         (tls.tls_cert.is_some() != tls.tls_key.is_some(), ServeFlagsError::HalfAPair),
-        (source == CertificateMode::Files && !files, ServeFlagsError::FilesWithoutFiles),
-        (source != CertificateMode::Files && files, ServeFlagsError::FilesNotUsed),
+        (mode == CertificateMode::Files && !has_files, ServeFlagsError::FilesWithoutFiles),
+        (mode != CertificateMode::Files && has_files, ServeFlagsError::FilesNotUsed),
         (
-            source != CertificateMode::Directory && !tls.certs_hosts.is_empty(),
+            mode != CertificateMode::Directory && !tls.certs_hosts.is_empty(),
             ServeFlagsError::HostsNotUsed,
         ),
         (!tls.client_names.is_empty() && tls.client_ca.is_none(), ServeFlagsError::NamesWithoutCa),
@@ -520,7 +528,7 @@ fn check_flags(args: &Args) -> Result<(), ServeFlagsError> {
     if args.controller {
         args.controlling.check(&args.cluster)?;
     }
-    if source == CertificateMode::SelfManaged {
+    if mode == CertificateMode::SelfManaged {
         args.managed.check(&args.cluster)?;
     }
     Ok(())
@@ -529,6 +537,7 @@ fn check_flags(args: &Args) -> Result<(), ServeFlagsError> {
 fn share_a_port(one: SocketAddr, other: SocketAddr) -> bool {
     let overlap =
         one.ip() == other.ip() || one.ip().is_unspecified() || other.ip().is_unspecified();
+    // Port 0 asks the system for any free port.
     one.port() != 0 && one.port() == other.port() && overlap
 }
 
@@ -539,10 +548,10 @@ fn build_config(
     background: &BackgroundTasks,
     rules: Arc<Rules>,
 ) -> Result<(Config, OwnFiles), pki::CertsError> {
-    let source = args.source();
+    let mode = args.certificate_mode();
     let Args { listening, tls, auditing, .. } = args;
 
-    let (source, certs) = match (source, tls.tls_cert, tls.tls_key) {
+    let (source, own_files) = match (mode, tls.tls_cert, tls.tls_key) {
         (CertificateMode::SelfManaged, ..) => {
             (Source::CertificateHandle(background.held.clone()), None)
         }
@@ -556,7 +565,8 @@ fn build_config(
 
     let clients = tls.client_ca.map(|ca| Clients { ca, names: given(tls.client_names) });
     let AuditArgs { audit, audit_log, audit_max_size, audit_max_files, .. } = auditing;
-    let (target, format) = match (audit_log.as_os_str() == "-", output) {
+    let to_stdout = audit_log.as_os_str() == "-";
+    let (target, format) = match (to_stdout, output) {
         (true, StdoutUse::Terminal) => {
             (Target::Stdout, Format::Text { coloured: telemetry::colours() })
         }
@@ -584,7 +594,7 @@ fn build_config(
         validate: rules,
         attached: background.attached.clone(),
     };
-    Ok((config, certs))
+    Ok((config, own_files))
 }
 
 /// The files of a server that creates its own certificate, and how this start has changed the

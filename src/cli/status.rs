@@ -62,28 +62,30 @@ async fn show(args: &Args) -> Result<(), CommandError> {
         )));
     }
 
-    let etcd = args.which.connect().await?;
+    let named = args.which.connect().await?;
     let mut screen = Screen::from_args(args);
     if args.which.name.is_none() {
-        return list(args, &etcd, &mut screen).await;
+        return list(args, &named, &mut screen).await;
     }
 
-    let first = etcd.summary().await?;
+    let first = named.summary().await?;
     screen.show(&first, |ages| first.lines(ages))?;
-    if args.watch { follow(args, &etcd, &first.uid, &mut screen).await } else { Ok(()) }
+    if args.watch { follow(args, &named, &first.uid, &mut screen).await } else { Ok(()) }
 }
 
-/// Shows a row for each Etcd, the unhealthy Etcds first.
-async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), CommandError> {
-    let mut found = Ok(args.which.read(any).await?);
+/// Shows a row for each Etcd, the unhealthy Etcds first. `named` only supplies the client and the
+/// namespace.
+async fn list(args: &Args, named: &Named, screen: &mut Screen<'_>) -> Result<(), CommandError> {
+    // Only a failure of the first read ends the command.
+    let mut found = Ok(args.which.read(named).await?);
     loop {
         match found {
             Ok(objects) => {
-                let lease = ControllerLease::find(&any.cluster.client).await;
-                let rows = ranked(objects.iter().map(Row::read), |namespace| {
-                    lease.as_ref()?.absence(namespace)
-                });
-                let none = || vec![Line { mark: Mark::Plain, text: args.which.describe_none(any) }];
+                let lease = ControllerLease::find(&named.cluster.client).await;
+                let why_no_controller = |namespace: &str| lease.as_ref()?.absence(namespace);
+                let rows = ranked(objects.iter().map(Row::read), why_no_controller);
+                let none =
+                    || vec![Line { mark: Mark::Plain, text: args.which.describe_none(named) }];
                 screen.show(&rows, |_| if rows.is_empty() { none() } else { table(&rows) })?;
             }
             Err(error) => screen.note(&format!("{error}; asked again"))?,
@@ -94,7 +96,7 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), C
         }
 
         tokio::time::sleep(args.interval).await;
-        found = args.which.read(any).await;
+        found = args.which.read(named).await;
     }
 }
 
@@ -126,7 +128,9 @@ async fn follow(
 struct Screen<'a> {
     args: &'a Args,
     color: bool,
+    /// The last overview, kept with `--watch` to print only the lines that change.
     shown: Vec<Line>,
+    /// The last JSON or YAML, kept with `--watch` to skip an unchanged document.
     document: String,
 }
 
@@ -140,7 +144,7 @@ impl<'a> Screen<'a> {
         value: &impl serde::Serialize,
         lines: impl Fn(Ages) -> Vec<Line>,
     ) -> Result<(), CommandError> {
-        let now = Ages::At(Timestamp::now());
+        let with_ages = Ages::At(Timestamp::now());
         let text = match self.args.output.document(value)? {
             Some(document) if !self.args.watch => document,
             Some(document) if document == self.document => String::new(),
@@ -148,14 +152,16 @@ impl<'a> Screen<'a> {
                 self.document = document;
                 match self.args.output {
                     Output::Yaml => format!("---\n{}", self.document),
+                    // One line for each change, instead of the indented document.
                     _ => format!("{}\n", serde_json::json!(value)),
                 }
             }
             None if self.args.watch && std::io::stdout().is_terminal() => {
-                redraw_screen(&lines(now), self.color)
+                redraw_screen(&lines(with_ages), self.color)
             }
+            // Ages would make every line with a time count as new.
             None if self.args.watch => self.new_lines(lines(Ages::Without)),
-            None => join_lines(&lines(now), self.color),
+            None => join_lines(&lines(with_ages), self.color),
         };
         print_as_is(text.as_bytes())
     }
@@ -167,7 +173,7 @@ impl<'a> Screen<'a> {
         if before.is_empty() {
             return join_lines(&self.shown, self.color);
         }
-        let new = new(&before, &self.shown);
+        let new = added_lines(&before, &self.shown);
         if new.is_empty() {
             String::new()
         } else {
@@ -186,15 +192,19 @@ impl<'a> Screen<'a> {
 
 /// Returns the lines that aren't in `before`, each below its title, since a table's row says
 /// nothing without the title.
-fn new(before: &[Line], now: &[Line]) -> Vec<Line> {
+fn added_lines(before: &[Line], now: &[Line]) -> Vec<Line> {
     let mut new = Vec::new();
-    let mut title = None;
+    let mut unprinted_title = None;
     for line in now {
         if line.mark == Mark::Title {
-            title = Some(line);
+            unprinted_title = Some(line);
         }
         if !before.contains(line) {
-            new.extend(title.take().filter(|title| *title != line).cloned());
+            if let Some(title) = unprinted_title.take()
+                && title != line
+            {
+                new.push(title.clone());
+            }
             new.push(line.clone());
         }
     }
@@ -245,8 +255,9 @@ mod tests {
         };
         let before =
             lines(["Etcd main: Running", "votes 3", "MEMBER", "main-0 leader", "main-1 voter"]);
-        let shown =
-            |now| new(&before, &lines(now)).into_iter().map(|line| line.text).collect::<Vec<_>>();
+        let shown = |now| {
+            added_lines(&before, &lines(now)).into_iter().map(|line| line.text).collect::<Vec<_>>()
+        };
         let row = ["Etcd main: Running", "votes 3", "MEMBER", "main-0 voter", "main-1 leader"];
         assert_eq!(shown(row), ["MEMBER", "main-0 voter", "main-1 leader"]);
 

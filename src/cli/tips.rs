@@ -69,6 +69,7 @@ pub(super) fn improve(mut error: Error, root: &Command, arguments: &[OsString]) 
 
 fn suggest_command(error: &mut Error, root: &Command) {
     let tried = context_text(error, ContextKind::InvalidSubcommand);
+    // The word may be a subcommand without its parent: `replay` for `audit replay`.
     let groups = root.get_subcommands().filter(|group| group.find_subcommand(&tried).is_some());
     let mut meant: Vec<String> = groups.map(|group| format!("{group} {tried}")).collect();
     for (words, command) in COMMAND_SYNONYMS {
@@ -77,6 +78,7 @@ fn suggest_command(error: &mut Error, root: &Command) {
         }
     }
 
+    // Always remove clap's suggestions, and reuse them only if there is no better one.
     if let Some(ContextValue::Strings(alike)) = error.remove(ContextKind::SuggestedSubcommand)
         && meant.is_empty()
     {
@@ -92,6 +94,7 @@ fn suggest_flag(error: &mut Error, command: &Command) {
     let mut tried = context_text(error, ContextKind::InvalidArg);
     let is_like_controller = context_text(error, ContextKind::SuggestedArg) == CONTROLLER_FLAG;
     if is_like_controller {
+        // Treat a misspelt `--controller` as that flag, so that it gets the tip in `FLAG_TIPS`.
         CONTROLLER_FLAG.clone_into(&mut tried);
     }
 
@@ -104,7 +107,9 @@ fn suggest_flag(error: &mut Error, command: &Command) {
         error.remove(ContextKind::Usage);
     }
 
-    // clap's tip to pass the flag as a value would make the flag the name of a file.
+    // Drop clap's tip to pass the flag after `--`, which would make the flag the name of a file.
+    // The tip is right for `etcdctl`, which forwards its arguments. For a command with
+    // subcommands, clap's tip may instead name the subcommand that has the flag.
     if command.get_name() != "etcdctl" && !command.has_subcommands() {
         error.remove(ContextKind::Suggested);
     }

@@ -76,11 +76,14 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 }
 
 impl Args {
+    /// Opens what the page shows: a backup store, audit records, and a Kubernetes cluster.
     async fn open(&self) -> Result<Sources, CommandError> {
         let store = match &self.store {
             Some(StoreName::At(location)) => {
                 let store = self.access.open(location).map_err(failed)?;
-                Some((store, [vec![location.to_string()], self.access.flags()].concat()))
+                // The page repeats these arguments in the commands that it suggests.
+                let arguments = [vec![location.to_string()], self.access.flags()].concat();
+                Some((store, arguments))
             }
             Some(StoreName::Of(name)) => {
                 return Err(CommandError::Usage(format!(
@@ -105,26 +108,26 @@ impl Args {
             Some(Rejected::follow(reader).map_err(failed)?)
         };
 
-        let has_others = store.is_some() || rejected.is_some();
-        let cluster = match (self.no_cluster, has_others) {
-            (true, false) => {
-                return Err(usage(
-                    "--no-cluster leaves nothing to show: add --store, --audit-log or \
-                     --from-cluster",
-                ));
-            }
-            (true, true) => None,
-            _ => match self.cluster.connect("").await {
-                Err(error)
-                    if has_others
-                        && self.cluster.flags().is_empty()
-                        && self.cluster.namespace().is_none() =>
-                {
+        let has_other_content = store.is_some() || rejected.is_some();
+        if self.no_cluster && !has_other_content {
+            return Err(usage(
+                "--no-cluster leaves nothing to show: add --store, --audit-log or --from-cluster",
+            ));
+        }
+
+        let asks_for_cluster =
+            !self.cluster.flags().is_empty() || self.cluster.namespace().is_some();
+        let cluster = if self.no_cluster {
+            None
+        } else {
+            // The name is empty, since the page is about no particular Etcd.
+            match self.cluster.connect("").await {
+                Err(error) if has_other_content && !asks_for_cluster => {
                     warn(&format!("the page shows no Etcds: {error}"));
                     None
                 }
                 connected => Some(connected?),
-            },
+            }
         };
 
         let cluster = cluster.map(|named| {

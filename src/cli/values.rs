@@ -12,14 +12,13 @@ use crate::base::util::time::parse_any;
 use crate::etcd::checks::{Quantity, go_duration};
 use crate::etcd::image::{ImageError, check_image};
 
-/// Maximum length of a website's address in bytes. The address is part of warnings, which can have
-/// 256 characters.
+/// Maximum length of a website's address in bytes. The address is part of admission warnings, which
+/// the API server may cut at 256 characters.
 const WEBSITE_MAX: usize = 120;
 
 /// Minimum size of a log file in bytes: about one ordinary record.
 const LOG_BYTES_MIN: u64 = 2000;
 
-/// A smaller number without a unit was probably meant as megabytes.
 const MEGABYTE: u64 = 1_000_000;
 
 /// Maximum CPUs of the init container. A greater number was probably meant as thousandths, and
@@ -45,7 +44,7 @@ pub(super) fn image_or_empty(text: &str) -> Result<String, ImageError> {
     if text.is_empty() { Ok(String::new()) } else { image(text) }
 }
 
-/// Parses a DNS name or an IP address, and returns it as a certificate has it.
+/// Parses a DNS name or an IP address, and returns its canonical spelling for a certificate.
 pub(super) fn host(text: &str) -> Result<String, &'static str> {
     if let Ok(address) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
         return Ok(address.to_string());
@@ -108,13 +107,15 @@ pub(super) fn bytes(text: &str) -> Result<u64, String> {
             "{bytes} bytes leave no room for a record: write a size such as 100Mi"
         ));
     }
-    if bytes < MEGABYTE && !text.ends_with(char::is_alphabetic) {
+    // A small number without a unit was probably meant as megabytes.
+    let has_unit = text.ends_with(char::is_alphabetic);
+    if bytes < MEGABYTE && !has_unit {
         return Err("a number without a unit means bytes: add the unit, such as 100Mi".to_owned());
     }
     Ok(bytes)
 }
 
-/// Parses a resource of the init container, such as `cpu=100m` or `memory=64Mi`.
+/// Parses the init container's CPU or memory, such as `cpu=100m` or `memory=64Mi`.
 pub(super) fn resource(text: &str) -> Result<(String, String), &'static str> {
     const SYNTAX: &str = "write cpu or memory with a quantity, such as cpu=100m,memory=64Mi";
 
@@ -133,7 +134,7 @@ pub(super) fn resource(text: &str) -> Result<(String, String), &'static str> {
     }
 }
 
-/// Parses a limit on simultaneous items: at least one, and no more than a mistyped unit would give.
+/// Parses a limit on concurrency, from 1 to a million. A greater number is taken for a mistake.
 pub(super) fn at_least_one(text: &str) -> Result<usize, String> {
     let number = text.parse().ok().filter(|number| *number > 0 && *number <= 1_000_000);
     number.ok_or_else(|| "write a number from 1 to 1000000".to_owned())

@@ -10,6 +10,7 @@ use crate::base::text::escaped;
 use crate::controller::CollectError;
 use kube::core::DynamicObject;
 
+/// Help heading of these flags.
 pub(super) const WHICH: &str = "Which Etcd";
 
 /// The flags.
@@ -67,6 +68,7 @@ pub(super) fn etcd_name(text: &str) -> Result<String, String> {
         Some(("etcd" | "etcds" | "Etcd", name)) => {
             Err(format!("write only {name}, and its namespace after -n"))
         }
+        // A path or a URL, such as `/tmp/db`, `./db`, `~/db` or `s3://bucket`.
         Some((start, _)) if start.is_empty() || start.contains(['.', ':', '~']) => {
             Err("write the name of an Etcd. For a store or a file, use a command of backup, such \
                  as etcd-warden backup restore"
@@ -122,7 +124,8 @@ impl ClusterAccess {
         command
     }
 
-    /// Connects with the user's kubeconfig, for the Etcd of this name.
+    /// Connects with the user's kubeconfig. `name` is the Etcd's, or empty for a command that is
+    /// about no particular Etcd.
     pub(super) async fn connect(&self, name: &str) -> Result<Named, CommandError> {
         let cluster = Cluster::of_person(self.kubeconfig.as_deref(), self.context.as_deref()).await;
         let cluster = cluster.map_err(failed)?;

@@ -9,7 +9,8 @@ use super::text::{HEADING, INDENT, inline, push_wrapped};
 /// What begins each line of a warning.
 const WARNING_PREFIX: &str = "| ";
 
-/// Formats an excerpt. The command that prints a linked page follows its table row, or the text.
+/// Formats an excerpt. Each link to the manual becomes an `explain` command, which is printed below
+/// the link's table row, or else under "See also" at the end.
 pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     let mut text = String::new();
     let mut lines =
@@ -44,7 +45,7 @@ pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
         } else if content.starts_with('|') {
             let rows =
                 std::iter::from_fn(|| lines.next_if(|row| row.trim_start().starts_with('|')));
-            // The first row only separates the titles from the other rows.
+            // `content` is the header. The next row is the separator `|---|`.
             for row in rows.skip(1) {
                 push_row(&mut text, content, row, width);
                 text += &format_links(excerpt, row);
@@ -60,8 +61,8 @@ pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     }
 
     let prose = excerpt.text.lines().filter(|line| !line.trim_start().starts_with('|'));
-    let others = format_links(excerpt, &prose.collect::<String>());
-    if others.is_empty() { text } else { format!("{text}\n{HEADING}See also{HEADING:#}\n{others}") }
+    let links = format_links(excerpt, &prose.collect::<String>());
+    if links.is_empty() { text } else { format!("{text}\n{HEADING}See also{HEADING:#}\n{links}") }
 }
 
 fn continues_paragraph(line: &str) -> bool {
@@ -103,12 +104,15 @@ fn format_prose(markdown: &str) -> String {
     inline(&markdown.replace("\\|", "|").replace("<br>", " "))
 }
 
-/// Lists the commands that print what a part of the excerpt links to, each once.
+/// Returns an `explain` command for each page or section that `part` links to, without duplicates
+/// and without links to the excerpt itself.
 fn format_links(excerpt: &Excerpt, part: &str) -> String {
     let mut targets = Vec::new();
     for link in part.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-        let target = resolve(excerpt.page, link);
-        targets.extend(target.filter(|target| *target != excerpt.id && !targets.contains(target)));
+        let Some(target) = resolve(excerpt.page, link) else { continue };
+        if target != excerpt.id && !targets.contains(&target) {
+            targets.push(target);
+        }
     }
     targets.iter().map(|target| [INDENT, "etcd-warden explain ", target, "\n"].concat()).collect()
 }

@@ -49,8 +49,11 @@ pub(super) struct Args {
 
 /// What to print.
 enum Explained {
+    /// The page of a rule or a warning.
     One(Entry),
-    Several(Vec<Explanation>, Vec<Entry>),
+    /// The matches of a search. Text output omits the rules if a reason matches.
+    Several { reasons: Vec<Explanation>, rules: Vec<Entry> },
+    /// A page or a section of the manual.
     Manual(Excerpt),
 }
 
@@ -59,7 +62,7 @@ enum Explained {
 pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let width = output::reading_width();
     let found = if args.reasons {
-        Explained::Several(explanations().collect(), Vec::new())
+        Explained::Several { reasons: explanations().collect(), rules: Vec::new() }
     } else {
         look_up(&args.words.join(" "))?
     };
@@ -69,10 +72,10 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
             .output
             .document(&json::explain_entry(entry))?
             .unwrap_or_else(|| text::format_page(&entry.page(), width)),
-        Explained::Several(reasons, entries) => {
-            args.output.document(&json::list(reasons, entries))?.unwrap_or_else(|| {
+        Explained::Several { reasons, rules } => {
+            args.output.document(&json::list(reasons, rules))?.unwrap_or_else(|| {
                 if reasons.is_empty() {
-                    text::format_list(entries, width)
+                    text::format_list(rules, width)
                 } else {
                     text::format_reasons(reasons, width)
                 }
@@ -86,9 +89,10 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     output::print(&text, args.color)
 }
 
+/// Interprets the words as a path in the manual, else as a rule's id, else as a search.
 fn look_up(words: &str) -> Result<Explained, CommandError> {
     if words.is_empty() {
-        return Ok(Explained::Several(Vec::new(), entries().collect()));
+        return Ok(Explained::Several { reasons: Vec::new(), rules: entries().collect() });
     }
     if let Some(reference) = Reference::parse(words) {
         if let Some(entry) = reference.rule().and_then(|id| find(id).ok()) {
@@ -107,14 +111,15 @@ fn look_up(words: &str) -> Result<Explained, CommandError> {
     let rules = search::search_rules(words);
     let word = words.trim().trim_matches(['[', ']', ':', ',']);
 
-    // In lower case, a word such as "certificate" is a search for rules.
-    let is_named =
+    // A reason or a condition must match in case too, unless no rule was found. So "certificate"
+    // stays a search for rules.
+    let matches_word =
         |name: &str| name == word || (rules.is_empty() && name.eq_ignore_ascii_case(word));
     let reasons: Vec<_> = explanations()
         .filter(|reason| {
-            is_named(&reason.id)
+            matches_word(&reason.id)
                 || reason.alarm == Some(word)
-                || reason.conditions.iter().any(|kind| is_named(kind))
+                || reason.conditions.iter().any(|kind| matches_word(kind))
         })
         .collect();
 
@@ -128,7 +133,7 @@ fn look_up(words: &str) -> Result<Explained, CommandError> {
         return Err(CommandError::Usage(format!("{unknown}{hint}")));
     }
 
-    Ok(Explained::Several(reasons, rules))
+    Ok(Explained::Several { reasons, rules })
 }
 
 #[cfg(test)]
@@ -136,7 +141,7 @@ mod tests {
     use super::*;
 
     fn reasons(words: &str) -> Vec<String> {
-        let Ok(Explained::Several(reasons, _)) = look_up(words) else { panic!("{words}") };
+        let Ok(Explained::Several { reasons, .. }) = look_up(words) else { panic!("{words}") };
         reasons.into_iter().map(|reason| reason.id).collect()
     }
 

@@ -45,29 +45,33 @@ const SYNONYMS: [(&[&str], &[&str]); 8] = [
     (&["scaledown"], &["replicas-no-shrink", "scale-in"]),
 ];
 
-/// Returns the rules and warnings that the words are a synonym for, and then the entries whose id,
-/// summary or page contains the words.
+/// Searches the rules and warnings. Returns first those whose id is one typo away from the words,
+/// then those that `SYNONYMS` lists for the words, and then those whose id, summary or page
+/// contains the words.
 pub(super) fn search_rules(words: &str) -> Vec<Entry> {
     let mut containing = search(words);
     if containing.is_empty() {
         containing = search(&words.replace(['-', '_'], " "));
     }
 
-    // Further words may narrow a search, as in "storage class immutable". If the search finds
-    // nothing, the term alone counts.
+    // Match synonyms loosely only if the text search found nothing. Otherwise "storage class
+    // immutable" would list every rule for "immutable".
     let is_fuzzy = containing.is_empty();
     let asked: String = words.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
     let rows = SYNONYMS
         .iter()
         .filter(|(terms, _)| terms.iter().any(|term| matches_term(&asked, term, is_fuzzy)));
-    let named: Vec<Entry> = rows.flat_map(|(_, ids)| *ids).filter_map(|id| find(id).ok()).collect();
+    let by_synonym: Vec<Entry> =
+        rows.flat_map(|(_, ids)| *ids).filter_map(|id| find(id).ok()).collect();
 
-    // If nothing else is found, the caller offers the nearest ids.
-    let finds_others = !containing.is_empty() || !named.is_empty();
-    let mistyped = entries().filter(|entry| finds_others && is_one_typo_from(words, entry.id));
+    if containing.is_empty() && by_synonym.is_empty() {
+        // A mistyped id alone is no result: the caller's error suggests the nearest ids.
+        return Vec::new();
+    }
+    let mistyped = entries().filter(|entry| is_one_typo_from(words, entry.id));
 
     let mut found: Vec<Entry> = Vec::new();
-    for entry in mistyped.chain(named).chain(containing) {
+    for entry in mistyped.chain(by_synonym).chain(containing) {
         if !found.iter().any(|earlier| earlier.id == entry.id) {
             found.push(entry);
         }

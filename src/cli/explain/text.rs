@@ -17,7 +17,7 @@ const SUMMARY_WIDTH_MIN: usize = 42;
 
 /// Lists id and summary of the entries, by group.
 pub(super) fn format_list(entries: &[Entry], width: usize) -> String {
-    let column = entries.iter().map(|entry| entry.id.len()).max().unwrap_or_default() + 4;
+    let id_width = entries.iter().map(|entry| entry.id.len()).max().unwrap_or_default() + 4;
     let mut text = String::new();
     for group in Group::ALL {
         let of_group =
@@ -30,7 +30,7 @@ pub(super) fn format_list(entries: &[Entry], width: usize) -> String {
 
             let _ = writeln!(text, "{HEADING}{}: {what}{HEADING:#}", group.title());
             for entry in of_group(kind) {
-                push_entry(&mut text, entry, column, width);
+                push_entry(&mut text, entry, id_width, width);
             }
             text.push('\n');
         }
@@ -66,14 +66,14 @@ fn format_reason(reason: &Explanation, width: usize) -> String {
     text
 }
 
-fn push_entry(text: &mut String, entry: &Entry, column: usize, width: usize) {
+fn push_entry(text: &mut String, entry: &Entry, id_width: usize, width: usize) {
     let Entry { id, summary, .. } = entry;
-    if width < column + SUMMARY_WIDTH_MIN {
+    if width < id_width + SUMMARY_WIDTH_MIN {
         push_wrapped(text, &format!("{CODE}{id}{CODE:#}"), width, "  ", "");
         push_wrapped(text, summary, width, INDENT, INDENT);
     } else {
-        let line = format!("{CODE}{id:column$}{CODE:#}{summary}");
-        push_wrapped(text, &line, width, "  ", &" ".repeat(column + 2));
+        let line = format!("{CODE}{id:id_width$}{CODE:#}{summary}");
+        push_wrapped(text, &line, width, "  ", &" ".repeat(id_width + 2));
     }
 }
 
@@ -86,13 +86,14 @@ pub(super) fn format_page(page: &Page<'_>, width: usize) -> String {
         }
 
         let _ = writeln!(text, "{HEADING}{}{HEADING:#}", section.title);
-        let mut before = None;
+        let mut previous = None;
         for block in &section.blocks {
-            if before.is_some_and(|before| !(is_item(before) && is_item(block))) {
+            // A blank line separates blocks, except the items of one list.
+            if previous.is_some_and(|previous| !(is_item(previous) && is_item(block))) {
                 text.push('\n');
             }
             push_block(&mut text, block, width);
-            before = Some(block);
+            previous = Some(block);
         }
     }
 
@@ -107,6 +108,7 @@ fn push_block(text: &mut String, block: &Block<'_>, width: usize) {
     match block {
         Block::Paragraph(paragraph) => push_wrapped(text, &inline(paragraph), width, "", ""),
         Block::Item(item) => push_wrapped(text, &inline(item), width, "- ", "  "),
+        // A block fenced as `text` holds messages, which can be wrapped, unlike other code.
         Block::Code { info: "text", text: code } => {
             for line in unwrapped(code).lines() {
                 push_wrapped(text, line, width, INDENT, &INDENT.repeat(2));
@@ -128,6 +130,7 @@ pub(super) fn unwrapped(text: &str) -> String {
     text.replace(&format!("\n{INDENT}"), " ")
 }
 
+/// Appends `line`, wrapped at `width`. `first` prefixes the first line, and `then` each later line.
 pub(super) fn push_wrapped(text: &mut String, line: &str, width: usize, first: &str, then: &str) {
     let options = Options::new(width)
         .initial_indent(first)
@@ -143,11 +146,12 @@ pub(super) fn push_wrapped(text: &mut String, line: &str, width: usize, first: &
 /// Colours code, and replaces each link by the link's text.
 pub(super) fn inline(paragraph: &str) -> String {
     let mut text = String::new();
-    for (index, piece) in without_targets(paragraph).split('`').enumerate() {
-        if index % 2 == 0 {
-            text.push_str(piece);
-        } else {
+    for (index, piece) in strip_links(paragraph).split('`').enumerate() {
+        let is_between_backticks = index % 2 == 1;
+        if is_between_backticks {
             let _ = write!(text, "{CODE}`{piece}`{CODE:#}");
+        } else {
+            text.push_str(piece);
         }
     }
 
@@ -155,7 +159,7 @@ pub(super) fn inline(paragraph: &str) -> String {
 }
 
 /// Replaces `[text](target)` by `text`.
-fn without_targets(paragraph: &str) -> String {
+fn strip_links(paragraph: &str) -> String {
     let mut text = String::new();
     let mut rest = paragraph;
     while let Some((before, after)) = rest.split_once("](") {

@@ -204,7 +204,8 @@ fn build_linter(args: &Args) -> Result<Lint, CommandError> {
 
     let settings = Settings {
         allowed_images: given(args.allowed_images.clone()),
-        // The controller's user name makes no difference for manifests.
+        // `Some` turns the rules for etcd-warden's controller on. The name can be empty, since no
+        // user sends a manifest.
         controller_user: args.with_controller.then(String::new),
         ..Settings::default()
     };

@@ -29,10 +29,12 @@ struct LintSummary {
     compared: Option<ComparisonCounts>,
     errors: usize,
     warnings: usize,
+    /// Violations that aren't listed, because their object has too many.
     left_out: usize,
     kustomize_patches: usize,
     kustomize_bases: usize,
     helm_templates: usize,
+    /// Skipped objects of other kinds than Etcd, by kind.
     passed_over: BTreeMap<String, usize>,
 }
 
@@ -66,7 +68,7 @@ pub(super) fn print(args: &Args, found: &BatchResult) -> Result<(), CommandError
         Format::Text => {
             let style = Style::from(args.color);
             let render = |source: &_, finding: &_| text::render(source, finding, style) + "\n";
-            format_findings(found, render) + &name_explain(found) + &summary()
+            format_findings(found, render) + &format_explain_hint(found) + &summary()
         }
         Format::Github => format_findings(found, github::line) + &summary(),
         Format::Json => pretty_json(&json_document(found))?,
@@ -86,8 +88,8 @@ fn format_findings(found: &BatchResult, render: impl Fn(&Source, &Finding) -> St
     out
 }
 
-/// Returns the line that names `explain` for the first of the most severe findings.
-fn name_explain(found: &BatchResult) -> String {
+/// Returns the line that suggests `explain` for the first error, or else for the first warning.
+fn format_explain_hint(found: &BatchResult) -> String {
     let findings = found.all().flat_map(|linted| &linted.report.findings);
     let Some(first) = findings.min_by_key(|finding| finding.level) else { return String::new() };
     format!("For details, run: etcd-warden explain {}\n", first.rule)
@@ -103,7 +105,8 @@ fn json_document(found: &BatchResult) -> JsonDocument<'_> {
 fn sarif_log(found: &BatchResult) -> serde_json::Value {
     let rules: Vec<sarif::Rule<'_>> = entries().map(|entry| sarif_rule(&entry)).collect();
     let reports: Vec<&Report> = found.all().map(|linted| &linted.report).collect();
-    sarif::log(&reports, &rules, found.all().all(|linted| !linted.unreadable))
+    let is_all_readable = found.all().all(|linted| !linted.unreadable);
+    sarif::log(&reports, &rules, is_all_readable)
 }
 
 fn sarif_rule(entry: &Entry) -> sarif::Rule<'static> {
@@ -146,8 +149,8 @@ fn summarize(found: &BatchResult) -> LintSummary {
 
 /// Returns the last lines: how many findings are in how many files, and what was not validated.
 fn format_summary(summary: &LintSummary) -> String {
-    let found = match (summary.errors, summary.warnings) {
-        // Nothing can be wrong where nothing was validated.
+    let verdict = match (summary.errors, summary.warnings) {
+        // "nothing wrong" would mislead if nothing was validated.
         (0, 0) if summary.validated == 0 => String::new(),
         (0, 0) => "nothing wrong: ".to_owned(),
         (errors, 0) => counted(errors, "error") + ": ",
@@ -158,7 +161,7 @@ fn format_summary(summary: &LintSummary) -> String {
     };
 
     let mut line =
-        format!("{found}{} in {}", format_validated(summary), counted(summary.files, "file"));
+        format!("{verdict}{} in {}", format_validated(summary), counted(summary.files, "file"));
     if summary.unreadable > 0 {
         let _ = write!(line, ", {} of them not readable", summary.unreadable);
     }
@@ -185,7 +188,8 @@ fn format_summary(summary: &LintSummary) -> String {
 /// built the manifests.
 fn advise_on_unvalidated(summary: &LintSummary) -> String {
     let mut advice = String::new();
-    for (count, one, several, command) in [
+    // Each line begins like "2 kustomize patches not validated".
+    for (count, singular, plural, command) in [
         (
             summary.kustomize_patches,
             "kustomize patch not",
@@ -200,7 +204,7 @@ fn advise_on_unvalidated(summary: &LintSummary) -> String {
         ),
         (summary.helm_templates, "Helm template not", "Helm templates not", "helm template ."),
     ] {
-        let what = if count == 1 { one } else { several };
+        let what = if count == 1 { singular } else { plural };
         if count > 0 {
             let _ = writeln!(
                 advice,
@@ -209,8 +213,8 @@ fn advise_on_unvalidated(summary: &LintSummary) -> String {
         }
     }
 
-    if let Some(compared) =
-        summary.compared.as_ref().filter(|compared| compared.changed_kustomizations > 0)
+    if let Some(compared) = &summary.compared
+        && compared.changed_kustomizations > 0
     {
         let changed = counted(compared.changed_kustomizations, "changed kustomization");
         let _ = writeln!(

@@ -15,9 +15,10 @@ fn too_late(title: &str, why: &dyn std::fmt::Display) -> CommandError {
     CommandError::Failed(format!("{title} can't be cancelled: {}", escaped(&why.to_string())))
 }
 
-/// Checks that a cancellation can still succeed. Only a command that waits learns whether a step
-/// that has begun comes to nothing.
+/// Checks that a cancellation can still succeed.
 fn check_in_time(operation: &Operation, wait: &WaitArgs) -> Result<(), String> {
+    // A member's removal that has begun may yet have no effect, and the controller then cancels
+    // after all. With `--no-wait`, the command can't learn that, and counts it as too late.
     if awaits_effect(operation) && !wait.no_wait {
         return Ok(());
     }
@@ -25,17 +26,17 @@ fn check_in_time(operation: &Operation, wait: &WaitArgs) -> Result<(), String> {
 }
 
 pub(super) async fn cancel(
-    etcd: &EtcdArgs,
+    etcd_args: &EtcdArgs,
     which: Option<&str>,
     wait: &WaitArgs,
 ) -> Result<(), CommandError> {
-    let named = etcd.connect().await?;
-    let (etcd, new) = with_all_operations(&named).await?;
-    if !new.is_empty() {
+    let named = etcd_args.connect().await?;
+    let (etcd, unrecorded_tasks) = with_all_operations(&named).await?;
+    if !unrecorded_tasks.is_empty() {
         return Err(CommandError::Failed(escaped(&format!(
             "no controller has taken a request yet: to take it back, run \
              kubectl delete etcdopstasks {} -n {}",
-            new.into_iter().map(|task| task.name).collect::<Vec<_>>().join(" "),
+            unrecorded_tasks.into_iter().map(|task| task.name).collect::<Vec<_>>().join(" "),
             named.namespace
         ))));
     }
@@ -61,7 +62,8 @@ pub(super) async fn cancel(
         )?;
     }
 
-    // The rest of a committed operation may wait for the person who runs this command.
+    // Stop waiting once the operation can no longer be cancelled: its remaining steps may need an
+    // action of the person who is waiting for this command.
     let check_active = |latest: &Operation| {
         check_in_time(latest, wait).map_err(|why| {
             CommandError::Failed(format!(
@@ -81,7 +83,7 @@ pub(super) async fn cancel(
     }
 }
 
-/// Finds the one operation that a person means.
+/// Finds the active operation that `which` names or, without a name, the only active operation.
 fn choose_operation<'a>(
     etcd: &'a Etcd,
     which: Option<&str>,

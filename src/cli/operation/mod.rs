@@ -276,7 +276,7 @@ pub(super) fn run(command: Command) -> Result<(), CommandError> {
         ),
         Command::Lead { common, member } => (common, "lead", json!({"member": member})),
         Command::ReplaceMember { confirmed, member, delete_volume: true, .. } => {
-            return run_until_done(replace_with_volume(&confirmed, &member));
+            return run_until_done(replace_member_and_volume(&confirmed, &member));
         }
         Command::ReplaceMember { confirmed, member, new_volume, .. } => {
             (confirmed.common, "replaceMember", json!({"member": member, "newVolume": new_volume}))
@@ -311,10 +311,11 @@ pub(super) fn run(command: Command) -> Result<(), CommandError> {
     })
 }
 
-async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), CommandError> {
+/// Runs `replace-member --delete-volume`, which asks before the member's PVC is deleted.
+async fn replace_member_and_volume(flags: &Confirmed, member: &str) -> Result<(), CommandError> {
     let (named, etcd) = flags.common.connect().await?;
-    // An earlier CRD drops the second parameter. The operation then waits for a person to delete
-    // the PVC.
+    // Set `newVolume` too: an earlier CRD drops `deleteVolume`, and the operation then waits for a
+    // person to delete the PVC.
     let request = OpRequest::new(
         "replaceMember",
         json!({"member": member, "newVolume": true, "deleteVolume": true}),
@@ -337,7 +338,8 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Comm
         .filter(|other| other.status != MemberReadiness::Ready)
         .map(|other| other.name.as_str())
         .collect();
-    let slip = match down.first() {
+    // If only other members are down, the person has probably named the wrong member.
+    let wrong_member_hint = match down.first() {
         Some(other) if !down.contains(&member) => Some(format!(
             "Check the name: {member} is ready, and {} isn't.\n",
             crate::base::text::escaped(other)
@@ -348,7 +350,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Comm
     let warning = format!(
         "{}The PVC {}/{claim} is deleted with all that it contains, once {member} has left the \
          cluster.\n",
-        slip.unwrap_or_default(),
+        wrong_member_hint.unwrap_or_default(),
         etcd.namespace
     );
     submit::submit_confirmed(&named, &etcd, flags, &request, &warning).await

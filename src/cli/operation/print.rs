@@ -61,13 +61,15 @@ pub(super) enum MessageKind {
 /// Chooses the messages that are worth a line.
 #[derive(Default)]
 pub(super) struct PrintedSteps {
+    /// The message that was printed last.
     printed: String,
     /// The present message, and when the message was first seen.
     seen: Option<(String, Instant)>,
 }
 
 impl PrintedSteps {
-    /// Returns the line for a message that begins a step or has lasted, and otherwise nothing.
+    /// Returns the line for a message that begins a step, or has lasted for `MESSAGE_LASTING_MIN`.
+    /// Returns an empty string for any other message, and for a repeat of the last printed one.
     pub(super) fn line(&mut self, message: &str, kind: MessageKind, now: Instant) -> String {
         self.seen.take_if(|(seen, _)| seen != message);
         let (_, since) = self.seen.get_or_insert_with(|| (message.to_owned(), now));

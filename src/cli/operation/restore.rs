@@ -35,14 +35,18 @@ pub(crate) struct Args {
 pub(super) async fn restore(args: Args) -> Result<(), CommandError> {
     let (named, etcd) = args.confirmed.common.connect().await?;
     let moment = args.moment.moment()?;
-    admit(&etcd, &args.request(&Moment { target: Wanted::Latest, ..moment }.to_string()))?;
+    // Fail before the store is read if this Etcd can't be restored at all. `Latest` is a
+    // placeholder, since an index or a revision is valid only with its cluster, which may not be
+    // known yet.
+    let placeholder = Moment { target: Wanted::Latest, ..moment };
+    admit(&etcd, &args.request(&placeholder.to_string()))?;
 
     let prepared = if args.unchecked { None } else { check_backup(&named, &etcd, moment).await? };
     let timeline = prepared.as_ref().and_then(Prepared::timeline);
     // A restored cluster has its own indices and revisions, so the number alone would soon mean
     // another moment.
-    let is_number = matches!(moment.target, Wanted::Before(_) | Wanted::Revision(_));
-    if is_number && moment.cluster.is_none() && timeline.is_none() {
+    let is_index_or_revision = matches!(moment.target, Wanted::Before(_) | Wanted::Revision(_));
+    if is_index_or_revision && moment.cluster.is_none() && timeline.is_none() {
         return Err(usage(
             "--before and --revision need the --cluster that status or backup log shows, since \
              the store isn't checked",
@@ -74,14 +78,16 @@ impl Args {
     }
 }
 
-/// Returns the moment that means this very plan, whatever is uploaded until the task runs. Returns
-/// `None` for etcd-druid's backups, which have neither timelines nor indices.
+/// Names the planned moment by its timeline and, if possible, by its index, so that later uploads
+/// can't change what is restored. Returns `None` for etcd-druid's backups, which have neither
+/// timelines nor indices.
 fn pin(target: Wanted, source: &Source) -> Option<String> {
     let Source::Wal { timeline, last, .. } = source else { return None };
 
-    // No index names the state of a snapshot that the WAL hasn't reached.
+    // Keep `target` if the index can't be restored, as for a snapshot that is ahead of the WAL.
+    let is_restorable = |wanted: &Wanted| choose_fulls(timeline, *wanted).is_ok();
     let by_index = last.map(|last| Wanted::Before((last + 1).0));
-    let target = by_index.filter(|it| choose_fulls(timeline, *it).is_ok()).unwrap_or(target);
+    let target = by_index.filter(is_restorable).unwrap_or(target);
     Some(format!("{} of {}", Moment { target, cluster: None }, timeline.id))
 }
 
@@ -104,8 +110,9 @@ async fn check_backup(
         ))
     })?;
 
-    let runs = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
-    match (prepared.least_minor(&store).await, runs) {
+    let image_minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
+    let backup_minor = prepared.least_minor(&store).await;
+    match (backup_minor, image_minor) {
         (Some(written), Some(runs)) if runs < written => Err(CommandError::Failed(format!(
             "that backup is of etcd {written}, and etcd {runs} can't replay it. Nothing was \
              changed.\nName an image of etcd {written} in spec.etcd.image, restore, and then \

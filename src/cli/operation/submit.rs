@@ -19,9 +19,11 @@ use crate::etcd::Operation;
 use crate::etcd::operation::OpState;
 use crate::etcd::{ConditionStatus, ConditionType};
 
-/// Checks what the controller would reject at once. Returns what would happen.
+/// Fails for a request that the controller would reject at once. Otherwise returns a description of
+/// the operation's effect.
 pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, CommandError> {
-    if !etcd.has_finalizer() {
+    let is_run_by_controller = etcd.has_finalizer();
+    if !is_run_by_controller {
         let Etcd { name, namespace, .. } = etcd;
         return Err(CommandError::Failed(format!(
             "{name} isn't run by etcd-warden's controller, which carries operations out: see \
@@ -39,7 +41,8 @@ pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, CommandE
     })
 }
 
-/// Fails if another request replaces the cluster already, before a person reads a plan.
+/// Fails if there is a rival: another `restore`, `recover` or `revert` that is already requested.
+/// `submit` checks this too, but only after the person has read and confirmed the plan.
 pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(), CommandError> {
     match earlier_request(named, request).await? {
         Some(Earlier::Rival(why)) => Err(CommandError::Failed(escaped(&why))),
@@ -47,7 +50,7 @@ pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(
     }
 }
 
-/// A dry run doesn't reach the controller, so the command runs the controller's checks itself.
+/// Runs the controller's checks for a dry run, whose request never reaches the controller.
 async fn check_preflight(
     named: &Named,
     etcd: &Etcd,
@@ -73,8 +76,8 @@ async fn store_request(
 ) -> Result<Submitted, CommandError> {
     match create_task(named, request, mode).await {
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
-        // A user may have no permission for tasks, and etcd-druid's CRD for tasks only knows
-        // snapshots.
+        // Fall back to an annotation if the task will never be accepted: the user may have no
+        // permission for tasks, and etcd-druid's CRD for tasks only knows snapshots.
         Err(error) if error.is_final() => match annotation_of(&request.kind) {
             Some(annotation) => Ok(annotate(named, request, annotation, mode).await?),
             None if error.is_not_found() => {
@@ -124,6 +127,8 @@ fn check_same_cluster(shown: &Etcd, present: &Etcd) -> Result<(), CommandError> 
     Ok(())
 }
 
+/// Requests an operation, and follows it to its end unless the flags say otherwise. If an equal
+/// request is found, as after an interrupted command, follows that request instead.
 pub(super) async fn submit(
     named: &Named,
     etcd: &Etcd,
@@ -194,12 +199,14 @@ fn describe_dry_run(etcd: &Etcd, request: &OpRequest, effect: &str) -> String {
     let ahead =
         active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
 
-    // `recover` doesn't wait for unready members, since unready members are its reason.
-    let unready = etcd
-        .status
-        .find(ConditionType::AllMembersReady)
-        .filter(|ready| ready.status != ConditionStatus::True && request.kind != "recover");
-    let unready = unready.map(|ready| format!("it may have to wait: {}", ready.message));
+    // `recover` is meant for a cluster with unready members, so it doesn't wait for them.
+    let waits_for_members = request.kind != "recover";
+    let unready = match etcd.status.find(ConditionType::AllMembersReady) {
+        Some(ready) if ready.status != ConditionStatus::True && waits_for_members => {
+            Some(format!("it may have to wait: {}", ready.message))
+        }
+        _ => None,
+    };
     let lines =
         [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);
     lines.map(|line| escaped(&line) + "\n").collect()

@@ -42,7 +42,8 @@ pub(super) async fn request(
     request: &OpRequest,
     warning: &str,
 ) -> Result<(), CommandError> {
-    // The controller refuses this case, but a dry run doesn't reach the controller.
+    // The controller rejects a succession while a member's PVC is being deleted. A dry run doesn't
+    // reach the controller, so check that here.
     if flags.common.dry_run
         && let Some(deleted) =
             etcd.status.conditions.iter().find(|condition| condition.reason == Reason::ClaimDeleted)
@@ -60,25 +61,28 @@ pub(super) async fn request(
 
     let mut status = named.etcd().await?.status;
     let Some(former) = status.former_clusters.pop() else { return Ok(()) };
-    let which = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
+    let arguments = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
 
-    // After a recovery, too few members have the former data for a comparison, so the advice names
-    // the member.
-    let recovery = status
-        .operations
-        .iter()
-        .rfind(|operation| operation.kind == "recover" && request.kind == "recover");
+    // Without `--from`, `revert` compares the members' copies. After `recover`, too few members
+    // have the former data for that, so name the member of the recovery's last result.
+    let recovery = if request.kind == "recover" {
+        status.operations.iter().rfind(|operation| operation.kind == "recover")
+    } else {
+        None
+    };
     let from = recovery
         .and_then(|recovery| recovery.results.last())
-        .map(|prepared| format!(" --from {}", escaped(&prepared.member)));
+        .map(|result| format!(" --from {}", escaped(&result.member)));
     let advice = format!(
-        "To return to the former data:\n  etcd-warden revert {which}{}\nOnce you don't need it any \
-         more:\n  etcd-warden discard {which}\n",
+        "To return to the former data:\n  etcd-warden revert {arguments}{}\nOnce you don't need it \
+         any more:\n  etcd-warden discard {arguments}\n",
         from.unwrap_or_default()
     );
     flags.common.wait.say(&advice)
 }
 
+/// Shows the data that each member and the backup have, and requests the recovery. Fails if a
+/// member's node is unreachable and has to be fenced first, or if all volumes are empty.
 pub(super) async fn recover(
     flags: &Confirmed,
     from: Option<&str>,
@@ -92,18 +96,18 @@ pub(super) async fn recover(
 
     let mut lines =
         vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
-    let mut lost_nodes = BTreeSet::new();
+    let mut unreachable_nodes = BTreeSet::new();
     let mut may_have_data = false;
 
     let pods = etcd.spec.replicas.max(etcd.pods_of_known_members());
     for ordinal in 0..pods {
         let member = etcd.member(ordinal);
         let pod = named.pod(&etcd.pod_name(ordinal)).await?;
-        let lost = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
+        let unreachable_node = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
         let report =
             pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
-        let is_empty =
-            lost.is_none() && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
+        let is_empty = unreachable_node.is_none()
+            && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
         may_have_data |= !is_empty;
 
         if from == Some(&member) && is_empty {
@@ -112,17 +116,17 @@ pub(super) async fn recover(
             )));
         }
 
-        let has = match lost {
+        let state = match unreachable_node {
             Some(node) => format!("its node {node} doesn't answer"),
             None if pod.is_none() => "has no pod".to_owned(),
             None => describe_member_data(report),
         };
-        lines.push(format!("  {member}: {has}"));
-        lost_nodes.extend(lost.map(str::to_owned));
+        lines.push(format!("  {member}: {state}"));
+        unreachable_nodes.extend(unreachable_node.map(str::to_owned));
     }
 
-    if !lost_nodes.is_empty() {
-        let fence = how_to_fence(lost_nodes.iter().map(String::as_str));
+    if !unreachable_nodes.is_empty() {
+        let fence = how_to_fence(unreachable_nodes.iter().map(String::as_str));
         lines.push(format!("Nothing was changed: {fence}"));
         lines.push(
             "Once the node has that taint, its pods end within about a minute. Then run this \
@@ -195,22 +199,23 @@ async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
 
     let latest = Moment { target: Target::Latest, cluster: None };
     let read = Prepared::read(&store, latest);
-    match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
-        Err(_) => unreadable(&"the store doesn't answer"),
-        Ok(Err(error)) => unreadable(&error),
-        Ok(Ok(prepared)) => match prepared
-            .timeline()
-            .and_then(|timeline| Some((timeline.id, timeline.indices()?.1, timeline.newest()?)))
-        {
-            Some((cluster, last, time)) => {
-                format!(
-                    "cluster {cluster}, up to entry {last} at {time:.0}; etcd-warden restore uses \
-                     that"
-                )
-            }
-            None => "one of etcd-druid; etcd-warden restore uses that".to_owned(),
-        },
+    let prepared = match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
+        Err(_) => return unreadable(&"the store doesn't answer"),
+        Ok(Err(error)) => return unreadable(&error),
+        Ok(Ok(prepared)) => prepared,
+    };
+
+    if let Some(timeline) = prepared.timeline()
+        && let Some((_, last)) = timeline.indices()
+        && let Some(time) = timeline.newest()
+    {
+        let cluster = timeline.id;
+        return format!(
+            "cluster {cluster}, up to entry {last} at {time:.0}; etcd-warden restore uses that"
+        );
     }
+    // etcd-druid's backups have no timeline.
+    "one of etcd-druid; etcd-warden restore uses that".to_owned()
 }
 
 pub(super) async fn revert(

@@ -1,5 +1,6 @@
-//! `takeover` and `hand-back`. Both check what the controller can't see, write an annotation, and
-//! follow the progress.
+//! `takeover` moves a running cluster from etcd-druid to etcd-warden's controller, and `hand-back`
+//! returns it. Both check what the controller can't see, request the change by an annotation, and
+//! follow the condition `TakenOver`.
 
 use std::time::{Duration, Instant};
 
@@ -58,7 +59,7 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
                 "{name} is being handed back: wait until that has ended"
             )));
         }
-        // An interrupted command continues, and a waiting hand-back is withdrawn.
+        // Resume an interrupted command. The patch only withdraws a hand-back that hasn't begun.
         Some(
             TakeoverState::InProgress | TakeoverState::Complete | TakeoverState::HandBackWaits,
         ) => {
@@ -76,7 +77,8 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         }
     };
 
-    if !store_request(common, &named, &change, steps).await? {
+    let should_wait = store_request(common, &named, &change, steps).await?;
+    if !should_wait {
         return Ok(());
     }
 
@@ -99,16 +101,20 @@ async fn check_takeover(
     etcd: &Etcd,
     image: Option<String>,
 ) -> Result<Value, CommandError> {
-    print_checks(common, check_external_members(etcd).as_slice())?;
+    // This check fails alone, since with external members the advice of the others would be wrong.
+    print_and_enforce_checks(common, check_external_members(etcd).as_slice())?;
 
     let survey = survey(|| common.etcd.cluster.kubectl(), named, etcd).await;
     let found = survey.as_ref().ok();
-    let plain = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());
-    let former = image_for_druid(etcd).or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned());
+    // Only an image of plain etcd has etcd's version as its tag. etcd-druid runs etcd-wrapper.
+    let plain_image = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());
+    let former_image =
+        image_for_druid(etcd).or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned());
 
-    // If the cluster doesn't answer, placeholders for release and id let the other checks run.
+    // If the cluster doesn't answer, the placeholders 3.5.0 and "1" for its release and its id let
+    // the other checks run.
     let release = found.and_then(Survey::release).unwrap_or(Release::new(3, 5, 0));
-    let image = image.or(plain).unwrap_or_else(|| image_for(release));
+    let image = image.or(plain_image).unwrap_or_else(|| image_for(release));
     let cluster = found.map(|found| found.cluster.to_string());
 
     let mut wanted = etcd.clone();
@@ -119,6 +125,7 @@ async fn check_takeover(
 
     let preview = preview_takeover(&named.cluster.client, &wanted).await?;
     let mut checks = preview.forward;
+    // "its" is etcd-druid's: this line follows the first check, which is about etcd-druid.
     checks.insert(1, ("its webhook is gone", webhook(named).await?));
     if backup_store(&wanted).is_ok_and(|store| store.secret.is_some()) {
         checks.push((
@@ -132,21 +139,21 @@ async fn check_takeover(
         checks.extend(checks_of_cluster(found, &config, &image));
     }
 
-    print_checks(common, &checks)?;
+    print_and_enforce_checks(common, &checks)?;
 
-    let members = if etcd.spec.replicas < 3 {
+    let downtime_note = if etcd.spec.replicas < 3 {
         ". With fewer than three members, it is away while a pod is replaced"
     } else {
         ""
     };
-    let backups = if etcd.spec.backup.store.is_none() {
+    let backup_note = if etcd.spec.backup.store.is_none() {
         ". It has no backups: run etcdctl snapshot save first"
     } else {
         ""
     };
 
     common.wait.say(&escaped(&format!(
-        "cluster {} gets the image {image}{members}{backups}",
+        "cluster {} gets the image {image}{downtime_note}{backup_note}",
         cluster.as_deref().unwrap_or_default()
     )))?;
     common.wait.say("\n")?;
@@ -155,7 +162,7 @@ async fn check_takeover(
     let mut change = json!({
         "metadata": {
             "uid": etcd.uid,
-            "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former}
+            "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former_image}
         },
         "spec": {"etcd": {"image": image}},
     });
@@ -180,7 +187,7 @@ fn image_for_druid(etcd: &Etcd) -> Option<String> {
     etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_none())
 }
 
-fn print_checks(common: &Common, checks: &[TakeoverCheck]) -> Result<(), CommandError> {
+fn print_and_enforce_checks(common: &Common, checks: &[TakeoverCheck]) -> Result<(), CommandError> {
     for (what, blocker) in checks {
         let line = blocker.as_ref().map_or_else(
             || format!("ok      {what}"),
@@ -221,18 +228,19 @@ async fn store_request(
     Ok(waits)
 }
 
-/// Prints the condition's messages until the Etcd is as wanted.
+/// Prints the messages of the condition `TakenOver` until `is_done`. Fails at `--timeout`, or if
+/// the controller doesn't work on the request.
 async fn follow_condition(
     named: &Named,
     wait: &WaitArgs,
     is_done: impl Fn(&Etcd) -> bool,
 ) -> Result<Etcd, CommandError> {
-    /// How long a blocker must last to count, since the state may be from before the request. A
-    /// failover of the controller takes less time.
-    const BLOCKER_TIMEOUT: Duration = Duration::from_mins(1);
+    /// How long the controller may show no work on the request. At first, the condition may still
+    /// be from before the request. A failover of the controller takes less time.
+    const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
     let began = Instant::now();
-    let mut at_work = Instant::now();
+    let mut last_active_at = Instant::now();
     let mut steps = PrintedSteps::default();
 
     loop {
@@ -244,18 +252,21 @@ async fn follow_condition(
 
         let message =
             etcd.status.find(ConditionType::TakenOver).map_or("", |condition| &condition.message);
-        let is_requested = etcd.annotations.contains_key(HAND_BACK);
+        let wants_hand_back = etcd.annotations.contains_key(HAND_BACK);
         match TakeoverState::from_etcd(&etcd) {
             Some(TakeoverState::InProgress | TakeoverState::HandingBack) => {
-                at_work = Instant::now();
+                last_active_at = Instant::now();
             }
-            Some(TakeoverState::Complete) if !is_requested => at_work = Instant::now(),
-            _ if at_work.elapsed() > BLOCKER_TIMEOUT => {
+            // The takeover is complete, and only waits for the Etcd to become ready.
+            Some(TakeoverState::Complete) if !wants_hand_back => last_active_at = Instant::now(),
+            _ if last_active_at.elapsed() > IDLE_TIMEOUT => {
                 return Err(CommandError::Failed(escaped(&format!(
                     "the controller doesn't begin, and the request stays stored: {message}"
                 ))));
             }
+            // The message says what blocks the request.
             Some(TakeoverState::ChecksFailed | TakeoverState::HandBackWaits) => {}
+            // The message may be from before the request, so don't print it.
             _ => continue,
         }
 
@@ -273,23 +284,26 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     let (named, etcd) = common.connect().await?;
     let Etcd { name, namespace, .. } = &etcd;
     let preview = preview_takeover(&named.cluster.client, &etcd).await?;
-    if matches!(
+    // The checks are skipped once the hand-back has begun, so that a repeated command can finish.
+    let is_before_hand_back = matches!(
         TakeoverState::from_etcd(&etcd),
         None | Some(
             TakeoverState::InProgress | TakeoverState::Complete | TakeoverState::HandBackWaits
         )
-    ) {
+    );
+    if is_before_hand_back {
         let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
-        let later = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
+        let minor_blocker = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
             "its images have etcd 3.5, with its feature gate UpgradeEtcdVersion, and \
              spec.etcd.image names none: go back to 3.5, or give --image"
                 .to_owned()
         });
 
-        let stranger =
+        let owner_blocker =
             (!etcd.has_finalizer()).then(|| "the controller hasn't seen this Etcd".to_owned());
-        let own = [("etcd-warden runs it", stranger), ("etcd-druid has its minor", later)];
-        print_checks(common, &[&own[..], &preview.back].concat())?;
+        let own =
+            [("etcd-warden runs it", owner_blocker), ("etcd-druid has its minor", minor_blocker)];
+        print_and_enforce_checks(common, &[&own[..], &preview.back].concat())?;
     }
 
     print_kept(common, &preview.kept_back)?;
@@ -302,7 +316,8 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
 
     let change =
         json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
-    if !store_request(common, &named, &change, &HAND_BACK_STEPS).await? {
+    let should_wait = store_request(common, &named, &change, &HAND_BACK_STEPS).await?;
+    if !should_wait {
         return common.wait.say(if common.dry_run {
             ""
         } else {
@@ -315,7 +330,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     })
     .await?;
 
-    // Before the hand-back was complete, the controller would have rolled this image out.
+    // Set etcd-druid's image only now: earlier, etcd-warden's controller would have rolled it out.
     let former = etcd.annotations.get(FORMER_IMAGE).cloned();
     let image = image.or(former).or_else(|| image_for_druid(&etcd));
     let change = json!({
@@ -324,7 +339,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     });
     patch(&named, &change, WriteMode::Store).await?;
 
-    // In a request of their own, so that a rejected setting doesn't hold the image back.
+    // Patch the settings separately, so that a rejected setting doesn't hold the image back.
     let mut change = json!({});
     for setting in &preview.kept_back {
         setting.add_to(&mut change);

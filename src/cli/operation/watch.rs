@@ -23,7 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const UNRECORDED_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Prints the progress of an operation until the operation ends. Returns the final state and
-/// message. `check_active` can end the wait for an operation that goes on.
+/// message. While the operation is active, an error of `check_active` ends the wait. If the status
+/// lacks the operation, the result is looked up in the task of `submitted`.
 pub(super) async fn watch(
     named: &Named,
     etcd: &Etcd,
@@ -34,17 +35,18 @@ pub(super) async fn watch(
 ) -> Result<(OpState, String), CommandError> {
     let mut signals = Signals::listen()
         .map_err(|error| CommandError::Failed(format!("can't listen for signals: {error}")))?;
-    let number = tokio::select! {
+    let signal = tokio::select! {
         end = Box::pin(poll(named, etcd, is_watched, check_active, submitted, wait)) => return end,
-        number = signals.next() => number,
+        signal = signals.next() => signal,
     };
 
-    telemetry::write(format!("error: interrupted, and {}\n", describe_sequel(named)).as_bytes());
-    Err(CommandError::Reported(128 + number))
+    let advice = describe_how_to_continue(named);
+    telemetry::write(format!("error: interrupted, and {advice}\n").as_bytes());
+    Err(CommandError::Reported(128 + signal))
 }
 
 /// Says what goes on once the command stops waiting.
-fn describe_sequel(Named { name, namespace, .. }: &Named) -> String {
+fn describe_how_to_continue(Named { name, namespace, .. }: &Named) -> String {
     format!(
         "the operation continues: follow it with etcd-warden status {name} -n {namespace}, or stop \
          it with etcd-warden cancel {name} -n {namespace}"
@@ -60,27 +62,30 @@ async fn poll(
     wait: &WaitArgs,
 ) -> Result<(OpState, String), CommandError> {
     let began = Instant::now();
-    let mut seen = Instant::now();
+    let mut unrecorded_since = Instant::now();
     let mut progress = PrintedProgress::default();
-    let commands = format!("{} -n {}", named.name, named.namespace);
+    let arguments = format!("{} -n {}", named.name, named.namespace);
 
     loop {
         sleep(wait.timeout.map_or(POLL_INTERVAL, |timeout| timeout.min(POLL_INTERVAL))).await;
         match named.find().await {
-            // The operation goes on meanwhile.
+            // Retry after a passing error. Its time doesn't count toward `UNRECORDED_TIMEOUT`,
+            // since the controller may be working meanwhile.
             Err(error) if !error.is_final() => {
-                seen = Instant::now();
-                wait.say(&progress.steps.line(&error.to_person(), MessageKind::Step, seen))?;
+                let now = Instant::now();
+                unrecorded_since = now;
+                wait.say(&progress.steps.line(&error.to_person(), MessageKind::Step, now))?;
             }
             Err(error) => return Err(error.into()),
             Ok(found) => {
+                // An Etcd that was deleted and created again counts as missing.
                 let found = found.filter(|found| found.metadata.uid.as_ref() == Some(&etcd.uid));
                 let found = found.ok_or_else(|| named.missing())?;
-                let now = Etcd::read(&found).map_err(RemoteError::from)?;
-                let end = match now.status.operations.iter().find(|operation| is_watched(operation))
-                {
+                let current = Etcd::read(&found).map_err(RemoteError::from)?;
+                let operations = &current.status.operations;
+                let end = match operations.iter().find(|operation| is_watched(operation)) {
                     Some(operation) => {
-                        seen = Instant::now();
+                        unrecorded_since = Instant::now();
                         if operation.is_active() {
                             check_active(operation)?;
                         }
@@ -95,15 +100,15 @@ async fn poll(
             }
         }
 
-        if seen.elapsed() > UNRECORDED_TIMEOUT {
+        if unrecorded_since.elapsed() > UNRECORDED_TIMEOUT {
             return Err(CommandError::Failed(format!(
                 "no controller has taken the request, which stays stored: see \
-                 etcd-warden status {commands}"
+                 etcd-warden status {arguments}"
             )));
         }
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
-            let sequel = describe_sequel(named);
-            return Err(CommandError::Failed(format!("--timeout is over, and {sequel}")));
+            let advice = describe_how_to_continue(named);
+            return Err(CommandError::Failed(format!("--timeout is over, and {advice}")));
         }
     }
 }
@@ -111,6 +116,7 @@ async fn poll(
 /// The progress that was printed so far.
 #[derive(Default)]
 struct PrintedProgress {
+    /// How many of the operation's results are printed.
     results: usize,
     stage: Option<OpStage>,
     member: Option<String>,
@@ -141,14 +147,15 @@ impl PrintedProgress {
             self.member.clone_from(&operation.member);
             let begins_step = has_moved && self.stage.is_some();
             let kind = if begins_step { MessageKind::Step } else { MessageKind::Detail };
-            return wait
-                .say(&self.steps.line(&operation.message, kind, Instant::now()))
-                .map(|()| None);
+            wait.say(&self.steps.line(&operation.message, kind, Instant::now()))?;
+            return Ok(None);
         }
 
         let state = OpState::read(&operation.state).unwrap_or(OpState::Failed);
         let message = escaped(&operation.message);
-        if state == OpState::Succeeded && !results.contains(&operation.message) {
+        // The caller reports any other end than success.
+        let is_printed_as_result = results.contains(&operation.message);
+        if state == OpState::Succeeded && !is_printed_as_result {
             wait.say(&format!("{message}\n"))?;
         }
         Ok(Some((state, message)))

@@ -18,7 +18,8 @@ use crate::webhook::admission::{Policy, Stored, check_review};
 use crate::webhook::audit::Stage;
 use crate::webhook::stored_etcds::{Etcds, Metrics};
 
-/// A fixture whose retention is valid in no mode. The rules can say so only when the mode is valid.
+/// A fixture in which a fix rightly reveals a second mistake, so it is skipped. Its compaction mode
+/// and its retention are both invalid, and the rules check the retention only with a valid mode.
 const HAS_A_HIDDEN_MISTAKE: &str = "enums/rejected-compaction-mode-and-retention-unchecked.json";
 
 /// A server with the flags of a folder of fixtures.
@@ -43,7 +44,7 @@ impl Server {
         Self { settings, stored }
     }
 
-    /// Returns `None` if no rule gets to see the review.
+    /// Returns the findings for a review, or `None` if no rule gets to see the review.
     fn find(&self, review: &Value) -> Option<Findings> {
         let stored = self.stored.as_ref().map(|etcds| etcds as &dyn Stored);
         check_review(Stage::Validate, review.to_string().as_bytes(), &self.settings, stored).ok()
@@ -90,20 +91,21 @@ fn child<'v>(parent: &'v mut Value, step: &str) -> &'v mut Value {
     if parent.is_array() { &mut parent[step.parse::<usize>().unwrap()] } else { &mut parent[step] }
 }
 
-/// Applies a suggestion to a review. `words` is parsed as kubectl parses YAML.
+/// Applies a suggestion to a review. `words` is the value or the field name that the fix suggests,
+/// and is parsed as kubectl parses YAML.
 fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &str) -> Value {
     let mut review = review.clone();
     let object = if review["request"]["operation"] == "DELETE" { "oldObject" } else { "object" };
     let mut steps = steps(suggestion.field.as_deref().unwrap_or(&finding.field));
     let last = steps.pop().unwrap();
     let parent = steps.into_iter().fold(&mut review["request"][object], child);
-    let named = || crate::lint::manifest::read(words).documents[0].root(words).value();
+    let suggested = || crate::lint::manifest::read(words).documents[0].root(words).value();
 
     match suggestion.action {
-        FixAction::Write | FixAction::Choose => *child(parent, last) = named(),
+        FixAction::Write | FixAction::Choose => *child(parent, last) = suggested(),
         FixAction::Rename => {
             let value = parent.as_object_mut().unwrap().remove(last).unwrap();
-            parent[named().as_str().unwrap()] = value;
+            parent[suggested().as_str().unwrap()] = value;
         }
         FixAction::Remove => drop(parent.as_object_mut().unwrap().remove(last).unwrap()),
     }
@@ -112,7 +114,9 @@ fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &st
 }
 
 /// Counts findings by rule and field.
-fn places<'f>(findings: impl Iterator<Item = &'f Finding>) -> BTreeMap<(&'f str, &'f str), usize> {
+fn count_by_place<'f>(
+    findings: impl Iterator<Item = &'f Finding>,
+) -> BTreeMap<(&'f str, &'f str), usize> {
     let mut counts = BTreeMap::new();
     for finding in findings {
         *counts.entry((finding.id, finding.field.as_str())).or_default() += 1;
@@ -120,17 +124,18 @@ fn places<'f>(findings: impl Iterator<Item = &'f Finding>) -> BTreeMap<(&'f str,
     counts
 }
 
-/// Says what is still wrong after a finding's advice was followed.
+/// Says what is wrong after a finding's advice was followed: the finding stays, or there is a new
+/// error. Returns `None` if the advice has worked.
 fn describe_failure(finding: &Finding, before: &Findings, after: &Findings) -> Option<String> {
     let place = (finding.id, finding.field.as_str());
-    let remaining = places(after.all.iter()).get(&place).copied().unwrap_or(0);
-    if remaining >= places(before.all.iter())[&place] {
+    let remaining = count_by_place(after.all.iter()).get(&place).copied().unwrap_or(0);
+    if remaining >= count_by_place(before.all.iter())[&place] {
         return Some("the finding stays".to_owned());
     }
 
-    let known = places(before.rejecting());
-    let new = after.rejecting().find(|new| !known.contains_key(&(new.id, new.field.as_str())))?;
-    Some(format!("{}: {}", new.field, new.message()))
+    let known = count_by_place(before.rejecting());
+    let new = after.rejecting().find(|new| !known.contains_key(&(new.id, new.field.as_str())));
+    new.map(|new| format!("{}: {}", new.field, new.message()))
 }
 
 #[test]
@@ -147,7 +152,7 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
 
         for finding in &before.all {
             // One working choice is enough, since most allowed values need other fields to match.
-            let mut choices = Vec::new();
+            let mut choice_failures = Vec::new();
             for (suggestion, words) in finding.fix.suggestions() {
                 let after = server.find(&follow(review, finding, suggestion, words)).unwrap();
                 let failure = describe_failure(finding, &before, &after);
@@ -160,15 +165,15 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
                 });
 
                 if suggestion.action == FixAction::Choose {
-                    choices.push(failure);
+                    choice_failures.push(failure);
                 } else {
                     failures.extend(failure);
                 }
                 edits += 1;
             }
 
-            if choices.iter().all(Option::is_some) {
-                failures.extend(choices.pop().flatten());
+            if choice_failures.iter().all(Option::is_some) {
+                failures.extend(choice_failures.pop().flatten());
             }
 
             if finding.fix.suggestions().next().is_some() {

@@ -52,10 +52,11 @@ impl ServerFlags {
     }
 }
 
-/// The [`ServerFlags`] that the command line or a variable sets. They stay words, so that they can
-/// follow the words of each folder.
+/// The [`ServerFlags`] that the command line or a variable sets. They are kept unparsed, so that
+/// they can be appended to each folder's `FLAGS`, and override those.
 #[derive(Debug)]
 pub(super) struct GivenFlags {
+    /// Such as `--enforcement=warn`.
     words: Vec<OsString>,
     has_stored_etcds: bool,
 }
@@ -82,6 +83,8 @@ impl GivenFlags {
                 invalid(&format!("{line}; `etcd-warden help test` lists the flags"))
             })?;
 
+        // A path from the command line is relative to the working directory, and a path in `FLAGS`
+        // is relative to the folder.
         let base = if self.has_stored_etcds { Path::new("") } else { &folder.path };
         flags.stored_etcds = flags.stored_etcds.map(|file| base.join(file));
         Ok(flags)

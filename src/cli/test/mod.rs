@@ -65,7 +65,9 @@ pub(super) struct Args {
 #[derive(Default)]
 struct Counts {
     passed: usize,
+    /// Fixtures that got a wrong answer.
     failed: usize,
+    /// Files and folders that couldn't be run.
     errors: usize,
 }
 
@@ -119,7 +121,8 @@ fn connect(args: &Args, url: Url) -> Result<Remote, CommandError> {
     })
 }
 
-/// Runs the fixtures of one folder. Fails only if no other folder can be run either.
+/// Runs the fixtures of one folder, and counts its results and errors. Returns only the errors that
+/// would affect every folder, such as an unreachable server.
 async fn run_folder(
     args: &Args,
     remote: Option<&Remote>,
@@ -151,6 +154,7 @@ async fn run_folder(
         Some(remote) => Server::Remote(remote.clone()),
         None => match flags.to_rules() {
             Ok(rules) => Server::Local(Box::new(rules)),
+            // Without a file `FLAGS`, the mistake is on the command line.
             Err(error) if folder.flags.is_none() => return Err(error),
             Err(error) => {
                 let file = folder.path.join(FLAGS);

@@ -22,7 +22,7 @@ pub(super) enum CacheKey {
     Etcd(Name),
     /// The object reports or records the cluster with this id.
     Cluster(String),
-    /// The Etcd joins a source member at this place.
+    /// The Etcd joins a source that has a member with this host and port in a peer URL.
     Source(String),
     /// The object is in a set that has a name, such as the Etcds in one phase.
     Set(&'static str),
@@ -36,7 +36,7 @@ pub(super) struct Cache {
     keys: KeyFunction,
 }
 
-/// What has become of the first list of an extent.
+/// The result of the list with which a watch begins, for one namespace or for all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum FirstList {
     #[default]
@@ -57,7 +57,8 @@ struct CachedObject {
 struct CacheContent {
     objects: HashMap<Name, CachedObject>,
     index: HashMap<CacheKey, BTreeSet<Name>>,
-    /// The objects that the lists under way have yet to bring.
+    /// The cached objects that a running list hasn't returned yet. Those that are left at the end
+    /// of the list were deleted.
     unconfirmed: HashSet<Name>,
     listings: HashMap<WatchScope, FirstList>,
 }
@@ -77,11 +78,11 @@ impl Cache {
     /// without an event.
     pub(super) fn apply(
         &self,
-        extent: &WatchScope,
+        scope: &WatchScope,
         event: &mut Event<DynamicObject>,
     ) -> Vec<DynamicObject> {
         match event {
-            Event::Init => self.content().begin_list(extent),
+            Event::Init => self.content().begin_list(scope),
             Event::Apply(object) | Event::InitApply(object) => {
                 object.metadata.managed_fields = None;
                 // Serializing an object that was parsed from JSON can't fail.
@@ -90,27 +91,28 @@ impl Cache {
                 self.content().insert(name_of(object), text.into(), keys);
             }
             Event::Delete(object) => self.content().remove(&name_of(object)),
-            Event::InitDone => return self.content().end_list(extent, FirstList::Complete),
+            Event::InitDone => return self.content().end_list(scope, FirstList::Complete),
         }
         Vec::new()
     }
 
     /// Removes and returns the objects of a namespace that the controller has no permission for.
-    pub(super) fn deny(&self, extent: &WatchScope) -> Vec<DynamicObject> {
+    pub(super) fn deny(&self, scope: &WatchScope) -> Vec<DynamicObject> {
         let mut content = self.content();
-        content.begin_list(extent);
-        content.end_list(extent, FirstList::Denied)
+        // An empty list removes all objects of the scope.
+        content.begin_list(scope);
+        content.end_list(scope, FirstList::Denied)
     }
 
     /// Records a failure other than a missing permission. What was listed stays.
-    pub(super) fn fail(&self, extent: &WatchScope) {
-        if self.listing(extent) != FirstList::Complete {
-            self.content().listings.insert(extent.clone(), FirstList::Failed);
+    pub(super) fn fail(&self, scope: &WatchScope) {
+        if self.listing(scope) != FirstList::Complete {
+            self.content().listings.insert(scope.clone(), FirstList::Failed);
         }
     }
 
-    pub(super) fn listing(&self, extent: &WatchScope) -> FirstList {
-        self.content().listings.get(extent).copied().unwrap_or_default()
+    pub(super) fn listing(&self, scope: &WatchScope) -> FirstList {
+        self.content().listings.get(scope).copied().unwrap_or_default()
     }
 
     pub(super) fn get<T: DeserializeOwned>(&self, namespace: &str, name: &str) -> Option<T> {
@@ -121,7 +123,7 @@ impl Cache {
         Some(Arc::clone(&self.content().objects.get(name)?.json))
     }
 
-    /// Parses the objects with a key.
+    /// Parses the objects with a key, and keeps their JSON text. Fails if one can't be parsed.
     pub(super) fn find_whole<T>(&self, key: &CacheKey) -> Result<Vec<Whole<T>>, Unparsable>
     where
         T: DeserializeOwned + k8s_openapi::Resource,
@@ -153,6 +155,7 @@ impl Cache {
         self.content().index.get(key).map_or(0, BTreeSet::len)
     }
 
+    /// Parses the objects with a key. Skips those that can't be parsed.
     pub(super) fn find<T: DeserializeOwned>(&self, key: &CacheKey) -> Vec<T> {
         self.names(key).iter().filter_map(|(namespace, name)| self.get(namespace, name)).collect()
     }
@@ -163,15 +166,15 @@ impl Cache {
 }
 
 impl CacheContent {
-    fn begin_list(&mut self, extent: &WatchScope) {
-        let known = self.objects.keys().filter(|(namespace, _)| extent.contains(namespace));
+    fn begin_list(&mut self, scope: &WatchScope) {
+        let known = self.objects.keys().filter(|(namespace, _)| scope.contains(namespace));
         self.unconfirmed.extend(known.cloned());
     }
 
-    fn end_list(&mut self, extent: &WatchScope, listing: FirstList) -> Vec<DynamicObject> {
-        self.listings.insert(extent.clone(), listing);
+    fn end_list(&mut self, scope: &WatchScope, listing: FirstList) -> Vec<DynamicObject> {
+        self.listings.insert(scope.clone(), listing);
         let names: Vec<Name> =
-            self.unconfirmed.extract_if(|(namespace, _)| extent.contains(namespace)).collect();
+            self.unconfirmed.extract_if(|(namespace, _)| scope.contains(namespace)).collect();
         let mut gone = Vec::new();
         for name in names {
             gone.extend(

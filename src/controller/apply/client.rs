@@ -59,12 +59,12 @@ impl Resource {
     }
 
     /// Returns the client for a list or a watch.
-    pub(super) fn api<K>(self, client: &Client, extent: &WatchScope) -> Api<K>
+    pub(super) fn api<K>(self, client: &Client, scope: &WatchScope) -> Api<K>
     where
         K: kube::Resource<DynamicType = ApiResource, Scope = DynamicResourceScope>,
     {
         let resource = self.api_resource();
-        match extent {
+        match scope {
             WatchScope::All => Api::all_with(client.clone(), &resource),
             WatchScope::Namespace(namespace) => {
                 Api::namespaced_with(client.clone(), namespace, &resource)
@@ -73,7 +73,7 @@ impl Resource {
     }
 }
 
-/// Why the inputs about an Etcd aren't known.
+/// Why the inputs for an Etcd's reconciliation can't be collected.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CollectError {
     #[error(transparent)]
@@ -90,7 +90,8 @@ pub(super) struct Namespaced<'a> {
 }
 
 impl Namespaced<'_> {
-    /// Prepares a request whose answer needs no `managedFields`, which are half of an object.
+    /// Returns the client for a request, and the `Target` that names the request in its errors.
+    /// `Tolerant` drops the answer's `managedFields`, which are half of an object's size.
     pub(super) fn request(
         self,
         verb: &'static str,
@@ -115,9 +116,10 @@ impl Namespaced<'_> {
         resource: Resource,
         name: &str,
     ) -> Result<Option<DynamicObject>, CallError> {
-        // An adoption rewrites the `managedFields` of these.
+        // Keep the `managedFields` of the objects that the controller renders: it rewrites them
+        // when it adopts an object that a backup tool has restored.
         if let Resource::Object(_) = resource {
-            let (api, target) = self.request_as("get", resource, name);
+            let (api, target) = self.request_as::<DynamicObject>("get", resource, name);
             return unless_gone(target.call(api.get(name)).await);
         }
 
@@ -125,7 +127,8 @@ impl Namespaced<'_> {
         unless_gone(target.call(api.get(name)).await.map(Into::into))
     }
 
-    /// Returns whole objects. Typed objects would lack what a later Kubernetes adds.
+    /// Lists the objects that match a label selector. Returns JSON, since typed objects would drop
+    /// the fields that a later Kubernetes adds.
     pub(super) async fn list(
         self,
         resource: Resource,
@@ -166,8 +169,8 @@ impl Namespaced<'_> {
         target.call(api.create(&params, &object)).await
     }
 
-    /// Applies an existing object by its UID, and a new object without force: another owner's
-    /// object that was created in between is a conflict.
+    /// Sends a server-side apply. With the `uid` of an existing object, the apply is forced. A new
+    /// object isn't forced, so that one that another owner has just created causes a conflict.
     pub(super) async fn apply(
         self,
         resource: Resource,
@@ -176,6 +179,7 @@ impl Namespaced<'_> {
     ) -> Result<Value, CallError> {
         let (api, target) = self.request("patch", resource, object_name(object));
         let params = PatchParams {
+            // A Certificate comes without a UID even if it exists.
             force: uid.is_some() || resource == Resource::Certificate,
             ..PatchParams::apply(MANAGER)
         };
@@ -243,7 +247,7 @@ impl Namespaced<'_> {
     }
 }
 
-/// Returns an object as JSON, without a copy of its content.
+/// Converts an object to JSON. Moves `data` into the result, where `json!` would copy it.
 pub(super) fn into_json(mut object: DynamicObject) -> Value {
     let content = std::mem::replace(&mut object.data, json!({}));
     let mut whole = json!(object);
@@ -253,6 +257,7 @@ pub(super) fn into_json(mut object: DynamicObject) -> Value {
     whole
 }
 
+/// Returns the `metadata` that makes a patch fail for another UID or resource version.
 pub(super) fn version_preconditions(object: &VersionedRef) -> Value {
     if object.resource_version.is_empty() {
         return json!({"uid": object.uid});
@@ -260,10 +265,12 @@ pub(super) fn version_preconditions(object: &VersionedRef) -> Value {
     json!({"uid": object.uid, "resourceVersion": object.resource_version})
 }
 
+/// Refers to an object by its UID alone: the empty resource version sets no precondition.
 pub(super) fn any_version(name: &str, uid: &str) -> VersionedRef {
     VersionedRef { name: name.to_owned(), uid: uid.to_owned(), resource_version: String::new() }
 }
 
+/// Turns "not found" into `None`.
 fn unless_gone<T>(answer: Result<T, CallError>) -> Result<Option<T>, CallError> {
     match answer {
         Err(error) if error.is_not_found() => Ok(None),

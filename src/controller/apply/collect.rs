@@ -20,7 +20,7 @@ use super::watches::{WITH_HOST_PATH, Watches};
 use crate::base::kubernetes::{CallError, Target};
 use crate::base::member::{ClusterId, Config};
 use crate::controller::change::secrets::certificate_names;
-use crate::controller::change::takeover::may_concern;
+use crate::controller::change::takeover::may_concern as may_involve_druid;
 use crate::controller::change::tls::why_not_joinable;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
@@ -75,9 +75,9 @@ impl Collector<'_> {
     /// had one.
     async fn collect_verification(&self, inputs: &mut Inputs) {
         let etcd = &inputs.etcd;
-        if etcd.spec.backup.verification_schedule.is_some()
-            || etcd.status.find(ConditionType::VerificationScheduled).is_some()
-        {
+        let has_or_had_schedule = etcd.spec.backup.verification_schedule.is_some()
+            || etcd.status.find(ConditionType::VerificationScheduled).is_some();
+        if has_or_had_schedule {
             match self.look_up(Resource::Job, &etcd.namespace, verification_name(&etcd.name)).await
             {
                 Ok(job) => match job.map(|job| Whole::from_json(&json!(job))).transpose() {
@@ -97,7 +97,8 @@ impl Collector<'_> {
         Some(tasks.iter().map(OpsTask::read).collect())
     }
 
-    /// Reads an object that no cache of labelled objects has.
+    /// Reads an object by name, since it may lack the controller's label, by which the watches
+    /// select. Unless the read is fresh, `lookups` may answer from memory.
     async fn look_up(
         &self,
         resource: Resource,
@@ -114,8 +115,9 @@ impl Collector<'_> {
         Ok(found)
     }
 
-    /// Counts an object in another namespace as unknown if a limited controller has just lost its
-    /// permissions there. The watches notice the loss only minutes later.
+    /// Turns "forbidden" in another namespace into `None`, if the controller is limited to
+    /// `--namespaces`. It may just have lost its permissions there, which the watches notice only
+    /// minutes later.
     fn unless_denied<T>(
         &self,
         namespace: &str,
@@ -128,19 +130,21 @@ impl Collector<'_> {
         }
     }
 
-    /// Reads the Etcd's objects. The watches don't have objects without the controller's label,
-    /// which may still be in the way.
+    /// Reads the objects that have the names of the Etcd's objects. An object that the watches lack
+    /// is requested by name, since another owner's object may have taken that name.
     async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
-        // etcd-druid marks an Etcd with its finalizer, but may not have seen a new one yet.
-        let extents = || self.watches.namespaces.extents();
+        // If etcd-druid may manage the Etcd, read the inventory: its objects, pods and PVCs of any
+        // manager. A new Etcd may still lack etcd-druid's finalizer, so look for etcd-druid's pod.
+        let scopes = || self.watches.namespaces.extents();
         let is_new = !inputs.etcd.has_finalizer() && !inputs.etcd.is_terminating;
-        if may_concern(&inputs.etcd)
-            || (is_new && find_druid_pod(self.api.client, &extents()).await?.is_some())
+        if may_involve_druid(&inputs.etcd)
+            || (is_new && find_druid_pod(self.api.client, &scopes()).await?.is_some())
         {
-            return self.api.read_inventory(inputs, &extents()).await;
+            return self.api.read_inventory(inputs, &scopes()).await;
         }
 
-        // What is missing during a change is about to be created, and isn't worth another watch.
+        // `look_up` starts a watch, so use it only for a settled Etcd. During a change, a missing
+        // object is about to be created, and a plain request is enough.
         let is_settled =
             inputs.etcd.has_finalizer() && !inputs.etcd.status.holds(ConditionType::Reconciling);
         for (kind, name) in names(&inputs.etcd.name) {
@@ -203,8 +207,11 @@ impl Collector<'_> {
         Ok(())
     }
 
-    /// Reads the PVCs of all possible members that may have data. Those without the controller's label are
-    /// looked up only before the first attempt to bootstrap, until two in a row are missing.
+    /// Reads the PVCs that may have data, for every possible ordinal.
+    ///
+    /// The watch has only PVCs with the controller's label. So before the first attempt to
+    /// bootstrap, a fresh read also requests the PVCs beyond `spec.replicas` by name, until two in
+    /// a row have no data.
     async fn read_bound_claims(
         &self,
         inputs: &Inputs,
@@ -215,8 +222,9 @@ impl Collector<'_> {
         for ordinal in (0..).take(usize::try_from(REPLICAS_MAX).unwrap_or_default()) {
             let pod = etcd.pod_name(ordinal);
             let after_last = bound.last_key_value().map_or(0, |(last, _)| last + 1);
-            let unproved = etcd.spec.replicas..etcd.spec.replicas.max(after_last).saturating_add(2);
-            let claim = if self.is_fresh && may_bootstrap && unproved.contains(&ordinal) {
+            let to_request =
+                etcd.spec.replicas..etcd.spec.replicas.max(after_last).saturating_add(2);
+            let claim = if self.is_fresh && may_bootstrap && to_request.contains(&ordinal) {
                 self.read_claim(etcd, &pod).await?
             } else {
                 let known = self.watches.claims.get(&etcd.namespace, &claim_name(etcd, &pod));
@@ -264,9 +272,9 @@ impl Collector<'_> {
             }
         }
 
-        let own: BTreeSet<ClusterId> =
+        let own_clusters: BTreeSet<ClusterId> =
             inputs.reports().flat_map(clusters).chain(inputs.recorded_cluster()).collect();
-        let names = self.watches.related_names(&inputs.etcd, &own);
+        let names = self.watches.related_names(&inputs.etcd, &own_clusters);
         let mut candidates = Vec::new();
         for name in &names {
             let (namespace, _) = name;
@@ -291,7 +299,8 @@ impl Collector<'_> {
             self.watches.related_objects(name)
         };
         let pods = current.as_ref().map_or(&[][..], |current| &current.pods);
-        // An object that can't be parsed makes the other Etcd count as absent.
+        // Pass a parse error on to `related_etcd`, which then counts a member of that Etcd as
+        // absent. This Etcd's reconciliation doesn't fail.
         let (current, claims) = match self.read_related_claims(name, pods).await {
             Ok(claims) => (current, claims),
             Err(CollectError::Unparsable(error)) => (Err(error), BTreeMap::new()),
@@ -320,8 +329,9 @@ impl Collector<'_> {
         Ok(claims)
     }
 
-    /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the
-    /// source may need the Etcd's members for a quorum.
+    /// Returns why a new Etcd must wait before it joins: its source is an Etcd that has yet to
+    /// enable authentication. An Etcd that already has a StatefulSet or a PVC doesn't wait, since
+    /// the source may need its members for a quorum.
     async fn awaited_source(&self, inputs: &Inputs) -> Result<Option<String>, CallError> {
         let etcd = &inputs.etcd;
         let Some(source) = etcd.spec.source() else { return Ok(None) };
@@ -329,11 +339,12 @@ impl Collector<'_> {
             return Ok(None);
         }
 
-        let mut places = source.members.iter().filter_map(find_pod);
-        let why = places.find_map(|SourcePod { namespace, set: name, .. }| {
-            let source = Etcd::read(&self.watches.etcds.get(&namespace, &name)?).ok()?;
-            // etcd-druid enables no authentication.
-            if may_concern(&source) { None } else { why_not_joinable(&source) }
+        let mut source_pods = source.members.iter().filter_map(find_pod);
+        let why = source_pods.find_map(|SourcePod { namespace, set: name, .. }| {
+            // An Etcd has the name of its StatefulSet.
+            let source_etcd = Etcd::read(&self.watches.etcds.get(&namespace, &name)?).ok()?;
+            // etcd-druid never enables authentication, so there is nothing to wait for.
+            if may_involve_druid(&source_etcd) { None } else { why_not_joinable(&source_etcd) }
         });
 
         let Some(why) = why else { return Ok(None) };
@@ -346,7 +357,8 @@ impl Collector<'_> {
         (namespace, name): &Name,
     ) -> Result<Result<RelatedObjects, Unparsable>, CallError> {
         let api = Namespaced { client: self.api.client, namespace };
-        // In this order, an admitted eviction shows in the budget or in the pods.
+        // Read the budget before the pods. The budget lists an admitted eviction only until the pod
+        // terminates, so in this order the eviction shows in at least one of the two.
         let budget = api.get(Resource::Object(Kind::PodDisruptionBudget), name).await?;
         let set = api.get(Resource::Object(Kind::StatefulSet), name).await?;
         let pods = api.list(Resource::Pod, &selector(name)).await?;
@@ -359,6 +371,7 @@ impl Collector<'_> {
         let etcd = &inputs.etcd;
         let set = inputs.typed_set();
         let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
+        // The TLS and authentication settings that the existing pods run with.
         let present = config
             .and_then(|config| Some(Frozen::of(config.as_config_map()?, set).ok()?.protection));
 
@@ -371,6 +384,7 @@ impl Collector<'_> {
                 inputs.secrets = Some(secrets);
                 inputs.certificates = certificates;
             }
+            // An Etcd with an inventory is, or was, etcd-druid's. For it, the error is fatal.
             Err(error) if error.is_forbidden() && inputs.inventory.is_none() => {
                 inputs.secrets_error = Some(error.to_string());
             }
@@ -413,7 +427,8 @@ impl Collector<'_> {
             };
             inputs.quotas = match listed {
                 Err(error) if error.is_forbidden() => Vec::new(),
-                // A quota belongs to no single Etcd, and the dry run of a pod still applies it.
+                // Skip a quota that can't be parsed, instead of failing every Etcd of the
+                // namespace. The API server still applies it in the dry run of a pod.
                 listed => listed?.iter().filter_map(|quota| parse(quota).ok()).collect(),
             };
         }
@@ -444,7 +459,7 @@ impl Collector<'_> {
         }
     }
 
-    /// Whether the CRD is being deleted without a confirmation.
+    /// Whether the CRD is being deleted, and lacks the annotation that confirms the deletion.
     async fn is_crd_terminating(&self) -> Result<bool, CallError> {
         let api: Api<CustomResourceDefinition> = Api::all(self.api.client.clone());
         let target = Target::of_cluster("get", "customresourcedefinitions", DEFINITION);
@@ -469,9 +484,11 @@ fn parse_pods(pods: &[Value]) -> Result<Vec<Whole<KubernetesPod>>, Unparsable> {
 /// Etcd's members.
 fn read_member_pod(inputs: &Inputs, whole: Whole<KubernetesPod>) -> Option<Pod> {
     let etcd = &inputs.etcd;
+    // `stateful_set` returns only a StatefulSet that this Etcd owns.
     let set_uid = inputs.stateful_set().map(|set| set.uid.as_str());
     let is_set_foreign =
         set_uid.is_none() && inputs.object(Kind::StatefulSet, &etcd.name).is_some();
+    // Next to another manager's objects, the labels prove nothing, so check the pod's owner by UID.
     let mut pod = if is_set_foreign || inputs.inventory.is_some() {
         Pod::read(whole, etcd, set_uid.unwrap_or_default())?
     } else {

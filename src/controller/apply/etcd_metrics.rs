@@ -1,5 +1,6 @@
-//! The gauges that have a series for each Etcd, so that an alert can name the Etcd. A scrape sees
-//! one whole sample, and no series of a deleted Etcd.
+//! The gauges that have a series for each Etcd, so that an alert can name the Etcd. The values of
+//! all Etcds are replaced at once, so a scrape sees no partial update, and the series of a deleted
+//! Etcd disappear.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,6 +21,7 @@ use crate::base::member::{BACKUP_REPORT, BackupReport};
 pub(super) struct EtcdSample {
     pub(super) name: Name,
     pub(super) phase: &'static str,
+    /// Each problem, such as `without_quorum`, and whether the Etcd has it.
     pub(super) problems: Vec<(&'static str, bool)>,
     /// In seconds since 1970. `None` without a backup store.
     pub(super) newest_backup: Option<i64>,

@@ -1,4 +1,5 @@
-//! Fills a cache from one watch, and reports that watch's errors.
+//! Fills a cache from one watch, and reports that watch's errors. A watch's *extent* is what it
+//! covers: one namespace, or all.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,8 @@ use super::health::Health;
 use super::watcher::Watcher;
 use crate::base::kubernetes::CallError;
 
-/// Longer than the longest backoff and the timeout of a connection together.
+/// After this long without an event or an error, a watch counts as working. A failing watch reports
+/// its next error sooner: within the longest backoff plus the timeout of a connection.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// What has happened to an object.
@@ -45,8 +47,8 @@ impl Feed {
         steps.flatten().boxed()
     }
 
-    /// A watch that has resumed after a failure shows no event, so it counts as working once it
-    /// hasn't failed again.
+    /// Waits for the next event or error. Clears the recorded error after `RESUME_TIMEOUT` of
+    /// silence, since a watch that resumes after a failure sends no event.
     async fn next_event(&mut self) -> Result<Event<DynamicObject>, CallError> {
         if let Ok(event) = timeout(RESUME_TIMEOUT, self.watcher.next()).await {
             return event;
@@ -62,7 +64,7 @@ impl Feed {
         let Watcher { resource, extent, .. } = &self.watcher;
         let gone = self.cache.apply(extent, &mut event);
 
-        // The beginning of a list proves nothing.
+        // `Init` comes before the list request, so it doesn't show that the watch works.
         if !matches!(event, Event::Init) {
             self.health.clear_error(resource.name(), extent);
         }
@@ -77,6 +79,8 @@ impl Feed {
     fn handle_failure(&mut self, error: &CallError) -> Vec<(CacheChange, DynamicObject)> {
         let resource = self.watcher.resource.name();
         let extent = &self.watcher.extent;
+        // "Forbidden" in a single namespace: drop its objects, so that the controller ignores the
+        // namespace until a list succeeds. After any other error, the cache keeps its objects.
         if let Some(namespace) = extent.namespace()
             && error.is_forbidden()
         {

@@ -45,7 +45,7 @@ impl Metrics {
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     pub(super) metrics: Metrics,
-    /// Why a resource can't be watched in an extent.
+    /// The error of each failing watch, by resource and scope.
     errors: Mutex<BTreeMap<(&'static str, WatchScope), String>>,
 }
 
@@ -58,8 +58,9 @@ impl Health {
     /// Returns why a watch that the controller needs fails. Returns `None` while all such watches
     /// work, or another replica leads.
     pub(crate) fn error(&self) -> Option<String> {
-        // Clusters run without requested snapshots. But a limited controller needs all its
-        // permissions in a namespace.
+        // Ignore the cluster-wide watch of `EtcdOpsTasks`: clusters run without them, and their CRD
+        // may be missing. A watch in one namespace does count, since a controller with
+        // `--namespaces` needs all its permissions there.
         let errors = self.errors();
         let errors = errors.iter().filter(|(watch, _)| **watch != (TASKS, WatchScope::All));
         let mut errors: Vec<String> = errors.map(|(_, error)| error.clone()).collect();
@@ -70,14 +71,14 @@ impl Health {
         (!errors.is_empty()).then(|| errors.join("; "))
     }
 
-    pub(super) fn clear_error(&self, resource: &'static str, extent: &WatchScope) {
-        self.errors().remove(&(resource, extent.clone()));
+    pub(super) fn clear_error(&self, resource: &'static str, scope: &WatchScope) {
+        self.errors().remove(&(resource, scope.clone()));
     }
 
-    pub(super) fn record_error(&self, resource: &'static str, extent: &WatchScope, error: &str) {
+    pub(super) fn record_error(&self, resource: &'static str, scope: &WatchScope, error: &str) {
         let mut errors = self.errors();
         let is_known = errors.values().any(|known| known == error);
-        errors.insert((resource, extent.clone()), error.to_owned());
+        errors.insert((resource, scope.clone()), error.to_owned());
         if is_known {
             tracing::debug!(fault = error, "the controller can't watch");
         } else {

@@ -10,11 +10,11 @@ use super::index::{own_sources, source_key};
 use crate::controller::observe::source_set::find_pod;
 use crate::controller::observe::{Inputs, clusters};
 
-/// All that a cluster is known by. Two Etcds may share a cluster if their scopes overlap.
+/// The keys that identify an Etcd's cluster: names of Etcds, cluster ids, and peer addresses. Two
+/// Etcds whose scopes overlap may be in the same cluster.
 pub(super) type LockScope = HashSet<CacheKey>;
 
-/// Returns the scope of an Etcd. A join that only begins has no cluster id yet, but names the
-/// places of the source's members.
+/// Returns the scope of an Etcd.
 pub(super) fn lock_scope(inputs: &Inputs) -> LockScope {
     let mut scope = LockScope::from([CacheKey::Etcd(inputs.etcd.key())]);
     let related = inputs.related_etcds.iter().filter_map(|related| related.etcd.split_once('/'));
@@ -25,10 +25,15 @@ pub(super) fn lock_scope(inputs: &Inputs) -> LockScope {
     let ids = inputs.reports().flat_map(clusters).chain(inputs.recorded_cluster());
     scope.extend(ids.map(|id| CacheKey::Cluster(id.to_string())));
 
+    // An Etcd that begins a join has no cluster id yet, so add the source's peer addresses.
     scope.extend(own_sources(&inputs.etcd));
-    // A source that is an Etcd has the name of its StatefulSet, however its hosts are spelled.
+
+    // The source may be an Etcd itself, with the name of the StatefulSet in its peer URLs. That key
+    // also matches if the two Etcds spell the hosts differently.
     let sources = inputs.etcd.spec.source().into_iter().flat_map(|source| &source.members);
     scope.extend(sources.filter_map(find_pod).map(|pod| CacheKey::Etcd((pod.namespace, pod.set))));
+
+    // Add this Etcd's own peer addresses, which another Etcd may list as its source.
     if let Some(config) = inputs.config() {
         let urls = inputs.pods.iter().flat_map(|pod| config.peer_urls(pod.ordinal));
         scope.extend(urls.map(|url| source_key(&url)));
@@ -36,7 +41,7 @@ pub(super) fn lock_scope(inputs: &Inputs) -> LockScope {
     scope
 }
 
-/// The keys of all scopes that are locked.
+/// The keys of all scopes that are locked. The `watch` channel wakes the waiters at each change.
 #[derive(Default)]
 pub(super) struct Locks(Sender<LockScope>);
 
@@ -51,7 +56,7 @@ impl Locks {
     pub(super) async fn lock(&self, scope: LockScope) -> ScopeLock {
         let mut changes = self.0.subscribe();
         while !self.0.send_if_modified(|held| take_if_free(held, &scope)) {
-            // Waiting fails only without a sender.
+            // This can't fail, since `self` holds the sender.
             let _ = changes.changed().await;
         }
         ScopeLock { held: self.0.clone(), scope }

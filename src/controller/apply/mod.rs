@@ -82,8 +82,9 @@ impl Controller {
         }
     }
 
-    /// Reconciles until `stop`, and abandons what is under way then: every write checks a UID or a
-    /// version, or is the same from any replica.
+    /// Reconciles until `stop`, and then drops the running reconciliations. A write that is still
+    /// in flight can't harm the next leader: it checks a UID or a version, or is the same from any
+    /// replica.
     pub(crate) async fn run(self, stop: CancellationToken) {
         let Self { client, installation, recorder, health } = self;
         let (watches, changes) =

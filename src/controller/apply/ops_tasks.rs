@@ -35,7 +35,7 @@ impl Reconciler {
             sleep(CHECK_INTERVAL).await;
             failed.retain(|_, since| since.elapsed() < RETRY_DELAY);
             for (namespace, name) in self.watches.ops_tasks.names(&ALL_TASKS) {
-                // A task whose Etcd isn't known yet would be rejected.
+                // Until the namespace is listed, the task would be rejected for a missing Etcd.
                 if !self.watches.sees(&namespace) {
                     continue;
                 }
@@ -53,6 +53,7 @@ impl Reconciler {
         }
     }
 
+    /// Sends the next write that a task needs, if any: its status, its deletion, or `HANDLED_AS`.
     async fn update_task(
         &self,
         object: &DynamicObject,
@@ -68,16 +69,7 @@ impl Reconciler {
         let api = Namespaced { client: &self.client, namespace: &task.namespace };
 
         let Some(step) = task.next(operations, Timestamp::now()) else {
-            if task.lacks_mark() {
-                self.health.metrics.writes.inc();
-                let seen = VersionedRef {
-                    resource_version: task.resource_version.clone(),
-                    ..any_version(&task.name, &task.uid)
-                };
-                let patch = json!({"metadata": {"annotations": {HANDLED_AS: task.uid}}});
-                api.merge(Resource::Task, &seen, patch).await?;
-            }
-            return Ok(());
+            return self.mark_as_handled(api, task).await;
         };
 
         self.health.metrics.writes.inc();
@@ -109,6 +101,25 @@ impl Reconciler {
             }
         }
 
+        Ok(())
+    }
+
+    /// Writes a task's UID into the annotation `HANDLED_AS`, once the task has a state. A backup
+    /// tool restores a task with a new UID and no status, and the annotation reveals such a copy.
+    async fn mark_as_handled(
+        &self,
+        api: Namespaced<'_>,
+        task: &OpsTask,
+    ) -> Result<(), ReconcileError> {
+        if task.lacks_mark() {
+            self.health.metrics.writes.inc();
+            let seen = VersionedRef {
+                resource_version: task.resource_version.clone(),
+                ..any_version(&task.name, &task.uid)
+            };
+            let patch = json!({"metadata": {"annotations": {HANDLED_AS: task.uid}}});
+            api.merge(Resource::Task, &seen, patch).await?;
+        }
         Ok(())
     }
 }

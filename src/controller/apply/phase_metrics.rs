@@ -1,5 +1,8 @@
 //! Counts the Etcds in each phase, by their status: for alerts about clusters, not only about the
 //! controller.
+//!
+//! The cache of Etcds does the counting: `keys` puts each Etcd into a named set for its phase and
+//! for each of its problems, and a gauge is the size of one set.
 
 use std::time::Duration;
 
@@ -17,7 +20,7 @@ use crate::controller::observe::condition::RawCondition;
 use crate::controller::status::Phase;
 use crate::etcd::{ConditionStatus, ConditionType, Reason};
 
-/// Time between two counts: metrics are mostly read less often.
+/// Time between two counts, shorter than the usual scrape interval.
 const COUNT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The label of an Etcd without a phase.
@@ -99,6 +102,7 @@ pub(super) fn keys(etcd: &DynamicObject) -> Vec<CacheKey> {
 #[derive(Clone, Debug)]
 pub(super) struct PhaseMetrics {
     etcds: Family<PhaseLabels, Gauge>,
+    /// In the order of `COUNT_METRICS`.
     counts: [Gauge; COUNT_METRICS.len()],
     per_etcd: EtcdMetrics,
 }
@@ -110,6 +114,7 @@ impl Default for PhaseMetrics {
             counts: Default::default(),
             per_etcd: EtcdMetrics::default(),
         };
+        // Creates the series of every phase, at 0.
         metrics.forget();
         metrics
     }
@@ -131,7 +136,7 @@ impl PhaseMetrics {
     /// Counts the Etcds until the future is dropped.
     pub(super) async fn keep(&self, etcds: &Cache, pods: &Cache) {
         loop {
-            self.count(|key| etcds.count(key));
+            self.set_gauges(|key| etcds.count(key));
             self.per_etcd.replace(sample_etcds(etcds, pods));
             tokio::time::sleep(COUNT_INTERVAL).await;
         }
@@ -139,11 +144,11 @@ impl PhaseMetrics {
 
     /// Sets all numbers to 0: another replica leads.
     pub(super) fn forget(&self) {
-        self.count(|_| 0);
+        self.set_gauges(|_| 0);
         self.per_etcd.replace(Vec::new());
     }
 
-    fn count(&self, size_of: impl Fn(&CacheKey) -> usize) {
+    fn set_gauges(&self, size_of: impl Fn(&CacheKey) -> usize) {
         for name in Phase::VARIANTS.iter().copied().chain([NO_PHASE]) {
             self.etcds
                 .get_or_create(&PhaseLabels { phase: name })
@@ -190,15 +195,15 @@ fn has_deleted_claim(etcd: &DynamicObject) -> bool {
         .is_some_and(|volumes| volumes.reason == Some(Reason::ClaimDeleted.into()))
 }
 
-/// If all pods of a cluster are gone, no member reports, and the condition is `Unknown`. That is an
-/// outage too, unless the cluster is only being created, hibernated or deleted.
+/// Whether `Ready` is `False`, or is `Unknown` because no member reports, as when all pods are
+/// gone. `Unknown` doesn't count while the cluster is being created, hibernated or deleted.
 fn is_without_quorum(etcd: &DynamicObject) -> bool {
-    let has_cluster = matches!(
+    let should_be_running = matches!(
         phase(etcd).parse(),
         Ok(Phase::Running | Phase::Scaling | Phase::Updating | Phase::Maintaining)
     );
     let is_silent =
-        has_cluster && has_condition(etcd, ConditionType::Ready, ConditionStatus::Unknown);
+        should_be_running && has_condition(etcd, ConditionType::Ready, ConditionStatus::Unknown);
     has_condition(etcd, ConditionType::Ready, ConditionStatus::False) || is_silent
 }
 
@@ -292,7 +297,7 @@ mod tests {
             let phases = ["Running", "Joining", "Deleting", NO_PHASE].map(number);
             (phases, metrics.counts[0].get(), metrics.counts[1].get(), metrics.counts[3].get())
         };
-        metrics.count(|key| etcds.iter().filter(|etcd| keys(etcd).contains(key)).count());
+        metrics.set_gauges(|key| etcds.iter().filter(|etcd| keys(etcd).contains(key)).count());
 
         assert_eq!(numbers(), ([2, 1, 0, 2], 2, 1, 1));
         metrics.forget();

@@ -73,6 +73,7 @@ pub(super) struct Reconciler {
     memory: Mutex<HashMap<Name, (Backoff, Memory)>>,
     /// Held while a voter is taken away, for a while or for good.
     locks: Locks,
+    /// Limits how many Etcds restart their members for an upgrade of etcd-warden at a time.
     upgrades: Turns,
 }
 
@@ -105,6 +106,7 @@ impl Reconciler {
             return Ok(Action::requeue(UNLISTED_REQUEUE_DELAY));
         }
 
+        // A settled Etcd *rests*: it isn't reconciled while its members only renew their reports.
         let began = Timestamp::now();
         if let Some(remaining) = self.watches.rests.remaining_or_begin(&name, began) {
             return Ok(Action::requeue(remaining));
@@ -115,6 +117,7 @@ impl Reconciler {
         let again = Box::pin(reconcile(&mut session, &mut memory)).await;
         let lookups = &self.watches.lookups;
 
+        // If the Etcd was deleted meanwhile, drop the lookups that this reconciliation has added.
         if !self.watches.etcds.contains(&name) {
             lookups.forget(&name);
         }
@@ -124,19 +127,21 @@ impl Reconciler {
         self.with_memory(&name, |_, stored| *stored = memory);
         match again {
             Again::WithBackoff(why) => Err(ReconcileError::Writes(why)),
-            Again::After(time) if !session.is_released => {
+            Again::After(time) if !session.has_removed_finalizer => {
                 self.health.metrics.reconciles.inc();
-                // A failure with another message must not end the backoff.
-                if !time.is_zero() {
+                // An immediate requeue can follow a new write error, so it keeps the backoff.
+                let is_immediate = time.is_zero();
+                if !is_immediate {
                     self.with_memory(&name, |backoff, _| backoff.succeeded());
                 }
                 if lookups.must_poll(&name) {
                     return Ok(Action::requeue(time.min(POLL_INTERVAL)));
                 }
 
-                let Some(rest) = session.rest.filter(|_| !time.is_zero()) else {
+                if is_immediate {
                     return Ok(Action::requeue(time));
-                };
+                }
+                let Some(rest) = session.rest else { return Ok(Action::requeue(time)) };
                 self.watches.rests.rest(&name, began.checked_add(rest).unwrap_or(began));
                 Ok(Action::requeue(time.min(rest)))
             }
@@ -196,11 +201,11 @@ pub(super) struct EtcdReconciler<'a> {
     reconciler: &'a Reconciler,
     api: Namespaced<'a>,
     name: &'a Name,
-    /// The keys of the Etcd's cluster that this session's reads have shown.
+    /// What `lock` has to lock: every key of the Etcd's cluster in the inputs decided on so far.
     scope: LockScope,
     /// Whether the finalizer was removed, after which no reconciliation may follow.
-    is_released: bool,
-    /// [`Reconciled::rest`] of the last decision.
+    has_removed_finalizer: bool,
+    /// How long the Etcd may rest, from [`Reconciled::rest`] of the last decision.
     rest: Option<Duration>,
 }
 
@@ -208,7 +213,14 @@ impl<'a> EtcdReconciler<'a> {
     pub(super) fn new(reconciler: &'a Reconciler, name: &'a Name) -> Self {
         let (namespace, _) = name;
         let api = Namespaced { client: &reconciler.client, namespace };
-        Self { reconciler, api, name, scope: LockScope::new(), is_released: false, rest: None }
+        Self {
+            reconciler,
+            api,
+            name,
+            scope: LockScope::new(),
+            has_removed_finalizer: false,
+            rest: None,
+        }
     }
 }
 
@@ -258,10 +270,11 @@ impl Environment for EtcdReconciler<'_> {
         self.scope.extend(lock_scope(&inputs));
         let outcome = decide(inputs);
         self.rest = outcome.rest;
-        if matches!(
+        let has_no_use_for_turn = matches!(
             UpgradeState::from_upgrade(outcome.status.upgrade.as_ref()),
             None | Some(UpgradeState::Waiting)
-        ) {
+        );
+        if has_no_use_for_turn {
             upgrades.give_back(self.name);
         }
         outcome
@@ -286,6 +299,7 @@ impl Environment for EtcdReconciler<'_> {
     ) -> Result<Option<SyncError>, ReconcileError> {
         self.reconciler.health.metrics.writes.inc();
         let stored = Etcd::read(&self.api.write_status(etcd, status).await?)?.status;
+        // The API server silently drops the fields that an older CRD lacks.
         if stored.bootstrap_attempt != status.bootstrap_attempt {
             return Err(ReconcileError::OldDefinition);
         }
@@ -309,8 +323,9 @@ impl Environment for EtcdReconciler<'_> {
             self.reconciler.watches.lookups.expire(self.name, resource);
         }
 
-        self.is_released |= answer.is_ok() && *write == Write::RemoveFinalizer;
-        // The conflict of an apply lasts, since another owner has the object.
+        self.has_removed_finalizer |= answer.is_ok() && *write == Write::RemoveFinalizer;
+        // `WriteError::Conflict` means that a retry with a newer version may succeed. That doesn't
+        // hold for an apply, whose conflict means that another owner has the object.
         let is_apply = matches!(write, Write::Apply { .. } | Write::ApplyJob(..));
         answer.map_err(|error| {
             if error.is_conflict() && !is_apply {
@@ -324,8 +339,8 @@ impl Environment for EtcdReconciler<'_> {
     }
 }
 
-/// Returns the resource of a write that the next reconciliation should see, even before a watch has
-/// delivered the change.
+/// Returns the resource whose cached lookups a write outdates. Expiring those lets the next
+/// reconciliation see the write, even before a watch has delivered it.
 const fn looked_up_resource(write: &Write) -> Option<Resource> {
     match write {
         Write::PutSecret(_) => Some(Resource::Secret),

@@ -1,4 +1,4 @@
-//! Records events. A repeat is counted only if the text is the same.
+//! Publishes Kubernetes Events. Two events are merged into a series only if their text is the same.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};

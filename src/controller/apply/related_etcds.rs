@@ -16,7 +16,8 @@ use crate::controller::observe::{Claim, LiveObject, Pod, RelatedEtcd};
 use crate::controller::render::Hold;
 use crate::controller::typed::{Unparsable, Whole, parse};
 
-/// The objects of another Etcd that change too often for a watch to be enough.
+/// The objects of another Etcd that show whether one of its voters is away. A fresh read takes them
+/// from the API server, since the watches may lag.
 pub(super) struct RelatedObjects {
     budget: Option<LiveObject>,
     set: Option<LiveObject>,
@@ -38,16 +39,20 @@ impl RelatedObjects {
 }
 
 impl Watches {
-    /// Finds Etcds whose members may share a cluster with the members of `etcd`: by their reports,
-    /// by the record of their cluster, or by the source that they join.
-    pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
+    /// Finds the Etcds that may share a cluster with `etcd`: those whose pods report, or whose
+    /// ConfigMap records, one of `clusters`, and those that join the same source.
+    pub(super) fn related_names(
+        &self,
+        etcd: &Etcd,
+        clusters: &BTreeSet<ClusterId>,
+    ) -> BTreeSet<Name> {
         let mut names = BTreeSet::new();
-        for key in own.iter().map(|cluster| CacheKey::Cluster(cluster.to_string())) {
+        for key in clusters.iter().map(|cluster| CacheKey::Cluster(cluster.to_string())) {
             let caches = self.objects.get(&Kind::ConfigMap).into_iter().chain([&self.pods]);
             names.extend(caches.flat_map(|cache| cache.etcds_of(&key)));
         }
 
-        names.extend(own_sources(etcd).flat_map(|place| self.etcds.names(&place)));
+        names.extend(own_sources(etcd).flat_map(|source| self.etcds.names(&source)));
         names.remove(&etcd.key());
         names
     }
@@ -59,19 +64,16 @@ impl Watches {
         RelatedObjects::parse(budget, set, self.pods.find_whole(&CacheKey::Etcd(etcd.clone())))
     }
 
+    /// Describes another Etcd for the gate. Returns `None` if that Etcd doesn't exist.
     pub(super) fn related_etcd(
         &self,
         (namespace, name): &Name,
         objects: Result<RelatedObjects, Unparsable>,
         claims: &BTreeMap<String, Claim>,
     ) -> Option<RelatedEtcd> {
-        let (Ok(etcd), Ok(objects)) = (Etcd::read(&self.etcds.get(namespace, name)?), objects)
-        else {
-            let etcd = format!("{namespace}/{name}");
-            let why = format!("the Etcd {etcd}, of the same cluster, can't be read");
-            let absences = vec![Absence::new(String::new(), Indication::Pod, why)];
-            let hold = self.own_hold(namespace, name);
-            return Some(RelatedEtcd { etcd, absences, hold, ..RelatedEtcd::default() });
+        let etcd = Etcd::read(&self.etcds.get(namespace, name)?);
+        let (Ok(etcd), Ok(objects)) = (etcd, objects) else {
+            return Some(self.unreadable_etcd(namespace, name));
         };
 
         let mut pods: Vec<Pod> =
@@ -87,7 +89,19 @@ impl Watches {
         Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget, objects.set.as_ref()))
     }
 
-    /// Returns the hold of an Etcd that holds evictions back because one of its voters is away.
+    /// Describes an Etcd that can't be parsed, or whose objects can't. Its members' health is
+    /// unknown, so it counts as having an absent member.
+    fn unreadable_etcd(&self, namespace: &str, name: &str) -> RelatedEtcd {
+        let etcd = format!("{namespace}/{name}");
+        let why = format!("the Etcd {etcd}, of the same cluster, can't be read");
+        let unknown_member = String::new();
+        let absences = vec![Absence::new(unknown_member, Indication::Pod, why)];
+        let hold = self.own_hold(namespace, name);
+        RelatedEtcd { etcd, absences, hold, ..RelatedEtcd::default() }
+    }
+
+    /// Returns `Hold::Own` if an Etcd's budget blocks all evictions because one of that Etcd's own
+    /// voters is taken away. Otherwise returns `None`.
     fn own_hold(&self, namespace: &str, name: &str) -> Option<Hold> {
         let budget = parse(&self.object(Kind::PodDisruptionBudget, namespace, name)?).ok()?;
         Some(Hold::from_budget(&budget)).filter(|hold| *hold == Hold::Own)

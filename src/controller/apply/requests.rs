@@ -171,6 +171,8 @@ impl Namespaced<'_> {
         pod: &VersionedRef,
         request: &RemovalRequest,
     ) -> Result<(), CallError> {
+        // Write the request for an agent of the first release too: under the annotation's former
+        // name, and without the format version that `encode` adds.
         let former =
             former_annotation(REMOVAL_REQUEST).map(|name| (name, json!(request).to_string()));
         self.annotate_pod(
@@ -197,9 +199,12 @@ impl Namespaced<'_> {
         self.patch_status(Resource::Etcd, &etcd.name, patch).await
     }
 
-    /// An apply knows the entries of a list by their keys, such as a port's number and protocol.
-    /// After a person has edited a key, the rendered entry would be a duplicate, so the edited
-    /// entry is replaced first. An apply also keeps fields that others have added.
+    /// Applies an object. If a person's edits survive or break the apply, removes them with a merge
+    /// patch, and applies again.
+    ///
+    /// An apply matches list entries by key, such as a port's number and protocol, so an entry with
+    /// an edited key stays as a duplicate of the rendered one. An apply also keeps fields that
+    /// others have added.
     async fn apply_object(
         self,
         kind: Kind,
@@ -214,6 +219,7 @@ impl Namespaced<'_> {
             Ok(stored) => without_edits(&[], wanted, spec_of(stored)) != *spec_of(stored),
             Err(error) => error.invalid_fields().next().is_some(),
         };
+        // Without a UID, the object is new and has no edits.
         let Some(uid) = uid else { return applied };
         if !may_be_edited {
             return applied;
@@ -222,29 +228,30 @@ impl Namespaced<'_> {
         let name = object_name(object);
         let Some(live) = self.get(resource, name).await? else { return applied };
         let live_spec = spec_of(&live.data);
-        let spec = without_edits(&[], wanted, live_spec);
-        // After a rejection for another reason, the repair would apply a part of the new object.
+        let repaired = without_edits(&[], wanted, live_spec);
+        // Repair after a rejection only if the edits are at a rejected field. Otherwise the patch
+        // would store a part of an object that stays rejected.
         if let Err(error) = &applied
-            && !error.invalid_fields().any(|field| differs_around(field, live_spec, &spec))
+            && !error.invalid_fields().any(|field| differs_around(field, live_spec, &repaired))
         {
             return applied;
         }
 
         let resource_version = live.metadata.resource_version.unwrap_or_default();
         let as_read = VersionedRef { resource_version, ..any_version(name, uid) };
-        self.merge(resource, &as_read, json!({"spec": spec})).await?;
+        self.merge(resource, &as_read, json!({"spec": repaired})).await?;
         self.apply(resource, object, Some(uid)).await
     }
 
     async fn set_finalizer(self, etcd: &Etcd, change: FinalizerChange) -> Result<(), CallError> {
-        // The status may have been written since. The list of finalizers is replaced as a whole, so
-        // it must not have changed.
-        let Some(now) = self.get(Resource::Etcd, &etcd.name).await? else { return Ok(()) };
+        // A merge patch replaces the whole list, so it needs the resource version as precondition.
+        // Read the Etcd again, since a write of the status may have outdated the one in `etcd`.
+        let Some(live) = self.get(Resource::Etcd, &etcd.name).await? else { return Ok(()) };
         let current = VersionedRef {
-            resource_version: now.metadata.resource_version.unwrap_or_default(),
+            resource_version: live.metadata.resource_version.unwrap_or_default(),
             ..etcd.into()
         };
-        let finalizers = updated_finalizers(&now.metadata.finalizers.unwrap_or_default(), change);
+        let finalizers = updated_finalizers(&live.metadata.finalizers.unwrap_or_default(), change);
         self.merge(Resource::Etcd, &current, json!({"metadata": {"finalizers": finalizers}})).await
     }
 
@@ -260,6 +267,8 @@ impl Namespaced<'_> {
             .map(drop)
     }
 
+    /// Deletes the StatefulSet without its pods. Once it is gone, applies `successor`, the
+    /// StatefulSet that adopts the pods.
     async fn orphan_pods(
         self,
         etcd: &Etcd,
@@ -288,7 +297,8 @@ fn changed_fields(before: &OwnedStatus, after: &OwnedStatus) -> Map<String, Valu
     differ.map(|(key, value)| (key.clone(), replacement_patch(before.get(&key), value))).collect()
 }
 
-/// Returns the patch that replaces a value. Only a field that is to go is `null` in the patch.
+/// Returns the merge patch from `before` to `after`, in which an unset field is `null`. Keeps the
+/// `null` of a direct field that `before` has, which removes that field, and drops all others.
 fn replacement_patch(before: Option<&Value>, after: Value) -> Value {
     let Some(Value::Object(before)) = before else { return without_nulls(after) };
     let Value::Object(fields) = &after else { return without_nulls(after) };

@@ -16,7 +16,7 @@ use super::cache::Name;
 use crate::base::member::stamp::{RENEWED, VALID};
 use crate::base::member::{MEMBER_REPORT, Report};
 
-/// What is known of each Etcd. Clones share it.
+/// The rest of each Etcd that has a pod with a report. Clones share the state.
 #[derive(Clone, Default)]
 pub(super) struct Rests(Arc<Mutex<HashMap<Name, EtcdRest>>>);
 
@@ -34,6 +34,7 @@ enum RestState {
     Changed,
     /// Nothing has changed since the running reconciliation began.
     Reconciling,
+    /// The Etcd rests, at most until this time.
     Until(Timestamp),
 }
 
@@ -42,6 +43,7 @@ enum RestState {
 pub(super) struct ReportingPod {
     /// A hash of all but the resource version and the report's time.
     content: u64,
+    /// When the report stops counting, unless the agent renews it.
     expires: Timestamp,
 }
 
@@ -64,14 +66,16 @@ impl EtcdRest {
         let RestState::Until(until) = self.state else { return None };
         let end = self.pods.values().map(|pod| pod.expires).fold(until, Timestamp::min);
         let left = end.duration_since(now);
-        // No rest is longer, unless the clock was set back.
+        // No rest is longer than `RENEWED`, the interval of the agents' reports. If more is left,
+        // the clock was set back, and the rest ends.
         (left.is_positive() && left <= RENEWED).then(|| left.unsigned_abs())
     }
 }
 
 impl Rests {
     /// Notes a pod's new version, which is `None` if the pod is gone or has no report. Returns
-    /// whether the Etcd rests on.
+    /// `true` if the change needs no reconciliation: the Etcd rests, and the pod has only renewed
+    /// its report.
     pub(super) fn note_pod(
         &self,
         etcd: &Name,
@@ -93,8 +97,9 @@ impl Rests {
         let rest = all.entry(etcd.clone()).or_default();
         let is_resting = rest.remaining(now).is_some();
         let old = rest.pods.insert(pod.to_owned(), new);
-        is_resting
-            && old.is_some_and(|old| old.content == new.content && old.expires <= new.expires)
+        let is_only_renewed =
+            old.is_some_and(|old| old.content == new.content && old.expires <= new.expires);
+        is_resting && is_only_renewed
     }
 
     /// Ends the rest, since something has changed.

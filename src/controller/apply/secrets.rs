@@ -19,7 +19,8 @@ use crate::controller::render::protection::Protection;
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF, common_labels};
 use crate::controller::secret::Secret;
 
-/// Reads the Secrets that exist, each by `get`. `present` is the protection that the pods have.
+/// Reads the Secrets that an Etcd needs, each by `get`, and skips missing ones. `present` is the
+/// running pods' TLS and authentication settings, whose Secrets the spec may no longer name.
 pub(super) async fn read_secrets<F>(
     etcd: &Etcd,
     present: Option<&Protection>,
@@ -29,11 +30,12 @@ where
     F: Future<Output = Result<Option<DynamicObject>, CallError>>,
 {
     let mut names = secret_names(etcd, present);
+    // A reference without a name can't be requested.
     names.remove("");
     let mut secrets = Vec::new();
     for found in try_join_all(names.into_iter().map(get)).await?.into_iter().flatten() {
         let target = Target::in_namespace("get", "secrets", &etcd.namespace, &found.name_any());
-        // The parser's error could quote a value.
+        // Drop the parser's error, which could quote a secret value.
         secrets.push(convert_secret(
             found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?,
         ));
@@ -43,6 +45,7 @@ where
 }
 
 impl Namespaced<'_> {
+    /// Replaces the data of a Secret that has a resource version, and creates any other Secret.
     pub(super) async fn put_secret(self, etcd: &Etcd, secret: &Secret) -> Result<(), CallError> {
         let data: BTreeMap<_, _> = secret
             .data

@@ -22,11 +22,12 @@ use crate::etcd::namespaces::WatchScope;
 const DRUID_POD_LABEL: &str = "gardener.cloud/role=etcd-druid";
 
 impl Namespaced<'_> {
-    /// Reads what exists for an Etcd, of any manager. etcd-druid is looked for in `extents`.
+    /// Reads an Etcd's objects, pods and PVCs into `inputs`, whether etcd-druid or etcd-warden
+    /// manages them. Also looks for etcd-druid's own pod in `scopes`.
     pub(super) async fn read_inventory(
         self,
         inputs: &mut Inputs,
-        extents: &[WatchScope],
+        scopes: &[WatchScope],
     ) -> Result<(), CollectError> {
         for (kind, name) in object_names(&inputs.etcd.name) {
             if let Some(object) = self.get(Resource::Object(kind), &name).await? {
@@ -40,13 +41,13 @@ impl Namespaced<'_> {
         inputs.inventory = Some(Inventory {
             pods: pods.iter().map(Whole::from_json).collect::<Result<_, _>>()?,
             claims: claims.iter().map(parse).collect::<Result<_, _>>()?,
-            druid: find_druid_pod(self.client, extents).await?,
+            druid: find_druid_pod(self.client, scopes).await?,
         });
         Ok(())
     }
 }
 
-/// Checks a takeover, and the way back, for a command.
+/// Runs the controller's checks for the commands `takeover` and `hand-back`.
 pub(crate) async fn preview_takeover(
     client: &Client,
     etcd: &Etcd,
@@ -63,19 +64,19 @@ pub(crate) async fn preview_takeover(
 /// Returns namespace and name of a pod of etcd-druid's controller that hasn't terminated.
 pub(super) async fn find_druid_pod(
     client: &Client,
-    extents: &[WatchScope],
+    scopes: &[WatchScope],
 ) -> Result<Option<String>, CallError> {
     let params = ListParams::default()
         .labels(DRUID_POD_LABEL)
         .fields("status.phase!=Failed,status.phase!=Succeeded")
         .match_any();
 
-    for extent in extents {
-        let api: Api<DynamicObject> = Resource::Pod.api(client, extent);
+    for scope in scopes {
+        let api: Api<DynamicObject> = Resource::Pod.api(client, scope);
         let listed =
-            match Target::list("pods", extent.namespace()).call(api.list_metadata(&params)).await {
-                // A listed namespace may be missing.
-                Err(error) if error.is_forbidden() && *extent != WatchScope::All => continue,
+            match Target::list("pods", scope.namespace()).call(api.list_metadata(&params)).await {
+                // A namespace of `--namespaces` that doesn't exist answers with "forbidden".
+                Err(error) if error.is_forbidden() && *scope != WatchScope::All => continue,
                 listed => listed?,
             };
 

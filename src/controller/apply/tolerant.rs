@@ -1,5 +1,5 @@
-//! Reads the API server's objects so that no object can end a watch. A list fails as a whole, which
-//! would stop the watch for all tenants.
+//! Parses the API server's objects leniently. With a strict parser, one bad object would fail the
+//! whole list, and so stop the watch for all tenants.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,9 +13,11 @@ use serde_json::Value;
 
 use crate::base::util::raw_json::RawJson;
 
-/// An object in which a part that can't be parsed is replaced by the error's text. The API server
-/// stores more than `serde_json` reads: deeper nesting, and a key that the crate reserves. An Etcd
-/// with such a spec then counts as unreadable.
+/// An object in which each *part*, a top-level field such as `spec`, is parsed separately. A part
+/// that can't be parsed is replaced by the error's text, so that only this object is unreadable.
+///
+/// The API server stores more than `serde_json` reads: deeper nesting, and a key that the crate
+/// reserves. With `ONLY_METADATA`, kube requests only the objects' metadata.
 #[derive(Clone, Debug)]
 pub(super) struct Tolerant<const ONLY_METADATA: bool = false>(DynamicObject);
 
@@ -62,12 +64,14 @@ fn read_object(raw: RawJson<&str>) -> Result<DynamicObject, serde_json::Error> {
 fn read_parts(object: RawJson<&str>) -> Value {
     let parts: BTreeMap<String, RawJson<&str>> =
         serde_json::from_str(object.text()).unwrap_or_default();
-    // No cache keeps `managedFields`, which is nested as deeply as the spec.
+    // Skip `managedFields`: it mirrors the spec's nesting, so it may be too deep to parse, and no
+    // cache keeps it.
     let parts = parts.into_iter().filter(|(name, _)| name != "managedFields");
     parts.map(|(name, raw)| (name.clone(), read_part(&name, raw))).collect()
 }
 
 fn read_part(name: &str, raw: RawJson<&str>) -> Value {
+    // Split the metadata too, so that `read_parts` can skip its `managedFields`.
     if name == "metadata" {
         return read_parts(raw);
     }

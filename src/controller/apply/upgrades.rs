@@ -1,4 +1,5 @@
-//! Limits in how many Etcds an upgrade of etcd-warden restarts members at a time.
+//! After an upgrade of etcd-warden, the members of every Etcd have to restart. An Etcd needs a
+//! *turn* for that, and only a limited number of Etcds have a turn at a time.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
@@ -20,6 +21,7 @@ pub(super) fn is_stalled(etcd: &DynamicObject) -> bool {
     upgrade_state(etcd) == Some(UpgradeState::Stalled)
 }
 
+/// Returns the keys by which the cache finds the Etcds with a running or a stalled upgrade.
 pub(super) fn keys(etcd: &DynamicObject) -> Vec<CacheKey> {
     match upgrade_state(etcd) {
         Some(UpgradeState::Running) => vec![RUNNING_UPGRADES],
@@ -42,7 +44,8 @@ pub(super) enum TurnBlocker {
 pub(super) struct Turns(Mutex<BTreeSet<Name>>);
 
 impl Turns {
-    /// Gives an Etcd its turn.
+    /// Takes a turn for an Etcd. Fails while any upgrade is stalled, or while `most` other Etcds
+    /// have a turn.
     pub(super) fn take(
         &self,
         etcds: &Cache,

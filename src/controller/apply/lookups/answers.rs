@@ -1,4 +1,6 @@
-//! The remembered answers of the API server, and which Etcds need each answer.
+//! Caches the API server's answers to lookups by name. A *question* is a get or a list, and its
+//! *readers* are the Etcds that have asked it. An answer is kept while it has a reader, and until a
+//! watch shows that the object has changed.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -40,7 +42,8 @@ impl CachedAnswer {
     }
 }
 
-/// Identifies a request, whose answer is stored only if nothing has happened to the question since.
+/// Identifies a request in flight. Its answer is stored only if the slot still has this ticket. A
+/// watch event or a later request takes the ticket away, so that no outdated answer is stored.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
@@ -76,8 +79,8 @@ impl AnswerSlot {
 #[derive(Default)]
 pub(super) struct LookupCache {
     entries: HashMap<Question, AnswerSlot>,
-    /// The questions of each Etcd, and whether the Etcd has asked each question since the last
-    /// release.
+    /// The questions of each Etcd, and whether the Etcd has asked each question since the last call
+    /// of `release_unused`.
     asked: HashMap<Name, HashMap<Question, bool>>,
     last_ticket: Ticket,
 }
@@ -118,6 +121,7 @@ impl LookupCache {
         version: Option<&str>,
     ) -> Vec<Name> {
         let (namespace, _) = &name;
+        // A change of any object outdates the list of its namespace.
         if let Some(list) = self.entries.get_mut(&Question::list(resource, namespace.clone())) {
             list.expire();
         }
@@ -132,18 +136,20 @@ impl LookupCache {
         }
     }
 
-    pub(super) fn begin_list(&mut self, resource: Resource, extent: &WatchScope) {
-        for (_, entry) in self.entries_in(resource, extent) {
+    /// Notes that a watch begins to list its objects, to find at `end_list` which are gone.
+    pub(super) fn begin_list(&mut self, resource: Resource, scope: &WatchScope) {
+        for (_, entry) in self.entries_in(resource, scope) {
             entry.is_confirmed = false;
         }
     }
 
     /// Counts the objects that the list lacked as deleted. Returns the Etcds that read those
     /// objects.
-    pub(super) fn end_list(&mut self, resource: Resource, extent: &WatchScope) -> BTreeSet<Name> {
+    pub(super) fn end_list(&mut self, resource: Resource, scope: &WatchScope) -> BTreeSet<Name> {
         let mut readers = BTreeSet::new();
-        for (question, entry) in self.entries_in(resource, extent) {
-            if question.name.is_none() {
+        for (question, entry) in self.entries_in(resource, scope) {
+            let is_list = question.name.is_none();
+            if is_list {
                 entry.expire();
             } else if !entry.is_confirmed {
                 readers.extend(entry.observe(None));
@@ -153,8 +159,8 @@ impl LookupCache {
         readers
     }
 
-    pub(super) fn readers(&mut self, resource: Resource, extent: &WatchScope) -> BTreeSet<Name> {
-        self.entries_in(resource, extent).flat_map(|(_, entry)| entry.readers.clone()).collect()
+    pub(super) fn readers(&mut self, resource: Resource, scope: &WatchScope) -> BTreeSet<Name> {
+        self.entries_in(resource, scope).flat_map(|(_, entry)| entry.readers.clone()).collect()
     }
 
     pub(super) fn is_reader(&self, etcd: &Name, resource: Resource) -> bool {
@@ -173,8 +179,10 @@ impl LookupCache {
         }
     }
 
+    /// Removes an Etcd from the readers of each question that it hasn't asked since the last call.
     pub(super) fn release_unused(&mut self, etcd: &Name) {
         let Some(asked) = self.asked.get_mut(etcd) else { return };
+        // `take` also resets the flags of the questions that stay.
         let unused: Vec<_> = asked.extract_if(|_, is_used| !std::mem::take(is_used)).collect();
         for (question, _) in unused {
             self.release(etcd, &question);
@@ -198,10 +206,10 @@ impl LookupCache {
     fn entries_in(
         &mut self,
         resource: Resource,
-        extent: &WatchScope,
+        scope: &WatchScope,
     ) -> impl Iterator<Item = (&Question, &mut AnswerSlot)> {
         self.entries.iter_mut().filter(move |(question, _)| {
-            question.resource == resource && extent.contains(&question.namespace)
+            question.resource == resource && scope.contains(&question.namespace)
         })
     }
 }

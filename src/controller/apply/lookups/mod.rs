@@ -2,8 +2,9 @@
 //! controller remembers each answer for as long as an Etcd needs that answer, and watches only the
 //! metadata of such a resource, to learn when an answer is outdated.
 //!
-//! A watch begins with the first lookup of its resource. While the watch doesn't work, every lookup
-//! is a request.
+//! A watch begins with the first lookup of its resource, and covers an *extent*: one namespace, or
+//! all. Until it has listed its objects, every lookup is a request. The same holds after it fails,
+//! except for a grace period after a passing error.
 
 mod answers;
 
@@ -32,8 +33,8 @@ use answers::{CachedAnswer, LookupCache, Question};
 
 /// How often Secrets are read while their watch doesn't work.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(45);
-/// How long an Etcd isn't woken for a change. People replace a Secret by deleting it first, and
-/// change several in a row.
+/// Delay between a change and the reconciliation that it triggers. People replace a Secret by
+/// deleting it first, and change several in a row.
 const WAKE_DELAY: Duration = Duration::from_secs(3);
 /// A missing permission or CRD lasts, so the watch is tried less often by this factor.
 const LASTING_FAILURE_BACKOFF_FACTOR: u32 = 10;
@@ -42,7 +43,9 @@ pub(super) struct Lookups {
     client: Client,
     namespaces: Namespaces,
     state: Mutex<LookupState>,
+    /// The watches to start.
     new_watches: UnboundedSender<(Resource, WatchScope)>,
+    /// The Etcds to reconcile, each at its time.
     wakes: UnboundedSender<(Instant, Name)>,
 }
 
@@ -55,6 +58,7 @@ struct LookupState {
 /// Whether the answers about a resource can be used.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LookupTrust {
+    /// The watch works, and drops outdated answers.
     Watched,
     /// Without a watch, the answers expire at this time.
     Until(Instant),
@@ -75,6 +79,7 @@ impl Lookups {
         let shared = Arc::clone(&lookups);
         let watches =
             wanted.map(move |(resource, extent)| Arc::clone(&shared).watch(resource, extent));
+        // This stream yields nothing. It only runs all watches concurrently while it is polled.
         let watches = watches.buffer_unordered(usize::MAX).filter_map(|()| ready(None));
         let woken = woken.then(|(time, etcd)| async move {
             sleep_until(time).await;
@@ -181,6 +186,7 @@ impl Lookups {
         let trust = *self.state().watches.entry(watch).or_insert_with_key(|watch| {
             // This fails only while the controller stops.
             let _ = self.new_watches.send(watch.clone());
+            // Nothing is trusted before the watch has listed its objects.
             LookupTrust::Until(Instant::now())
         });
 
@@ -215,12 +221,10 @@ impl Lookups {
                 tracing::debug!(%error, "a watch has failed");
             }
 
-            // An API server that restarts is spared the requests of all Etcds at once.
-            self.interrupt(
-                resource,
-                &extent,
-                if error.is_final() { Duration::ZERO } else { POLL_INTERVAL },
-            );
+            // After a passing error, keep using the answers for a while, so that a restarting API
+            // server doesn't get the requests of all Etcds at once.
+            let grace = if error.is_final() { Duration::ZERO } else { POLL_INTERVAL };
+            self.fall_back_to_polling(resource, &extent, grace);
         }
     }
 
@@ -242,8 +246,9 @@ impl Lookups {
         }
     }
 
-    /// Requeues the Etcds that have relied on a watch, so that they begin to poll.
-    fn interrupt(&self, resource: Resource, extent: &WatchScope, grace: Duration) {
+    /// Lets the answers of a failed watch expire after `grace`, and requeues the Etcds that read
+    /// them, so that those begin to poll.
+    fn fall_back_to_polling(&self, resource: Resource, extent: &WatchScope, grace: Duration) {
         let mut state = self.state();
         if let Some(trust @ LookupTrust::Watched) =
             state.watches.get_mut(&(resource, extent.clone()))

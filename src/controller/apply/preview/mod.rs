@@ -30,7 +30,7 @@ use crate::etcd::OwnedStatus;
 use pods::{IgnoredReport, complete_pod, explain_ignored_report, list_reporting_pods};
 use store::{MemoryApiServer, SentWrite};
 
-/// A new Etcd with TLS needs half as many.
+/// Limit of the reconciliations in one preview: twice what a new Etcd with TLS needs.
 const RECONCILIATIONS_MAX: usize = 16;
 
 /// What the controller does before having to wait for Kubernetes or for a member.
@@ -63,7 +63,7 @@ enum PreviewErrorKind {
     Restless,
 }
 
-/// Reconciles one Etcd among these objects, each of which has readable metadata.
+/// Reconciles one Etcd among these objects. The caller has checked that their metadata parses.
 pub(crate) async fn preview(
     mut objects: Vec<Value>,
     etcd: &Name,
@@ -72,11 +72,12 @@ pub(crate) async fn preview(
 ) -> Result<Preview, PreviewError> {
     objects.iter_mut().for_each(complete_pod);
 
-    // Keys and passwords come only from the system's generator. A second run shows which values
-    // depend on that randomness.
-    let mut first = reconcile_until_rest(objects.clone(), etcd, installation.clone(), now).await?;
+    // The output must be repeatable, but the generator of keys and passwords can't be seeded. So
+    // run twice, and mask what differs, such as the checksum of a new key.
+    let mut first =
+        reconcile_until_stable(objects.clone(), etcd, installation.clone(), now).await?;
     if first.writes.iter().any(SentWrite::writes_secret) {
-        let second = reconcile_until_rest(objects, etcd, installation, now).await?;
+        let second = reconcile_until_stable(objects, etcd, installation, now).await?;
         mask_differences(&mut first.etcd, &second.etcd);
         for (object, other) in first.objects.iter_mut().zip(&second.objects) {
             mask_differences(object, other);
@@ -89,7 +90,7 @@ pub(crate) async fn preview(
     Ok(first)
 }
 
-/// Replaces each word that the other value doesn't have at the same place.
+/// Replaces each word in a string by `(random)` if `other` has another word at the same place.
 fn mask_differences(value: &mut Value, other: &Value) {
     match value {
         Value::Object(fields) => {
@@ -116,19 +117,21 @@ fn mask_words(text: &str, other: &str) -> String {
             masked += word;
         } else {
             masked += "(random)";
+            // Keep the separator at the word's end.
             masked += word.trim_start_matches(char::is_alphanumeric);
         }
     }
     masked
 }
 
-async fn reconcile_until_rest(
+/// Reconciles until nothing changes any more, or until only Kubernetes could take the next step.
+async fn reconcile_until_stable(
     objects: Vec<Value>,
     etcd: &Name,
     installation: Installation,
     now: Timestamp,
 ) -> Result<Preview, PreviewError> {
-    let mut unread_pods = list_reporting_pods(&objects, etcd);
+    let mut unchecked_pods = list_reporting_pods(&objects, etcd);
     let mut ignored_reports = Vec::new();
     let store = MemoryApiServer::new(objects);
     let reconciler = start_reconciler(&store, installation).await;
@@ -140,7 +143,7 @@ async fn reconcile_until_rest(
         let mut session = OfflineSession {
             session: EtcdReconciler::new(&reconciler, etcd),
             now,
-            unread_pods: &mut unread_pods,
+            unchecked_pods: &mut unchecked_pods,
             ignored_reports: &mut ignored_reports,
         };
         let done = Box::pin(reconcile(&mut session, &mut memory)).await;
@@ -181,8 +184,9 @@ async fn start_reconciler(store: &MemoryApiServer, installation: Installation) -
 struct OfflineSession<'a> {
     session: EtcdReconciler<'a>,
     now: Timestamp,
-    /// The pods with a report in the files, until the controller has read its inputs once.
-    unread_pods: &'a mut Vec<String>,
+    /// The pods that have a report in the files. The first `read` empties this list, and adds the
+    /// reports that the controller ignores to `ignored_reports`.
+    unchecked_pods: &'a mut Vec<String>,
     ignored_reports: &'a mut Vec<IgnoredReport>,
 }
 
@@ -191,10 +195,10 @@ impl Environment for OfflineSession<'_> {
     type Lock = ();
 
     async fn read(&mut self, _: ReadFrom) -> Result<Option<Inputs>, ReconcileError> {
-        // No watch brings the writes.
+        // Always read from the store: its watches send no events, so the caches miss all writes.
         let Some(inputs) = self.session.read(ReadFrom::ApiServer).await? else { return Ok(None) };
 
-        let pods = self.unread_pods.drain(..);
+        let pods = self.unchecked_pods.drain(..);
         self.ignored_reports.extend(pods.filter_map(|pod| explain_ignored_report(pod, &inputs)));
         Ok(Some(Inputs { now: self.now, ..inputs }))
     }

@@ -1,4 +1,5 @@
-//! Makes sure that no member's report in a file is ignored without a word.
+//! Handles the pods in the files of `render`, which a person may have written. Adds the status that
+//! a member's report needs to count, and explains each report that the controller still ignores.
 
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use serde_json::{Value, json};
@@ -31,7 +32,7 @@ pub(crate) enum IgnoredReport {
     Invalid { pod: String, why: String },
 }
 
-/// Returns a pod that has a report.
+/// Returns the parsed pod and the text of its report, or `None` for any other object.
 fn as_reporting_pod(object: &Value) -> Option<(KubernetesPod, String)> {
     let pod: KubernetesPod = parse(object).ok()?;
     let report = pod.metadata.annotation(MEMBER_REPORT)?.to_owned();
@@ -42,7 +43,8 @@ fn as_reporting_pod(object: &Value) -> Option<(KubernetesPod, String)> {
 /// person has written this pod, and means that its report is current.
 pub(super) fn complete_pod(object: &mut Value) {
     let Some((pod, report)) = as_reporting_pod(object) else { return };
-    // The controller reads only a running container's report, and only then finds a mistake in it.
+    // An unreadable report gets an arbitrary start time. The container then counts as running, so
+    // the controller reads the report and says what is wrong with it.
     let any_time = |_| jiff::Timestamp::UNIX_EPOCH.to_string();
     let started = Report::read(&report).map_or_else(any_time, |report| report.started);
     let is_ready = condition(&pod, "Ready", "True").is_some();
@@ -67,14 +69,15 @@ pub(super) fn list_reporting_pods(objects: &[Value], (namespace, etcd): &Name) -
         .collect()
 }
 
-/// Says why the controller has no report of a pod, unless the pod doesn't run.
+/// Returns why the controller ignores a pod's report. A stale report needs no explanation if the
+/// pod's status already says why its container can't start.
 pub(super) fn explain_ignored_report(pod: String, inputs: &Inputs) -> Option<IgnoredReport> {
-    let Some(read) = inputs.pods.iter().find(|read| read.name == pod) else {
+    let Some(member) = inputs.pods.iter().find(|member| member.name == pod) else {
         return Some(IgnoredReport::NoMember { pod, etcd: inputs.etcd.name.clone() });
     };
-    match &read.report_state {
+    match &member.report_state {
         ReportState::Invalid(why) => Some(IgnoredReport::Invalid { pod, why: why.clone() }),
-        ReportState::Stale if read.trouble.is_none() => Some(IgnoredReport::Stale { pod }),
+        ReportState::Stale if member.trouble.is_none() => Some(IgnoredReport::Stale { pod }),
         _ => None,
     }
 }

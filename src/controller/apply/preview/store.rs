@@ -35,6 +35,7 @@ pub(super) struct SentWrite {
     namespace: String,
     name: String,
     #[serde(skip_serializing_if = "Value::is_null")]
+    /// `Null` unless the write is a patch that is worth printing.
     pub(super) patch: Value,
 }
 
@@ -44,7 +45,7 @@ impl SentWrite {
     }
 }
 
-/// Names an object. The address of a list has no name, and perhaps no namespace.
+/// Names an object, or a list. For a list, `name` is empty, and an empty `namespace` means all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct ObjectKey {
     resource: String,
@@ -66,11 +67,12 @@ impl ObjectKey {
         }
     }
 
-    /// Parses the path of a request into an address and a subresource.
+    /// Parses the path of a request into a key and a subresource.
     fn from_path(path: &str) -> Option<(Self, Option<&str>)> {
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         let (group, rest) = match segments.as_slice() {
             ["apis", group, _, rest @ ..] => (*group, rest),
+            // The core group: `/api/v1/…`.
             all => ("", all.get(2..)?),
         };
         let (namespace, rest) = match rest {
@@ -79,16 +81,17 @@ impl ObjectKey {
         };
 
         let mut rest = rest.iter().copied();
-        let address = Self {
+        let key = Self {
             resource: rest.next()?.to_owned(),
             group: group.to_owned(),
             namespace: namespace.to_owned(),
-            // The name of the Role has colons.
+            // The name of an Etcd's Role has colons, which the path escapes.
             name: rest.next().unwrap_or_default().replace("%3A", ":"),
         };
-        Some((address, rest.next()))
+        Some((key, rest.next()))
     }
 
+    /// Whether the list with this key includes an object.
     fn lists(&self, object: &Self) -> bool {
         let is_in_namespace = self.namespace.is_empty() || self.namespace == object.namespace;
         self.resource == object.resource && self.group == object.group && is_in_namespace
@@ -103,6 +106,7 @@ pub(super) struct ServerState {
     objects: BTreeMap<ObjectKey, Value>,
     /// The objects that were created or applied, as they were sent.
     written: BTreeMap<ObjectKey, Value>,
+    /// The objects that were requested, and didn't exist then.
     missed: BTreeSet<ObjectKey>,
     pub(super) writes: Vec<SentWrite>,
     /// Whether only Kubernetes can tell the effect of a write, such as a deletion.
@@ -134,6 +138,7 @@ impl MemoryApiServer {
     async fn answer(self, method: Method, uri: Uri, body: Bytes) -> (StatusCode, String) {
         let query = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
         let query: BTreeMap<String, String> = query.into_owned().collect();
+        // A watch stays open, and never sends an event.
         if query.contains_key("watch") {
             return pending().await;
         }
@@ -160,36 +165,37 @@ impl ServerState {
         query: &BTreeMap<String, String>,
         body: Value,
     ) -> Option<Value> {
-        let (address, subresource) = ObjectKey::from_path(path)?;
+        let (key, subresource) = ObjectKey::from_path(path)?;
         match method.as_str() {
-            "GET" if address.name.is_empty() => {
-                Some(self.list(&address, query.get("labelSelector")))
-            }
-            "GET" => self.get(address),
+            "GET" if key.name.is_empty() => Some(self.list(&key, query.get("labelSelector"))),
+            "GET" => self.get(key),
             "POST" if query.contains_key("dryRun") => Some(body),
             "POST" => {
                 let name = object_name(&body).to_owned();
-                Some(self.put("create", ObjectKey { name, ..address }, body))
+                Some(self.put("create", ObjectKey { name, ..key }, body))
             }
-            "PATCH" if query.contains_key("fieldManager") => Some(self.put("apply", address, body)),
-            "PATCH" => self.patch(&address, subresource, body),
+            // Of the controller's patches, only a server-side apply names a field manager.
+            "PATCH" if query.contains_key("fieldManager") => Some(self.put("apply", key, body)),
+            "PATCH" => self.patch(&key, subresource, body),
+            // The controller's only other method is DELETE.
             _ => {
-                self.record("delete", &address, Value::Null);
+                self.record("delete", &key, Value::Null);
                 self.awaits_kubernetes = true;
-                self.objects.remove(&address)
+                self.objects.remove(&key)
             }
         }
     }
 
-    fn get(&mut self, address: ObjectKey) -> Option<Value> {
-        if let Some(object) = self.objects.get(&address) {
+    fn get(&mut self, key: ObjectKey) -> Option<Value> {
+        if let Some(object) = self.objects.get(&key) {
             return Some(object.clone());
         }
-        if address.resource == "namespaces" {
-            return Some(json!({"metadata": {"name": address.name}}));
+        // The files rarely have the Namespace, and a missing one would count as being deleted.
+        if key.resource == "namespaces" {
+            return Some(json!({"metadata": {"name": key.name}}));
         }
 
-        self.missed.insert(address);
+        self.missed.insert(key);
         None
     }
 
@@ -198,10 +204,10 @@ impl ServerState {
         let labels: Vec<(&str, &str)> = labels.filter_map(|label| label.split_once('=')).collect();
 
         let mut items = Vec::new();
-        for (address, object) in &self.objects {
+        for (key, object) in &self.objects {
             let present = metadata_of(object);
-            if list.lists(address)
-                && labels.iter().all(|(key, value)| present.label(key) == Some(value))
+            if list.lists(key)
+                && labels.iter().all(|(label, value)| present.label(label) == Some(value))
             {
                 items.push(object);
             }
@@ -209,18 +215,20 @@ impl ServerState {
         json!({"metadata": {"resourceVersion": "1"}, "items": items})
     }
 
-    fn put(&mut self, verb: &'static str, address: ObjectKey, mut object: Value) -> Value {
+    /// Creates or applies an object. An existing object keeps its status and its other metadata.
+    fn put(&mut self, verb: &'static str, key: ObjectKey, mut object: Value) -> Value {
         json_patch::merge(
             &mut object,
-            &json!({"metadata": {"uid": null, "namespace": address.namespace}}),
+            &json!({"metadata": {"uid": null, "namespace": key.namespace}}),
         );
-        self.record(verb, &address, Value::Null);
+        self.record(verb, &key, Value::Null);
 
         let mut stored = as_created(&object);
-        if let Some(before) = self.objects.get(&address) {
+        if let Some(before) = self.objects.get(&key) {
             let mut metadata = at(before, "metadata").clone();
-            // An apply removes what it no longer sets, such as the hold on evictions.
-            if address.resource == "poddisruptionbudgets" {
+            // A real apply removes the annotations that it no longer sets. That matters for the
+            // budget, whose annotation says that evictions are held back.
+            if key.resource == "poddisruptionbudgets" {
                 json_patch::merge(&mut metadata, &json!({"annotations": null}));
             }
 
@@ -236,55 +244,55 @@ impl ServerState {
             );
         }
 
-        self.objects.insert(address.clone(), stored.clone());
-        self.written.insert(address, object);
+        self.objects.insert(key.clone(), stored.clone());
+        self.written.insert(key, object);
         stored
     }
 
     fn patch(
         &mut self,
-        address: &ObjectKey,
+        key: &ObjectKey,
         subresource: Option<&str>,
         mut patch: Value,
     ) -> Option<Value> {
+        // Drop the preconditions: in a merge patch, `null` removes a field.
         json_patch::merge(&mut patch, &json!({"metadata": {"uid": null, "resourceVersion": null}}));
-        let object = self.objects.get_mut(address)?;
+        let object = self.objects.get_mut(key)?;
         let data = patch.get_mut("data").and_then(Value::as_object_mut);
-        if data.is_some_and(|data| data.remove("$patch").is_some()) {
+        // A Secret is patched with the directive `"$patch": "replace"`, which drops the old data.
+        let replaces_data = data.is_some_and(|data| data.remove("$patch").is_some());
+        if replaces_data {
             json_patch::merge(object, &json!({"data": null}));
         }
         json_patch::merge(object, &patch);
         let object = object.clone();
 
         let metadata = metadata_of(&object);
-        let is_released = metadata.deletion_timestamp.is_some()
+        let is_ready_for_removal = metadata.deletion_timestamp.is_some()
             && metadata.finalizers.unwrap_or_default().is_empty();
-        self.awaits_kubernetes |= is_released || patch.get("spec").is_some();
+        self.awaits_kubernetes |= is_ready_for_removal || patch.get("spec").is_some();
 
-        let mut shown = address.clone();
+        let mut shown = key.clone();
         if let Some(subresource) = subresource {
-            shown.resource = format!("{}/{subresource}", address.resource);
+            shown.resource = format!("{}/{subresource}", key.resource);
         }
-        // The Etcd is printed with its status.
-        self.record(
-            "patch",
-            &shown,
-            if subresource == Some("status") { Value::Null } else { patch },
-        );
+        // Omit a patch of the status, since the output has the Etcd with its new status.
+        let shown_patch = if subresource == Some("status") { Value::Null } else { patch };
+        self.record("patch", &shown, shown_patch);
         Some(object)
     }
 
-    fn record(&mut self, verb: &'static str, address: &ObjectKey, patch: Value) {
-        let patch = without_secrets(address, patch);
-        let ObjectKey { resource, namespace, name, .. } = address.clone();
+    fn record(&mut self, verb: &'static str, key: &ObjectKey, patch: Value) {
+        let patch = without_secrets(key, patch);
+        let ObjectKey { resource, namespace, name, .. } = key.clone();
         self.writes.push(SentWrite { verb, resource, namespace, name, patch });
     }
 
     pub(super) fn etcd(&self, name: &Name) -> Value {
         let (namespace, name) = name.clone();
-        let address =
+        let key =
             ObjectKey { resource: RESOURCE.to_owned(), group: GROUP.to_owned(), namespace, name };
-        let mut etcd = self.objects.get(&address).cloned().unwrap_or_default();
+        let mut etcd = self.objects.get(&key).cloned().unwrap_or_default();
         json_patch::merge(
             &mut etcd,
             &json!({"metadata": {"managedFields": null, "resourceVersion": null}}),
@@ -293,18 +301,12 @@ impl ServerState {
     }
 
     pub(super) fn written_objects(&self) -> Vec<Value> {
-        self.written
-            .iter()
-            .map(|(address, object)| without_secrets(address, object.clone()))
-            .collect()
+        self.written.iter().map(|(key, object)| without_secrets(key, object.clone())).collect()
     }
 
     pub(super) fn missing_secrets(&self) -> Vec<String> {
-        let missed = self.missed.iter().filter(|address| address.resource == SECRETS);
-        missed
-            .filter(|address| !self.objects.contains_key(address))
-            .map(|address| address.name.clone())
-            .collect()
+        let missed = self.missed.iter().filter(|key| key.resource == SECRETS);
+        missed.filter(|key| !self.objects.contains_key(key)).map(|key| key.name.clone()).collect()
     }
 }
 
@@ -315,8 +317,8 @@ fn as_created(object: &Value) -> Value {
     created
 }
 
-fn without_secrets(address: &ObjectKey, mut object: Value) -> Value {
-    if address.resource == SECRETS
+fn without_secrets(key: &ObjectKey, mut object: Value) -> Value {
+    if key.resource == SECRETS
         && let Some(Value::Object(data)) = object.get_mut("data")
     {
         data.values_mut().for_each(|value| *value = HIDDEN.into());
