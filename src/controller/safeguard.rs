@@ -7,25 +7,28 @@
 pub(crate) enum Safeguard {
     /// A member is stopped for good only if the other voters are a quorum.
     CountVoters,
-    /// All members of an Etcd stop only if the voters of others are a quorum.
+    /// In a shared cluster, all members of an Etcd stop only if the remaining voters are a quorum.
     CountOtherVoters,
     /// A voter of another owner counts only while a report shows the voter.
     ProvePresence,
-    /// A proposal waits only for the writes that the proposal needs.
+    /// A disruption that is proposed to the gate waits only for the writes that it needs.
     NeededWritesOnly,
     /// A takeover follows corrections of the spec.
     CorrectedTakeover,
-    /// Only a change that needs a restart takes an Etcd out of the queue for an upgrade.
+    /// After an upgrade of etcd-warden, Etcds queue to restart their members. Only a change that
+    /// needs a restart anyway skips that queue.
     UpgradeInTurn,
-    /// An Etcd that can't restart a member leaves its turn to others.
+    /// An Etcd that can't restart a member gives up its turn in that queue.
     ReturnTurn,
-    /// A change is complete once all members have returned.
+    /// A change is complete only once all members have started in their new pods.
     AwaitReturn,
-    /// `True` and `Ready` need evidence from a member that works now.
+    /// `BackupReady` and `DataVolumesReady` are `True` only on the report of a member that works
+    /// now, and `status.health` isn't `Ready` while etcd rejects writes.
     PresentEvidence,
     /// A write that meets a conflict at every attempt counts as failed.
     CountConflicts,
-    /// A request that keeps failing isn't shown as made, and a deletion's deadline runs meanwhile.
+    /// The status shows a write that keeps failing with its error, and not as done. A deletion's
+    /// deadline runs meanwhile.
     AdmitFailure,
     /// No downgrade begins without a snapshot.
     DowngradeSnapshot,
@@ -33,13 +36,13 @@ pub(crate) enum Safeguard {
     PeerHandshake,
     /// No member restarts with a certificate whose CA the running members haven't read.
     TrustedCa,
-    /// A pod is tried before it replaces another pod.
+    /// A pod is deleted only after a dry run has shown that its replacement can be created.
     TrySuccessor,
     /// A corrected spec reaches members that have no quorum.
     RepairWithoutQuorum,
-    /// A pod that keeps a deleted PVC ends only if its data is elsewhere.
+    /// A pod whose PVC is being deleted is stopped only if its data exists elsewhere.
     KeepDeletedClaims,
-    /// No voter leaves whose volume the cluster needs because other PVCs are deleted.
+    /// While PVCs are being deleted, a voter with an intact PVC stays if the cluster needs it.
     KeepLastingVoters,
     /// No StatefulSet is scaled to 0 or deleted while the retention policy would delete the PVCs.
     RetainClaims,
@@ -61,11 +64,11 @@ pub(crate) enum Safeguard {
     SkipUnresponsive,
     /// Health and evictions depend on the links between members.
     CountLinks,
-    /// The member that the agents have outvoted is named, and advised to be replaced.
+    /// The status names a member whose data differs from the majority's, and advises to replace it.
     NameOutvoted,
     /// Members restart with the corruption check once their cluster is no longer shared.
     EnableHashCheck,
-    /// The budget counts the voters that the cluster lists, and not those of the join.
+    /// The `PodDisruptionBudget` counts the voters in the member list, not the source in the spec.
     CountListedVoters,
     /// A version of etcd must fit all voters of the cluster, also those of other owners.
     JudgeAllVoters,

@@ -63,6 +63,7 @@ fn sample_value(schema: &Value, path: &str) -> Value {
         Some("boolean") => true.into(),
         Some("integer") => 3.into(),
         Some("string") => sample_string(path).into(),
+        // A quantity is an integer or a string, so its schema has no `type`.
         _ => "2Gi".into(),
     }
 }
@@ -77,7 +78,8 @@ pub(crate) struct Place {
     pub(crate) pointer: String,
 }
 
-/// Lists every leaf of a part of the sample. Each of Kubernetes' own types counts as one leaf.
+/// Lists every leaf of `value`, which is the sample's `part`: `spec` or `status`. Each of
+/// Kubernetes' own types counts as one leaf.
 pub(crate) fn places(value: &Value, part: &str) -> Vec<Place> {
     let mut found = Vec::new();
     collect_leaves(value, part, "", &mut found);

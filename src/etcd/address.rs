@@ -97,6 +97,8 @@ impl Address {
             Err(error @ UrlError::NotName(_)) => error,
             other => return other,
         };
+        // Check the URL with a letter for each underscore, and then put the real host back. It is
+        // between the colons of `SCHEME://HOST:PORT`.
         let address = read(&text.replace('_', "z")).map_err(|_| error)?;
         let host = text.split(':').nth(1).unwrap_or_default().trim_start_matches('/');
         Ok(Self { host: Host::Domain(host.to_ascii_lowercase()), ..address })
@@ -162,8 +164,10 @@ pub(crate) fn canonical(text: &str) -> Option<String> {
     Address::read(bare).ok().map(|address| address.to_string())
 }
 
-/// Whether [`canonical`] surely has no other spelling for a text. That is much quicker to tell.
+/// Whether [`canonical`] would certainly not respell a text. This check is much faster than
+/// parsing, and also returns `false` for some canonical URLs.
 pub(crate) fn has_usual_spelling(text: &str) -> bool {
+    // The range has `-`, `.`, `/`, the digits and `:`.
     let is_usual = |byte: u8| byte.is_ascii_lowercase() || (b'-'..=b':').contains(&byte);
     text.bytes().all(is_usual) && !text.ends_with('/')
 }
@@ -302,6 +306,7 @@ fn is_local_name(name: &str) -> bool {
 }
 
 fn check_characters(text: &str) -> Result<(), UrlError> {
+    // A fast path. A comma is invalid, since etcd's flags separate URLs by commas.
     if text.len() <= URL_MAX && text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',') {
         return Ok(());
     }
@@ -319,6 +324,7 @@ fn check_characters(text: &str) -> Result<(), UrlError> {
     }
 }
 
+/// Returns `true` for `https`, and `false` for `http`.
 fn read_scheme(scheme: &str) -> Result<bool, UrlError> {
     if scheme.eq_ignore_ascii_case("https") {
         Ok(true)

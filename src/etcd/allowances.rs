@@ -24,7 +24,8 @@ pub(crate) enum LocalStores {
 }
 
 impl LocalStores {
-    /// Whether a namespace may use a container, as far as the container's name shows.
+    /// Whether a namespace may use `spec.backup.store.container`, a directory on the nodes.
+    /// Checks only the name: under `Namespace`, it is `NAMESPACE` or `NAMESPACE.ANYTHING`.
     pub(crate) fn allows(self, container: &str, namespace: &str) -> bool {
         match self {
             Self::Exclusive => true,
@@ -58,8 +59,8 @@ impl Default for Allowances {
 }
 
 impl Allowances {
-    /// Says why the pods of an Etcd don't run as an account. The namespace is empty if a manifest
-    /// names no namespace.
+    /// Says why the pods of an Etcd may not run as a `ServiceAccount`. `None` if they may.
+    /// `namespace` is empty if a manifest names none, and then matches every entry's namespace.
     pub(crate) fn refuse_account(
         &self,
         namespace: &str,
@@ -67,8 +68,8 @@ impl Allowances {
         account: &str,
     ) -> Option<Phrase> {
         let is_allowed = self.service_accounts.iter().any(|allowed| {
-            let (place, name) = allowed.split_once('/').unwrap_or(("*", allowed));
-            (namespace.is_empty() || ["*", namespace].contains(&place))
+            let (allowed_namespace, name) = allowed.split_once('/').unwrap_or(("*", allowed));
+            (namespace.is_empty() || ["*", namespace].contains(&allowed_namespace))
                 && ["*", account].contains(&name)
         });
         if is_allowed {
@@ -86,8 +87,9 @@ impl Allowances {
         ))
     }
 
-    /// Says why pods don't get a volume.
+    /// Says why pods don't get a volume, or returns `None` if its type is allowed.
     pub(crate) fn refuse_volume(&self, volume: &Value) -> Option<Phrase> {
+        // Each key of a volume but `name` is a type, such as `hostPath`.
         let mut types =
             volume.as_object()?.iter().filter(|(key, source)| *key != "name" && !source.is_null());
         let (kind, _) = types.find(|(kind, _)| !self.volume_types.contains(kind))?;

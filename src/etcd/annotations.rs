@@ -13,8 +13,7 @@ use crate::base::util::moment::{Moment, ParseMomentError};
 
 /// Beginning of the name of each annotation of this program.
 pub(crate) const PREFIX: &str = "etcd-warden.dev/";
-/// The value of [`RESTORE`] for the newest state if there is a backup, and otherwise for an empty
-/// cluster.
+/// The value of [`RESTORE`] that restores the latest backup, or starts empty if there is none.
 pub(crate) const LATEST_OR_EMPTY: &str = "latest-or-empty";
 /// Annotation with the number of members of a cluster that etcd-druid hibernates or scales in.
 /// The status loses that number.
@@ -49,9 +48,10 @@ pub(crate) const FORMER_IMAGE: &str = "etcd-warden.dev/former-image";
 /// Annotation with the time that clients have to change over to certificates of another source.
 pub(crate) const CLIENT_CA_OVERLAP: &str = "etcd-warden.dev/client-ca-overlap";
 
-/// Parses the value of [`CLIENT_CA_OVERLAP`] into seconds.
+/// Parses the value of [`CLIENT_CA_OVERLAP`] into seconds. Returns `None` above 30 days.
 pub(crate) fn overlap_seconds(value: &str) -> Option<u64> {
     let time = super::checks::Duration::read_with_days(value)?;
+    // `seconds` returns `None` for 0, which is valid here.
     if time.is_zero() { Some(0) } else { time.seconds().filter(|seconds| *seconds <= 30 * 86_400) }
 }
 
@@ -88,8 +88,8 @@ pub struct Annotation {
     pub needs_controller: bool,
     /// Whether a value is valid.
     pub(crate) accepts: fn(&str) -> bool,
-    /// Whether a value lets something happen that a safeguard would prevent. The audit log records
-    /// each request that writes such a value, or needs it.
+    /// Whether a value switches a protection off, such as that against deletion. The audit log
+    /// records each request that writes such a value, or is admitted only because of it.
     pub(crate) lifts_safeguard: fn(&str) -> bool,
     /// Which values the audit log records.
     pub(crate) content: Content,
@@ -159,6 +159,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "Lets these members leave once the spec no longer lists them, even if [their data \
                  differs, or can't be compared](migrate.md#members-differ).",
         needs_controller: true,
+        // Each member must be named: neither "true" nor "*" stands for all.
         accepts: |value| {
             !is_switch(value) && member_names(value).all(|name| !name.is_empty() && name != "*")
         },
@@ -195,6 +196,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         // The rule `restore` checks the value.
         accepts: |_| true,
         lifts_safeguard: |_| false,
+        // A valid time can end in `[…]` with arbitrary text, which must not be recorded.
         content: Content::IfValid(|value| !value.contains('[') && restored_moment(value).is_ok()),
     },
     Annotation {

@@ -9,7 +9,8 @@ use super::store_type::StoreType;
 pub struct BackupPlace {
     store: StoreType,
     endpoint: String,
-    /// The Secret that decides which account or server is used. `None` if the other fields decide.
+    /// Namespace and name of the Secret with the credentials, which decide the account or server.
+    /// `None` if the other fields alone identify the bucket.
     secret: Option<(String, String)>,
     container: String,
     prefix: String,
@@ -27,7 +28,7 @@ impl BackupPlace {
         }
 
         let secret = match kind {
-            // Names of Google's buckets are unique in the world.
+            // Names of Google's buckets are unique in the world, and a directory has no account.
             StoreType::Google | StoreType::Local => None,
             _ => store.secret_ref.get().and_then(|secret| secret.name.text()),
         };
@@ -45,8 +46,9 @@ impl BackupPlace {
         })
     }
 
-    /// Whether both places are in one bucket, and one prefix begins with the other.
-    /// etcd-backup-restore then lists the snapshots of both.
+    /// Whether both places are in one bucket, and one prefix begins with the other, as `main` and
+    /// `main2` do. etcd-backup-restore then lists the snapshots of both, except in a `Local` store,
+    /// whose prefixes are directories. Equal places don't count as overlapping.
     pub fn overlaps(&self, other: &Self) -> bool {
         self.bucket() == other.bucket()
             && self.store != StoreType::Local

@@ -6,7 +6,8 @@ use std::hash::Hash;
 
 use super::backup_place::BackupPlace;
 
-/// The places of backups, owned or borrowed.
+/// An index of the places at which Etcds have their backups. Fill it with `extend`, and call
+/// [`Self::compare`] before [`Self::near`]. `P` is an owned or a borrowed [`BackupPlace`].
 #[derive(Debug)]
 pub(crate) struct BackupPlaces<P = BackupPlace> {
     /// The names of the Etcds that have their backups at each place.
@@ -23,7 +24,8 @@ impl<P> Default for BackupPlaces<P> {
 }
 
 impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
-    /// Compares all places. Returns whether two Etcds have the same place, or overlapping places.
+    /// Records which places overlap. Returns whether two Etcds have the same place, or overlapping
+    /// places.
     pub(crate) fn compare(&mut self) -> bool {
         let mut buckets: HashMap<_, Vec<&P>> = HashMap::new();
         for place in self.names.keys() {
@@ -33,15 +35,16 @@ impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
         for places in buckets.values_mut() {
             places.sort_unstable_by_key(|place| P::borrow(place).prefix());
             // In this order, a prefix is directly followed by all longer prefixes that begin the
-            // same way.
+            // same way: `a`, `a/b`, `ab`, `b`. `shortest` is the first of the present group.
             let mut shortest: Option<&BackupPlace> = None;
             for place in places.iter() {
-                match shortest.filter(|shortest| shortest.overlaps(P::borrow(place))) {
-                    Some(other) => {
-                        let name = self.names.get(other).and_then(BTreeSet::first);
-                        self.near.extend(name.map(|name| ((*place).clone(), name.clone())));
+                match shortest {
+                    Some(shorter) if shorter.overlaps(P::borrow(place)) => {
+                        if let Some(name) = self.names.get(shorter).and_then(BTreeSet::first) {
+                            self.near.insert((*place).clone(), name.clone());
+                        }
                     }
-                    None => shortest = Some(P::borrow(place)),
+                    _ => shortest = Some(P::borrow(place)),
                 }
             }
         }

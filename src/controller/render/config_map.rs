@@ -25,6 +25,7 @@ use crate::etcd::{IntOrText, OwnedBootstrap};
 const INITIAL_CLUSTER: &str = "initial-cluster";
 
 pub(super) fn build(render: Render<'_>) -> ObjectPart {
+    // During a change of TLS, old and new pods read this ConfigMap, so its schemes must fit both.
     let mut config = render.config.clone();
     let protection = &render.target.protection;
     config.set_peer_scheme(protection.peers.shared_scheme());
@@ -46,7 +47,8 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
         entries.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect();
     let config_map = ConfigMap { data: Some(data), ..ConfigMap::default() };
 
-    // An image that is held back must stay if the StatefulSet is deleted.
+    // `target.image` is the present etcd image while the members can't change to the spec's. Store
+    // it here too, so that it is still known if the StatefulSet is deleted.
     let annotations =
         render.target.image.iter().map(|image| (ETCD_IMAGE.to_owned(), image.clone())).collect();
     ObjectPart {
@@ -94,8 +96,9 @@ pub(crate) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError
     })
 }
 
-/// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and
-/// ports of their peer URLs, and their further client URLs.
+/// Returns the endpoints that the spec asks for. Members that are already in the cluster's member
+/// list keep the hosts and ports of their peer URLs, and their *further* client URLs: those that
+/// the spec adds to the pod's own URL.
 fn endpoints(etcd: &Etcd, target: &Target) -> Endpoints {
     let desired = etcd.desired();
     let protection = &target.protection;
@@ -115,14 +118,14 @@ fn endpoints(etcd: &Etcd, target: &Target) -> Endpoints {
     };
 
     if let Some(frozen) = &target.frozen {
-        let registered = &frozen.config;
-        endpoints.peer_port = registered.endpoints.peer_port;
+        let kept = &frozen.config.endpoints;
+        endpoints.peer_port = kept.peer_port;
         for member in frozen.members(etcd) {
-            let kept = &registered.endpoints;
             copy_entry(&member, &kept.additional_peer_urls, &mut endpoints.additional_peer_urls);
             copy_entry(&member, &kept.advertised, &mut endpoints.advertised);
         }
 
+        // Only host and port are frozen: the scheme follows a change of peer TLS.
         for url in endpoints.additional_peer_urls.values_mut().flatten() {
             *url = endpoints.peer_scheme.applied_to(url);
         }
@@ -131,7 +134,7 @@ fn endpoints(etcd: &Etcd, target: &Target) -> Endpoints {
     endpoints
 }
 
-/// Gives `to` the entry that `from` has for a member, or none.
+/// Copies a member's entry from `from` to `to`. Removes it from `to` if `from` has no such entry.
 fn copy_entry<T: Clone>(member: &str, from: &BTreeMap<String, T>, to: &mut BTreeMap<String, T>) {
     match from.get(member) {
         Some(entry) => to.insert(member.to_owned(), entry.clone()),
@@ -144,7 +147,8 @@ fn additional_peer_urls(desired: Desired<'_>) -> BTreeMap<String, Vec<String>> {
     all.map(|(member, further)| (member.to_owned(), further.urls.to_vec())).collect()
 }
 
-/// Has no entry for a member with only further peer URLs, whose configuration stays the same as
+/// Returns each member's further client URLs, and whether its further URLs replace the pod's own.
+/// A member that only adds peer URLs gets no entry, so that its configuration stays the same as
 /// under earlier releases.
 fn advertised(desired: Desired<'_>) -> BTreeMap<String, Advertised> {
     let mut all = BTreeMap::<String, Advertised>::new();

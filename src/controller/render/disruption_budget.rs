@@ -12,14 +12,15 @@ use crate::etcd::raw::at;
 /// Annotation of a budget that allows no eviction for now, with the reason.
 const HELD_ANNOTATION: &str = "etcd-warden.dev/evictions-held";
 
-/// Whether a budget holds all evictions back, since the controller takes a voter away.
+/// Whether a budget forbids all evictions for now, because the controller is itself stopping or
+/// removing a voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hold {
     /// The budget allows as many evictions as the cluster survives.
     None,
-    /// The voter is a member of another Etcd in the same cluster.
+    /// Evictions wait for a voter of another Etcd in the same cluster.
     ForNeighbour,
-    /// The voter is a member of this Etcd.
+    /// Evictions wait for a voter of this Etcd.
     Own,
 }
 
@@ -46,6 +47,8 @@ impl Hold {
             "metadata": {"annotations": {HELD_ANNOTATION: reason}},
             "spec": {"minAvailable": replicas}
         });
+        // `build` gives a budget of 0 the policy `AlwaysAllow`, under which an unready pod could be
+        // evicted despite the hold.
         if at(&budget.object, "spec.minAvailable") == 0 {
             json_patch::merge(
                 &mut budget.object,
@@ -72,23 +75,28 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
     ObjectPart::new(Kind::PodDisruptionBudget, &render.etcd.name, "etcd-pdb", content).owned()
 }
 
-/// Returns how many of this Etcd's members must stay available. The cluster's other members have a
-/// budget of their own, which is computed as if they were alone, so the evictions that their budget
-/// allows are subtracted. That budget may still be the one for all `named` members of the source.
-///
-/// A voter that doesn't answer counts as evicted. One member may always be evicted if the cluster
-/// survives the loss of one more: otherwise that member's node could never be drained.
-fn min_available(own: u32, others: Others, named: usize) -> usize {
+/// Returns how many of this Etcd's `own` members must stay available. In a shared cluster, the
+/// voters of other owners have their own budget, and both budgets draw on one fault tolerance. A
+/// voter that doesn't answer counts as evicted.
+fn min_available(own: u32, others: Others, sources_in_spec: usize) -> usize {
     let own = usize::try_from(own).unwrap_or(usize::MAX);
     let all = own.saturating_add(others.all);
     if all < 2 || own == 0 {
         return 0;
     }
 
-    let spare = fault_tolerance(all).saturating_sub(others.dead);
-    let spare_of_others =
-        fault_tolerance(others.all.max(named)).min(others.all).saturating_sub(others.dead);
-    own.saturating_sub(spare.saturating_sub(spare_of_others).max(spare.min(1)))
+    let tolerated_losses = fault_tolerance(all).saturating_sub(others.dead);
+
+    // The others' budget is computed as if they were alone. After some have left, it may still be
+    // the budget for all source members that the spec lists.
+    let budgeted_others = others.all.max(sources_in_spec);
+    let evictions_of_others =
+        fault_tolerance(budgeted_others).min(others.all).saturating_sub(others.dead);
+
+    // Allow one eviction whenever the cluster survives it, or a node could never be drained.
+    let own_evictions_min = tolerated_losses.min(1);
+    let own_evictions = tolerated_losses.saturating_sub(evictions_of_others).max(own_evictions_min);
+    own.saturating_sub(own_evictions)
 }
 
 /// Returns how many members a cluster can lose without losing quorum.

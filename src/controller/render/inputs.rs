@@ -72,9 +72,10 @@ pub(super) fn command(pod: &PodSpec) -> impl Iterator<Item = &str> {
     words.into_iter().flatten().map(String::as_str)
 }
 
-/// Returns the client endpoints of the source cluster that a pod has.
+/// Returns the client endpoints of the source cluster in a pod's command.
 pub(crate) fn source_endpoints(pod: &PodSpec) -> Option<Vec<String>> {
     let endpoints = command(pod).skip_while(|word| *word != SERVICE_ENDPOINTS).nth(1)?;
+    // The first endpoint is this Etcd's own client Service.
     Some(endpoints.split(',').skip(1).map(str::to_owned).collect())
 }
 

@@ -1,5 +1,8 @@
 //! Decides whether an Etcd may mount a directory of the nodes as its store. That directory may have
 //! other tenants' backups.
+//!
+//! A store of the provider `Local` is the host path `CONTAINER/PREFIX` below [`NODE_DIRECTORY`].
+//! `CONTAINER` is `spec.backup.store.container`, which names the bucket for other providers.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PodSpec;
@@ -19,7 +22,8 @@ fn store_directory(container: &str, prefix: &str) -> NodeDirectory {
     components.filter(|name| !["", "."].contains(name)).map(str::to_owned).collect()
 }
 
-/// Returns the directories that a pod mounts.
+/// Returns the directories below [`NODE_DIRECTORY`] that a pod mounts. The volume names the store's
+/// container, and each mount's `subPath` a prefix.
 fn mounted_directories(pod: &PodSpec) -> Vec<NodeDirectory> {
     let mounts =
         || pod.containers.iter().flat_map(|container| container.volume_mounts.iter().flatten());
@@ -27,13 +31,14 @@ fn mounted_directories(pod: &PodSpec) -> Vec<NodeDirectory> {
     let mut found = Vec::new();
     for volume in pod.volumes.iter().flatten() {
         let host_path = volume.host_path.as_ref();
-        let Some(container) = host_path.and_then(|host| host.path.strip_prefix(NODE_DIRECTORY))
+        let Some(store_container) =
+            host_path.and_then(|host| host.path.strip_prefix(NODE_DIRECTORY))
         else {
             continue;
         };
-        let own = mounts().filter(|mount| mount.name == volume.name);
-        found.extend(own.map(|mount| {
-            store_directory(container, mount.sub_path.as_deref().unwrap_or_default())
+        let volume_mounts = mounts().filter(|mount| mount.name == volume.name);
+        found.extend(volume_mounts.map(|mount| {
+            store_directory(store_container, mount.sub_path.as_deref().unwrap_or_default())
         }));
     }
 
@@ -43,6 +48,7 @@ fn mounted_directories(pod: &PodSpec) -> Vec<NodeDirectory> {
 impl LocalStores {
     /// Returns why an Etcd must not mount its store, given the `StatefulSets` of all namespaces.
     pub(crate) fn why_refused(self, etcd: &Etcd, sets: &[StatefulSet]) -> Option<String> {
+        // Only a `Local` store has the URL scheme `file`.
         let Destination::Store(store, "file") = Destination::from_etcd(etcd) else { return None };
         if self == Self::None {
             return Some(
@@ -52,6 +58,7 @@ impl LocalStores {
             );
         }
 
+        // Other Etcds of the same namespace are the same tenant, and are in neither list.
         let mut own = Vec::new();
         let mut foreign = Vec::new();
         for set in sets {

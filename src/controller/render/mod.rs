@@ -93,7 +93,8 @@ pub struct Installation {
     pub(crate) architecture: Option<String>,
     /// What an Etcd may ask of its pods.
     pub(crate) platform: Platform,
-    /// In how many Etcds an upgrade of etcd-warden restarts members at a time. `None` for all.
+    /// How many Etcds may restart members at the same time after an upgrade of etcd-warden. `None`
+    /// for no limit.
     pub(crate) concurrent_upgrades: Option<std::num::NonZeroUsize>,
 }
 
@@ -151,7 +152,7 @@ pub(super) struct Render<'a> {
     pub(super) config: &'a Config,
 }
 
-/// A part of an Etcd: an object before the metadata that all objects share is added.
+/// One object of an Etcd, before the metadata that all objects share is added.
 struct ObjectPart {
     kind: Kind,
     name: String,
@@ -188,7 +189,8 @@ pub fn render_for(
         PART_BUILDERS.iter().map(|build| build(render)).chain([stateful_set::build(render)?]);
     let mut all: Vec<Rendered> = parts.map(|part| part.into_rendered(etcd)).collect();
 
-    // One of the user's own accounts may have the Etcd's name.
+    // Pods that run as the user's `ServiceAccount` need no rendered one. It would overwrite the
+    // user's if that has the Etcd's name.
     if installation.platform.own_account(etcd).is_some() {
         all.retain(|object| object.kind != Kind::ServiceAccount);
     }
@@ -285,7 +287,7 @@ impl ObjectPart {
     }
 
     fn into_rendered(self, etcd: &Etcd) -> Rendered {
-        let mut labels = own_labels(&self.name, &etcd.name, self.component);
+        let mut labels = name_and_component_labels(&self.name, &etcd.name, self.component);
         // As in etcd-druid, the user's labels of the client Service override the other labels,
         // except for the labels by which the controller finds its objects.
         labels.extend(self.labels);
@@ -309,7 +311,7 @@ impl ObjectPart {
     }
 }
 
-fn own_labels(name: &str, etcd: &str, component: &str) -> BTreeMap<String, String> {
+fn name_and_component_labels(name: &str, etcd: &str, component: &str) -> BTreeMap<String, String> {
     let label = name.replace(':', "-");
     // If the Etcd has a long name, the Role's name is too long for a label.
     let label = if crate::etcd::is_label_value(&label) { label.as_str() } else { etcd };

@@ -1,5 +1,6 @@
-//! Renders the annotations of the peer Service from which the policy `etcd-warden-data-fallback`
-//! protects an Etcd's data while the API server can't read Etcds.
+//! Renders annotations of the peer Service that say which PVCs and Secrets an Etcd needs. The
+//! admission policy `etcd-warden-data-fallback` reads them there, so that it can reject the
+//! deletion of these objects even while the API server can't read Etcds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,12 +34,13 @@ pub(super) fn annotations(render: Render<'_>) -> BTreeMap<&'static str, String> 
         annotations.insert(USES_DELETED_PVC_ANNOTATION, true.to_string());
     }
 
-    // The annotation is always written, so that a value which a person has set doesn't stay.
-    let is_confirmed =
+    // Copy the Etcd's deletion protection. "default" leaves the decision to the installation's
+    // setting. The annotation is always written, to overwrite an edit of the Service.
+    let is_deletion_confirmed =
         etcd.annotations.get(GARDENER_CONFIRMATION).is_some_and(|value| value == "true");
     let protection = match etcd.annotations.get(DELETION_PROTECTION) {
         Some(value) if value != "false" => "true",
-        None if !is_confirmed => "default",
+        None if !is_deletion_confirmed => "default",
         _ => "false",
     };
     annotations.insert(DELETION_PROTECTION, protection.to_owned());

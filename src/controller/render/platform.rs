@@ -1,5 +1,6 @@
-//! What a platform asks of pods: a `ServiceAccount`, pull Secrets, nodes, further variables and
-//! volumes. The administrator limits these fields, and what is beyond the limits is left out.
+//! Renders the pod fields that depend on the Kubernetes platform: the `ServiceAccount`, pull
+//! Secrets, the choice of nodes, and the user's volumes. An account or a volume that the
+//! administrator doesn't allow is left out.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ pub(crate) struct Platform {
     pub(crate) allowances: Allowances,
     /// The pull Secrets that all pods get, for the agent's image.
     pub(crate) pull_secrets: Vec<String>,
-    /// Whether the platform gives each pod its user and groups.
+    /// Whether the platform assigns each pod's user and group ids, so that none are rendered.
     pub(crate) assigns_users: bool,
     /// Request and limit of the init container, by resource.
     pub(crate) init_resources: BTreeMap<String, String>,
@@ -61,8 +62,7 @@ pub(super) fn account(render: Render<'_>) -> &str {
     render.installation.platform.own_account(render.etcd).unwrap_or(&render.etcd.name)
 }
 
-/// Returns the spec of a pod that only says on which nodes the pod runs, and with which Secrets its
-/// images are pulled.
+/// Returns a `PodSpec` with only the node selector, the tolerations and the image pull Secrets.
 pub(super) fn placement(render: Render<'_>) -> PodSpec {
     let constraints = &render.etcd.spec.scheduling_constraints;
     let installation = render.installation;
@@ -108,12 +108,12 @@ pub(super) fn user_mounts<'a>(
 
 /// Gives a volume, or its mount, a name that none of the controller's own volumes has.
 fn with_unique_name(render: Render<'_>, entry: Value) -> Value {
-    /// A longer name wouldn't be a DNS label with the prefix and a suffix.
+    /// With `extra-` before it and perhaps `-volume` after it, the name must fit 63 characters.
     const NAME_LENGTH_MAX: usize = 50;
 
-    let mut own = entry_name(&entry).to_owned();
-    if own.len() > NAME_LENGTH_MAX {
-        own = format!("{:.16}", sha256(own.as_bytes()));
+    let mut name = entry_name(&entry).to_owned();
+    if name.len() > NAME_LENGTH_MAX {
+        name = format!("{:.16}", sha256(name.as_bytes()));
     }
-    with(entry, "name", Some(volume_name(render, &format!("extra-{own}")).into()))
+    with(entry, "name", Some(volume_name(render, &format!("extra-{name}")).into()))
 }

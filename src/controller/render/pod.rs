@@ -138,8 +138,9 @@ pub(super) fn init_container(render: Render<'_>) -> Container {
     }
 }
 
-/// Returns the resources of the init container. The sizes are fixed, so that etcd's own can change
-/// without a restart.
+/// Returns the requests and limits of the init container. It has the same kinds of limits as etcd's
+/// container, for a `ResourceQuota`, and keeps the pod `Guaranteed` if that container is. The
+/// amounts don't follow etcd's, so that etcd can be resized without a restart.
 fn init_resources(render: Render<'_>) -> ResourceRequirements {
     let sizing = render.etcd.desired().init_sizing();
     let mut limits =
@@ -282,8 +283,8 @@ fn service_endpoints(render: Render<'_>) -> String {
         endpoints.client_port
     );
     let mut all = vec![own];
-    if let Some(kept) = &render.target.source_endpoints {
-        all.extend_from_slice(kept);
+    if let Some(after_join) = &render.target.source_endpoints {
+        all.extend_from_slice(after_join);
     } else if let Some(source) = etcd.spec.source() {
         all.extend_from_slice(&source.client_endpoints);
     }

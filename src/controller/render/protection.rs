@@ -1,5 +1,5 @@
-//! How the pods use TLS and authentication: what the spec wants, and which stage of a change the
-//! pods have reached.
+//! The pods' *protection*, which is their TLS and authentication settings: what the spec wants, and
+//! which stage of a change the pods have reached.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PodSpec, SecretVolumeSource};
@@ -34,22 +34,24 @@ pub(crate) struct Protection {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Side {
+    /// The level of the pod template.
     pub(crate) level: TlsLevel,
-    /// The level that pods may still have. The two levels are never more than one step apart.
+    /// The level of the pods that a rollout has yet to replace, and otherwise `level`. The two are
+    /// never more than one step apart.
     pub(crate) before: TlsLevel,
     /// `None` at the level `Plain`.
     pub(crate) certificates: Option<Certificates>,
-    /// Changes with the issued CAs, which etcd reads only when it starts.
+    /// Changes with the issued CAs, so that the pods restart: etcd reads CAs only when it starts.
     pub(crate) revision: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) overlap: Option<Overlap>,
 }
 
-/// The record of a change to another CA, during which the client port trusts both.
+/// The record of a change of CA, during which the client port trusts the old and the new CA.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Overlap {
-    /// A hash of the CA with which the change began.
+    /// A hash of the old CA.
     pub(crate) origin: String,
     /// A hash of the new CA.
     pub(crate) target: String,
@@ -80,14 +82,15 @@ pub(crate) struct PodCredentials {
     pub(crate) revision: String,
 }
 
-/// Returns where the password of root is, if a client in a member's pod needs that password. The
-/// certificate that the controller issues for agents is root's, and works without a quorum.
+/// Returns the Secret and key of root's password, if a client in a member's pod needs the password.
+/// It doesn't if the controller issues the agents' client certificate, which authenticates as root,
+/// even without a quorum.
 pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
-    let has_certificate = etcd.desired().issuer(Port::Clients).is_some()
+    let has_root_certificate = etcd.desired().issuer(Port::Clients).is_some()
         && etcd.status.find(ConditionType::TlsReady).is_some_and(|tls| !tls.is_bad());
-    let is_needed =
-        !has_certificate && etcd.status.find(ConditionType::AuthenticationReady).is_some();
-    if is_needed { wanted_root_password(etcd) } else { None }
+    // The status has this condition only if authentication is used or wanted.
+    let has_authentication = etcd.status.find(ConditionType::AuthenticationReady).is_some();
+    if has_authentication && !has_root_certificate { wanted_root_password(etcd) } else { None }
 }
 
 /// Returns where root's password is, if the spec wants authentication.
@@ -95,20 +98,21 @@ pub(crate) fn wanted_root_password(etcd: &Etcd) -> Option<PasswordRef> {
     etcd.desired().root_password().map(|(secret, key)| PasswordRef::new(secret, key))
 }
 
-/// Returns Secret and key of the CA, the certificate and the private key with which the members'
-/// own clients connect. During a change, a pod's Secrets differ from the spec's.
+/// Returns where a client in a member's pod finds `[CA, certificate, private key]`. A `PasswordRef`
+/// names any key of a Secret. The Secrets that the pod mounts take precedence over the spec's,
+/// which differ during a change.
 pub(crate) fn client_secrets(etcd: &Etcd, pod: &PodSpec) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
     // etcd-druid's pods mount the whole Secret of the CA, and read the key that the spec names.
     let ca_key = wanted.clients.secrets().map_or(CA_KEY, |names| &names.ca_key);
     let mounted = Side::from_pod(Scheme::Https, TlsFiles::CLIENT, pod, ca_key);
     let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
-    let own = names.client.as_ref().unwrap_or(&names.server);
+    let certificate_secret = names.client.as_ref().unwrap_or(&names.server);
 
     Some([
         PasswordRef::new(&names.ca, names.ca_key.as_str()),
-        PasswordRef::new(own, "tls.crt"),
-        PasswordRef::new(own, "tls.key"),
+        PasswordRef::new(certificate_secret, "tls.crt"),
+        PasswordRef::new(certificate_secret, "tls.key"),
     ])
 }
 
@@ -117,13 +121,13 @@ pub(crate) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
     PasswordRef::new(OwnSecret::ClientBundle.name(&etcd.name), CA_KEY)
 }
 
-/// Returns the host that the bindings give to applications.
+/// Returns the host in the *bindings*: the Secrets from which applications learn how to connect.
 pub(crate) fn binding_host(etcd: &Etcd) -> String {
     format!("{}-client.{}.svc", etcd.name, etcd.namespace)
 }
 
 impl Side {
-    /// Returns a port whose pods all have the same level.
+    /// Returns the settings for pods that all have `level`, or `Plain` without certificates.
     fn settled(level: TlsLevel, certificates: Option<Certificates>) -> Self {
         let level = if certificates.is_some() { level } else { TlsLevel::Plain };
         Self { level, before: level, certificates, ..Self::default() }
@@ -136,8 +140,8 @@ impl Side {
         }
     }
 
-    /// Returns the scheme for the ConfigMap that all pods share. Pods at the level `Both` ignore
-    /// the scheme, and all other pods need the scheme.
+    /// Returns the scheme for the ConfigMap that all pods share: `https` if any pod may be at the
+    /// level `Tls`. The other pods are then at `Both`, where they ignore the scheme.
     pub(crate) fn shared_scheme(&self) -> Scheme {
         Scheme::with_tls(self.level.max(self.before) == TlsLevel::Tls)
     }
@@ -156,11 +160,13 @@ impl Side {
 fn mounted_secrets(files: TlsFiles, pod: &PodSpec, ca_key: &str) -> Option<SecretNames> {
     let selected_key =
         secret_volume(pod, files.ca)?.items.iter().flatten().next().map(|item| item.key.as_str());
+    // Peers use their server certificate as their client certificate.
+    let has_client_secret = files.client != files.server;
     Some(SecretNames {
         ca: secret_name(pod, files.ca)?,
         ca_key: selected_key.unwrap_or(ca_key).to_owned(),
         server: secret_name(pod, files.server)?,
-        client: if files.client == files.server { None } else { secret_name(pod, files.client) },
+        client: if has_client_secret { secret_name(pod, files.client) } else { None },
         skips_san_verification: false,
     })
 }

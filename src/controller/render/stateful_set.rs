@@ -82,7 +82,8 @@ fn pod_metadata(render: Render<'_>, pod_spec: &Value) -> ObjectMeta {
     let pod_hash = hash(&json!([labels, annotations, without_resizable_sizes(pod_spec)]));
     annotations.insert(POD_HASH.to_owned(), pod_hash);
 
-    // A restored pod would bring old reports and requests along, so admission rejects such a pod.
+    // Keep the pods out of Velero's backups. Admission would reject a restored pod, since its
+    // annotations would have old reports and requests.
     labels.entry("velero.io/exclude-from-backup".to_owned()).or_insert_with(|| "true".to_owned());
     ObjectMeta { labels: Some(labels), annotations: Some(annotations), ..ObjectMeta::default() }
 }

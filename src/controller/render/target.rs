@@ -15,8 +15,8 @@ use crate::controller::etcd::Etcd;
 use crate::etcd::IntOrText;
 use crate::etcd::{DEFAULT_CAPACITY, Text};
 
-/// What is rendered, next to the fields of the spec that take effect at once. Each mechanism
-/// adjusts its own fields.
+/// The rendered values that can't be taken straight from the spec. Each mechanism adjusts its own
+/// fields.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent choices")]
 pub struct Target {
@@ -36,7 +36,8 @@ pub struct Target {
     pub(crate) protection: Protection,
     /// The wanted users, once their passwords are known and an agent can read the list.
     pub(crate) users: Option<Users>,
-    /// The heartbeat interval and the election timeout, on the way to the values of the spec.
+    /// Intermediate `[heartbeat interval, election timeout]`, while a large change takes two
+    /// rollouts. `None` for the values of the spec.
     pub(crate) times: Option<[u64; 2]>,
     /// Whether the pods can read the backup from which a new cluster is restored.
     pub(crate) restores: bool,
@@ -46,15 +47,17 @@ pub struct Target {
     pub(crate) refused_store: Option<String>,
     /// The `ServiceAccounts` of pods that have yet to be replaced.
     pub(crate) former_accounts: Vec<String>,
-    /// Size and class in the existing volume claim template, which can't be changed. The default
-    /// class is empty.
+    /// The size in the existing volume claim template, which can't be changed.
     pub(crate) storage: Option<String>,
+    /// The class in that template, or `""` if it has the default class.
     pub(crate) storage_class: Option<String>,
-    /// The settings that members are registered with. `None` while there are no members.
+    /// The settings with which the members have entered the cluster's member list. `None` while
+    /// there are no members.
     pub(crate) frozen: Option<Frozen>,
     /// The UID by which members and their volumes know the Etcd. After an adoption, this stays the
     /// earlier Etcd's UID.
     pub(crate) members_uid: Option<String>,
+    /// The cluster's voters that don't belong to this Etcd.
     pub(crate) others: Others,
     /// Whether one of this Etcd's members has a vote.
     pub(crate) has_voter: bool,
@@ -65,11 +68,15 @@ pub struct Target {
     pub(crate) source_endpoints: Option<Vec<String>>,
     /// Whether the agents ignore the source's endpoints.
     pub(crate) has_source_left: bool,
+    /// Why each source member may be removed.
     pub(crate) approvals: Approvals,
+    /// The members without data of another Etcd in the same cluster, while restored volumes of this
+    /// Etcd wait to start.
     pub(crate) empty_voters: Option<EmptyVoters>,
     /// Members of other Etcds that join the same cluster, with their peer URLs.
     pub(crate) related_members: BTreeMap<String, Vec<String>>,
-    /// The highest number of starts that each member has reported.
+    /// The highest number of starts that each member has reported. A lower number on its volume
+    /// reveals an older copy.
     pub(crate) starts: Starts,
     /// The last id of each member that has left in a scale-in, by pod.
     pub(crate) departed: BTreeMap<String, MemberId>,
@@ -146,7 +153,8 @@ pub(crate) struct Frozen {
 }
 
 impl Frozen {
-    /// Lists the registered members. The configuration of a hibernated Etcd has no replicas.
+    /// Names the members to which the settings apply. The configuration of a hibernated Etcd has 0
+    /// replicas, so the members in its status count instead.
     pub(crate) fn members(&self, etcd: &Etcd) -> Vec<String> {
         let count = match self.config.replicas {
             0 => etcd.pods_of_known_members(),

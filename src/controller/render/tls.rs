@@ -18,6 +18,7 @@ struct VolumeNames {
     client: &'static str,
 }
 
+/// Peers have no Secret with a client certificate, so `client` is unused.
 const PEER_VOLUMES: VolumeNames =
     VolumeNames { ca: "etcd-peer-ca", server: "etcd-peer-server-tls", client: "" };
 const CLIENT_VOLUMES: VolumeNames =
@@ -43,7 +44,7 @@ impl MountedSecret {
         all
     }
 
-    /// Returns the Secrets that a client of the members needs.
+    /// Returns the Secrets of the client port: its certificates, and the key that signs tokens.
     pub(super) fn for_clients(render: Render<'_>) -> Vec<Self> {
         let mut all = Vec::new();
         if let Some(names) = render.target.protection.clients.secrets() {
@@ -79,7 +80,8 @@ impl MountedSecret {
     }
 }
 
-/// Where the agent keeps its checked copies of the certificates.
+/// The in-memory volume into which the agent copies the mounted certificates once it has checked
+/// them.
 pub(super) struct CheckedCopies {
     pub(super) volume: Volume,
     pub(super) mount: VolumeMount,

@@ -9,19 +9,20 @@ use crate::etcd::MemberUrl;
 use crate::etcd::desired::{Binding, OwnSecret};
 use crate::etcd::users::check_users;
 
-/// Names the Secret of a binding at the source, if the source looks like an Etcd in the same
-/// namespace. That Secret has the password that the cluster knows.
+/// Names the source's Secret for a *binding*, which is a Secret with an application's credentials.
+/// The source's Secret has the password that the cluster already knows.
+///
+/// Returns `None` unless the source looks like an Etcd in the same namespace: a client endpoint has
+/// the Service `NAME-client` or `NAME-peer` in its host, followed by this namespace or by nothing.
 pub(crate) fn binding_of_source(etcd: &Etcd, binding: Binding<'_>) -> Option<String> {
     etcd.spec.source()?.client_endpoints.iter().find_map(|url| {
         let host = MemberUrl::read(url).host();
-        let mut labels = host.split('.');
-        let source = labels.find_map(|label| {
+        let mut dns_labels = host.split('.');
+        let source_name = dns_labels.find_map(|label| {
             label.strip_suffix("-client").or_else(|| label.strip_suffix("-peer"))
         })?;
-        labels
-            .next()
-            .is_none_or(|namespace| namespace == etcd.namespace)
-            .then(|| binding.secret(source))
+        let is_same_namespace = dns_labels.next().is_none_or(|next| next == etcd.namespace);
+        is_same_namespace.then(|| binding.secret(source_name))
     })
 }
 
@@ -34,8 +35,8 @@ pub(crate) struct InvalidUser {
     why: String,
 }
 
-/// Returns the wanted users, without a revision. A list that admission would have rejected must
-/// delete no user.
+/// Returns the wanted users, with an empty `revision`. Fails if any user is invalid: to leave that
+/// user out of the list would delete it from etcd.
 pub(crate) fn wanted_users(etcd: &Etcd, root: &PasswordRef) -> Result<Users, InvalidUser> {
     if let Some(error) = check_users(etcd.desired().users()).first() {
         return Err(InvalidUser {

@@ -103,8 +103,8 @@ fn cron_job(
             "successfulJobsHistoryLimit": 1, "failedJobsHistoryLimit": 1,
             "jobTemplate": {
                 "metadata": {"labels": labels},
-                // An object in the store can expire while the job reads it.
                 "spec": {
+                    // Retry once, since an object in the store can expire while the job reads it.
                     "backoffLimit": 1,
                     "activeDeadlineSeconds": DEADLINE_SECONDS,
                     "template": template

@@ -1,5 +1,7 @@
-//! What locks applications out of a cluster that serves its agents: authentication that the spec
-//! lacks, and a CA that is newer than the restored data.
+//! Finds two cases in which the agents can use a cluster, but applications can't:
+//!
+//! - etcd has authentication enabled, and the spec has none. The agents' certificate passes.
+//! - A backup was restored with a newly created CA, and applications still have the old CA.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -8,8 +10,9 @@ use crate::controller::observe::{Observed, Pod};
 use crate::etcd::desired::Port;
 use crate::etcd::{ConditionType, OriginType, OwnedStatus, Reason};
 
-/// Nothing shows when the last client has got a new CA, so the advice ends after this time.
-const NEW_CA_TOLD_FOR: SignedDuration = SignedDuration::from_hours(24);
+/// How long after a restore the status advises to give clients the new CA. The controller can't see
+/// when all clients have it.
+const NEW_CA_ADVICE_DURATION: SignedDuration = SignedDuration::from_hours(24);
 
 /// Returns the reason and the message for an Etcd without authentication, if its cluster demands a
 /// user and only accepts the agents for their certificate.
@@ -31,7 +34,8 @@ pub(super) fn check_unwanted_authentication(observed: &Observed) -> Option<(Reas
     })
 }
 
-/// Whether a voter's agent has no key for tokens, and passes authentication by its certificate.
+/// Whether a voter reports that etcd demands a user, and accepts the agent's client certificate
+/// although the pod isn't set up for authentication.
 pub(super) fn has_user_by_certificate(observed: &Observed) -> bool {
     let voters = observed.inputs.pods.iter().filter(|pod| pod.is_voter());
     voters.filter_map(Pod::security).any(|report| report.is_user_by_certificate)
@@ -44,8 +48,8 @@ pub(super) fn lacks_authentication(status: &OwnedStatus) -> bool {
         .any(|reason| status.has_reason(ConditionType::AuthenticationReady, reason))
 }
 
-/// Returns the time of a backup that was just restored, if its clients can't have known the present
-/// CA of the client port.
+/// Returns the time of a recently restored backup, if the CA of the client port was created after
+/// it. Clients from that time don't trust this CA.
 pub(super) fn find_backup_before_ca(
     observed: &Observed,
     status: &OwnedStatus,
@@ -54,7 +58,7 @@ pub(super) fn find_backup_before_ca(
     let origin = status.data_origin.as_ref()?;
     let desired = inputs.etcd.desired();
     if origin.kind.parse() != Ok(OriginType::Restored)
-        || inputs.is_older(&origin.since, NEW_CA_TOLD_FOR)
+        || inputs.is_older(&origin.since, NEW_CA_ADVICE_DURATION)
         || !desired.has_own_ca(Port::Clients)
     {
         return None;
@@ -63,6 +67,7 @@ pub(super) fn find_backup_before_ca(
     let backed_up = origin.time.as_ref()?.parse().ok()?;
     let secret = Secrets::from_inputs(inputs)?.find(&desired.ca_secret())?;
     let ca = authority(secret, Port::Clients)?;
-    // A client that trusts a former CA accepts the successor that this CA has signed.
-    (ca.links.is_empty() && ca.is_newer_than(backed_up, inputs.now)).then_some(backed_up)
+    // A client that trusts a former CA also accepts a CA that the former has cross-signed.
+    let is_cross_signed = !ca.links.is_empty();
+    (!is_cross_signed && ca.is_newer_than(backed_up, inputs.now)).then_some(backed_up)
 }

@@ -1,8 +1,8 @@
 //! `status.dataOrigin`: which data the cluster has begun with.
 //!
-//! The evidence doesn't last: a permit ends with its pod, and only one volume has the record of a
-//! restore. So the status keeps an origin for as long as its cluster is the Etcd's. Without
-//! evidence, it names none.
+//! The evidence doesn't last: the permit to bootstrap an empty cluster ends with its pod, and only
+//! one volume has the record of a restore. So the status keeps an origin until the Etcd has another
+//! cluster. Without evidence, the field stays unset.
 
 use super::time;
 use crate::base::member::ClusterId;
@@ -18,6 +18,7 @@ use crate::etcd::{DataOrigin, OriginType, OwnedStatus};
 pub(super) fn find(observed: &Observed, status: &OwnedStatus) -> Option<DataOrigin> {
     let known = observed.inputs.etcd.status.data_origin.clone();
     let Some(cluster) = present_cluster(observed) else {
+        // No cluster is known just now. Keep the origin, unless the Etcd has never had members.
         return if observed.has_members { known } else { None };
     };
 
@@ -28,7 +29,7 @@ pub(super) fn find(observed: &Observed, status: &OwnedStatus) -> Option<DataOrig
         .or_else(|| find_empty(observed, cluster))
 }
 
-/// Returns the recorded cluster, or else the one in which the voters are.
+/// Returns the recorded cluster, or else the cluster that the voters report, if they agree.
 fn present_cluster(observed: &Observed) -> Option<ClusterId> {
     if observed.record.is_some() {
         return observed.cluster();
@@ -57,6 +58,7 @@ fn find_restored(inputs: &Inputs, status: &OwnedStatus, cluster: ClusterId) -> O
     let origin = match data.from {
         RestoredFrom::Backup { cluster, timeline, until, imported } => {
             let id = TimelineId { cluster, number: timeline };
+            // An imported timeline began as a snapshot file, which a person has put into the store.
             let kind = if imported { "an imported snapshot" } else { "the backup" };
             let origin = describe_backup(&data, &format!("{kind} of cluster {id}"), time(until));
             DataOrigin {
@@ -84,7 +86,8 @@ fn describe_backup(data: &RestoredData, backup: &str, until: String) -> DataOrig
     DataOrigin { time: Some(until), ..origin }
 }
 
-/// A member prepares a recovery and a revert alike, so only the operation tells them apart.
+/// Describes a cluster that was created from a member's data of the cluster `from`. The volume's
+/// record is the same for `recover` and `revert`, so only the operation tells them apart.
 fn describe_volume(data: &RestoredData, from: String, status: &OwnedStatus) -> DataOrigin {
     let new = Some(data.cluster.to_string());
     let is_revert = status.operations.iter().any(|it| it.kind == REVERT && it.cluster_id == new);
@@ -106,10 +109,12 @@ fn describe_volume(data: &RestoredData, from: String, status: &OwnedStatus) -> D
     }
 }
 
-/// The record of a join stays when another cluster succeeds the joined one.
+/// Returns the origin of a cluster that the Etcd has joined.
 fn find_joined(status: &OwnedStatus, cluster: ClusterId) -> Option<DataOrigin> {
     let join = status.bootstrap_with_existing_cluster.as_ref()?;
-    if !status.former_clusters.is_empty() {
+    // The record of the join stays in the status after a succession has replaced that cluster.
+    let was_replaced = !status.former_clusters.is_empty();
+    if was_replaced {
         return None;
     }
 
@@ -118,7 +123,8 @@ fn find_joined(status: &OwnedStatus, cluster: ClusterId) -> Option<DataOrigin> {
     Some(new_origin(OriginType::Joined, cluster, join.joined_at.clone(), &message))
 }
 
-/// Only a cluster that has just started shows why it is empty: the spec may change later.
+/// Returns the origin of a cluster that has just started empty, and isn't recorded yet. The reason
+/// comes from the spec's backup store, which may have changed at any later time.
 fn find_empty(observed: &Observed, cluster: ClusterId) -> Option<DataOrigin> {
     let starts_empty = |pod: &Pod| match &pod.permit {
         Some(HeldPermit::Valid(permit)) => {

@@ -1,4 +1,5 @@
-//! Events: each step in a cluster's life, once.
+//! Derives Kubernetes events from the changes between the stored and the next status, and from the
+//! planned writes.
 
 use crate::base::member::{Task, WaitReason};
 use crate::controller::change::deletion::orphaned_members;
@@ -31,7 +32,7 @@ pub(crate) struct EtcdEvent {
     pub write: Option<Write>,
 }
 
-/// Conditions whose changes are events. The members' own reports have separate events.
+/// Conditions that cause an event when their status changes.
 const CONDITIONS: [ConditionType; 9] = [
     ConditionType::Autoscaling,
     ConditionType::Bootstrapped,
@@ -44,7 +45,7 @@ const CONDITIONS: [ConditionType; 9] = [
     ConditionType::Writable,
 ];
 
-/// Conditions that appear during a migration, and whose reasons are events.
+/// Conditions of a migration, which cause an event when they appear or their reason changes.
 const MIGRATION_CONDITIONS: [ConditionType; 2] =
     [ConditionType::MembersAgree, ConditionType::SourcesLeft];
 
@@ -52,7 +53,7 @@ const MIGRATION_CONDITIONS: [ConditionType; 2] =
 /// count.
 const TEXT_MAX: usize = 900;
 
-/// Lists what is new in a status, and the steps that are news.
+/// Lists the events of one reconciliation. `after` is the status that it writes.
 pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> Vec<EtcdEvent> {
     let inputs = &observed.inputs;
     let before = &inputs.etcd.status;
@@ -82,7 +83,9 @@ pub(crate) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> V
     all.extend(
         after.operations.iter().filter_map(|operation| operation_changed(before, operation)),
     );
-    all.extend(plan.writes().iter().filter_map(|write| Some(write_taken(write)?.after(write))));
+    all.extend(
+        plan.writes().iter().filter_map(|write| Some(event_for_write(write)?.after_write(write))),
+    );
     all.extend(growth_requested(observed, plan));
     all.extend(quorum_given_up(inputs, plan));
     all.into_iter().map(EtcdEvent::cut).collect()
@@ -117,17 +120,19 @@ fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
         return None;
     }
 
-    // A repeated request for a PVC is no news.
+    // Only `next` gets an event. The plan also repeats the requests that were rejected.
     let (pod, claim) = growth(observed).next?;
     let size = observed.target.storage_capacity.as_text();
     let text = format!("the volume of {} is to grow from {} to {size}", pod.name, claim.requested);
     let grows = |write: &&Write| matches!(write, Write::GrowVolume { ordinal, .. } if *ordinal == pod.ordinal);
     let write = plan.writes().iter().find(grows)?;
-    Some(EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name).after(write))
+    Some(
+        EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name).after_write(write),
+    )
 }
 
 fn quorum_given_up(inputs: &Inputs, plan: &Plan) -> Option<EtcdEvent> {
-    // The pods go with the StatefulSet, which is deleted once.
+    // Tie the event to the deletion of the StatefulSet, which stops the members, and happens once.
     let deletes_pods =
         |write: &&Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
     let write = plan.writes().iter().find(deletes_pods)?;
@@ -137,7 +142,7 @@ fn quorum_given_up(inputs: &Inputs, plan: &Plan) -> Option<EtcdEvent> {
         "the quorum is given up: {members} stay in the cluster's list as dead members; if the \
          cluster lives on, remove each: etcdctl member remove ID"
     );
-    Some(EtcdEvent::new("QuorumGivenUp", "Leave", text).warning().after(write))
+    Some(EtcdEvent::new("QuorumGivenUp", "Leave", text).warning().after_write(write))
 }
 
 impl EtcdEvent {
@@ -152,8 +157,7 @@ impl EtcdEvent {
         }
     }
 
-    /// Returns the event about an operation that has reached a state. A queued operation is no
-    /// news.
+    /// Returns the event about an operation that has reached a state, or `None` while it is queued.
     pub(crate) fn of_operation(state: OpState, text: String) -> Option<Self> {
         let reason = match state {
             OpState::Pending => return None,
@@ -172,7 +176,7 @@ impl EtcdEvent {
         Self { member: Some(member.to_owned()), ..self }
     }
 
-    fn after(self, write: &Write) -> Self {
+    fn after_write(self, write: &Write) -> Self {
         Self { write: Some(write.clone()), ..self }
     }
 
@@ -195,13 +199,12 @@ fn condition_changed(
     let then = before.find(kind).map(|condition| condition.status.as_str());
     let is_bad = now.is_bad();
 
-    // A condition that is good from the beginning is no news.
-    let is_news = then != Some(&now.status) && (then.is_some() || is_bad);
+    // A condition that appears, and `Stalled` at any time, cause an event only with a bad status.
+    let has_changed = then != Some(&now.status);
+    let must_be_bad = then.is_none() || kind == ConditionType::Stalled;
+    let is_news = has_changed && (is_bad || !must_be_bad);
 
-    // An obstacle that passes is no news either.
-    let is_news = is_news && (kind != ConditionType::Stalled || is_bad);
-
-    // A join and a leave are `False` until they are done.
+    // These three are `False` while members join or leave, which is no cause for a warning.
     let is_warning = is_bad
         && ![
             ConditionType::Bootstrapped,
@@ -247,7 +250,7 @@ fn member_changed(
     before: Option<&OwnedMemberStatus>,
     member: &OwnedMemberStatus,
 ) -> Option<EtcdEvent> {
-    // The id on such a volume is in no member list of this cluster.
+    // The id on a volume with foreign data isn't this member's, so don't announce it as added.
     if member.reason == WaitReason::ForeignData.to_string() {
         return None;
     }
@@ -290,7 +293,7 @@ fn departed_event(inputs: &Inputs, after: &OwnedStatus, member: &str) -> EtcdEve
     EtcdEvent::new("MemberLeft", "Leave", text).about(member)
 }
 
-fn write_taken(write: &Write) -> Option<EtcdEvent> {
+fn event_for_write(write: &Write) -> Option<EtcdEvent> {
     Some(match write {
         Write::RecordCluster(cluster) => {
             EtcdEvent::new("ClusterRecorded", "Record", format!("the cluster has id {cluster}"))

@@ -15,12 +15,12 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
     let etcd = &observed.inputs.etcd;
     let (kind, what) =
         if etcd.is_terminating { ("Delete", "deletion") } else { ("Reconcile", "reconciliation") };
-    let (state, description) = match (plan.errors.is_empty(), plan.is_applied) {
-        (false, _) => {
-            ("Error", format!("{what} failed, and is tried again: see status.lastErrors"))
-        }
-        (true, true) => ("Succeeded", "every object is as the spec wants it".to_owned()),
-        (true, false) => ("Processing", format!("{what} is in progress")),
+    let (state, description) = if !plan.errors.is_empty() {
+        ("Error", format!("{what} failed, and is tried again: see status.lastErrors"))
+    } else if plan.is_applied {
+        ("Succeeded", "every object is as the spec wants it".to_owned())
+    } else {
+        ("Processing", format!("{what} is in progress"))
     };
 
     let before = etcd.status.last_operation.as_ref();

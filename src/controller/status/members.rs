@@ -8,21 +8,23 @@ use crate::controller::observe::membership::LEARNER;
 use crate::controller::observe::{Membership, Observed, Pod};
 use crate::etcd::{MemberReadiness, OwnedMemberStatus};
 
-/// Lists the members that have an id, by name. A member that isn't seen keeps only its id. A member
-/// is dropped only when it reports that it has left, or is outside of the cluster for good, because
-/// listed members forbid a new bootstrap.
+/// Lists the members that have an id, sorted by name. A member without a pod or a report stays in
+/// the list with its last id, and is dropped only once it has left the cluster. That matters, since
+/// the controller bootstraps no new cluster while the list has members.
 pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
     let etcd = &observed.inputs.etcd;
     let status = &etcd.status;
     let names = (0..observed.target.pods).map(|ordinal| etcd.member(ordinal));
     let names: BTreeSet<String> =
         names.chain(status.members.iter().map(|member| member.name.clone())).collect();
-    let needed = observed.target.pods;
+    let pods = observed.target.pods;
+    let is_stopped = pods == 0;
 
     let mut members = Vec::new();
     for name in names {
-        // A member beyond the needed pods has left.
-        if needed > 0 && etcd.ordinal(&name).is_some_and(|ordinal| ordinal >= needed) {
+        // A scale-in takes a pod away only after its member has left. Hibernation takes all pods
+        // away, and the members stay.
+        if !is_stopped && etcd.ordinal(&name).is_some_and(|ordinal| ordinal >= pods) {
             continue;
         }
         let before = status.members.iter().find(|member| member.name == name);
@@ -42,7 +44,8 @@ fn member(
     let pod = inputs.pod_of(&name);
     let report = pod.and_then(Pod::report);
 
-    // A member that somebody removed joins again, but not while the Etcd is being deleted.
+    // `Left` means at the controller's request. A member that is out of the cluster for another
+    // reason may join again, unless the Etcd is being deleted.
     let is_gone = |pod: &Pod| {
         pod.membership() == Membership::Left
             || (etcd.is_terminating && inputs.membership(pod).is_departed())
@@ -52,6 +55,8 @@ fn member(
     }
 
     let mut id = report.and_then(|report| report.id);
+    // A pod with a new volume reports no id, while the cluster still lists the id of its old one.
+    // A deletion has to remove that member too.
     if id.is_none() && etcd.is_terminating {
         id = etcd.ordinal(&name).and_then(|ordinal| observed.listed_id(ordinal));
     }

@@ -63,10 +63,10 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.recommendations = recommend(observed, &status);
     status.recommendations.extend(way_out);
 
-    let peers = &observed.security.next.peers;
-    status.peer_url_tls_enabled = (peers.level.min(peers.before) == TlsLevel::Tls).then_some(true);
+    status.peer_url_tls_enabled = do_all_peers_require_tls(observed).then_some(true);
     if let Some(secrets) = &observed.inputs.secrets {
         let name = OwnSecret::Binding.name(&etcd.name);
+        // `secret.etcd` is set only if the controller has created the Secret.
         let exists = secrets.iter().any(|secret| secret.name == name && secret.etcd.is_some());
         status.binding = exists.then_some(Binding { name });
     }
@@ -82,17 +82,25 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.bootstrap_with_existing_cluster = observed.join_record(time(observed.inputs.now));
     status.data_origin = data_origin::find(observed, &status);
 
+    // Remember a request to restore until there are members, even if the annotation is removed.
     let was_requested = etcd.status.restore_requested == Some(true);
     let is_requested = was_requested || etcd.annotations.contains_key(RESTORE);
     status.restore_requested = (is_requested && !observed.has_members).then_some(true);
 
-    // Flux reads no condition of an earlier generation.
+    // A stall counts as observed too, since Flux ignores `Stalled` until the generation matches.
     if plan.is_applied || status.holds(ConditionType::Stalled) {
         status.observed_generation = Some(etcd.generation);
     }
     record_replicas(&observed.inputs, &mut status);
     status.ready = Some(is_ready(observed, plan, &status, phase));
     status
+}
+
+/// Whether the peer port takes only TLS, both in new pods and in those that are yet to be replaced.
+fn do_all_peers_require_tls(observed: &Observed) -> bool {
+    let in_new_pods = observed.security.next.peers.level;
+    let in_old_pods = observed.security.next.peers.before;
+    in_new_pods == TlsLevel::Tls && in_old_pods == TlsLevel::Tls
 }
 
 /// Writes which users and passwords the cluster has, and since when.
@@ -141,19 +149,27 @@ fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase
         && !has_endangered_data(status)
 }
 
-/// Whether TLS and authentication are as wanted.
+/// Whether the conditions about TLS and authentication allow `status.ready`.
 fn is_secured(observed: &Observed, status: &OwnedStatus) -> bool {
-    let holds = |kind| status.find(kind).is_none() || status.holds(kind);
-    // The users can't change before the source has left, and a migration waits for `status.ready`
-    // before the source leaves.
-    let is_as_wanted = observed.security.authentication == Some(Authentication::Enabled)
-        && observed.security.wanted.authentication.is_some();
-    let awaits_source = (is_as_wanted || clients::has_user_by_certificate(observed))
-        && status.has_reason(ConditionType::AuthenticationReady, Reason::SharedCluster);
-    holds(ConditionType::TlsReady) && (holds(ConditionType::AuthenticationReady) || awaits_source)
+    let is_absent_or_true = |kind| status.find(kind).is_none() || status.holds(kind);
+    is_absent_or_true(ConditionType::TlsReady)
+        && (is_absent_or_true(ConditionType::AuthenticationReady)
+            || do_only_users_await_source(observed, status))
 }
 
-/// Returns how the cluster is, in one word.
+/// Whether etcd demands a user and accepts the agents, and only a change of the users waits for the
+/// source to leave. That must not block `status.ready`, for which a migration waits before it lets
+/// the source leave.
+fn do_only_users_await_source(observed: &Observed, status: &OwnedStatus) -> bool {
+    let is_enabled_in_etcd = observed.security.authentication == Some(Authentication::Enabled);
+    let is_in_spec = observed.security.wanted.authentication.is_some();
+    let are_agents_accepted =
+        (is_enabled_in_etcd && is_in_spec) || clients::has_user_by_certificate(observed);
+    are_agents_accepted
+        && status.has_reason(ConditionType::AuthenticationReady, Reason::SharedCluster)
+}
+
+/// Returns `status.health`. The first arm that matches decides.
 fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
     use ConditionStatus::{False, True};
 
@@ -161,6 +177,8 @@ fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
     match status.status_of(ConditionType::Ready) {
         _ if phase == Phase::Hibernated => "Halted",
         _ if matches!(phase, Phase::Bootstrapping | Phase::Joining) => "Provisioning",
+        // `Ready` stays `True` during an alarm, since etcd still answers reads. The safeguard is
+        // off only in a test of the model.
         _ if rejects_writes && Safeguard::PresentEvidence.is_on() => "NotReady",
         Some(True) if !status.holds(ConditionType::AllMembersReady) => "Critical",
         Some(True) if has_endangered_data(status) => "Critical",

@@ -47,10 +47,11 @@ impl Phase {
     /// Returns the first phase that applies.
     pub(super) fn now(observed: &Observed, plan: &Plan, is_joined: bool) -> Self {
         let inputs = &observed.inputs;
-        // A member that fails in a cluster at rest is no update.
-        let was_at_rest = Self::from_status(&inputs.etcd.status) == Some(Self::Running);
-        let updates =
-            updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_at_rest);
+        // `Return` waits for members to start. That is the end of an update, unless the phase was
+        // `Running`: then a member has merely failed.
+        let was_running = Self::from_status(&inputs.etcd.status) == Some(Self::Running);
+        let is_updating =
+            updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_running);
         if plan.is_open(Mechanism::Deletion) {
             Self::Deleting
         } else if inputs.succession().is_some() {
@@ -67,7 +68,7 @@ impl Phase {
             Self::Maintaining
         } else if departure(observed, plan).is_some() || new_members(observed).next().is_some() {
             Self::Scaling
-        } else if updates
+        } else if is_updating
             || plan.is_open(Mechanism::Objects)
             || plan.is_open(Mechanism::Authentication)
         {
@@ -78,7 +79,7 @@ impl Phase {
     }
 }
 
-/// Lists the mechanisms that keep a pod or a volume from matching the spec.
+/// Lists the unfinished mechanisms that bring a pod or a volume in line with the spec.
 pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress)> {
     plan.open().filter(|(mechanism, progress)| match mechanism {
         Mechanism::Template
@@ -89,7 +90,7 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
         | Mechanism::Tls
         | Mechanism::Replacement
         | Mechanism::Return => true,
-        // The condition `Supported` names a volume that can't grow.
+        // A volume that can't grow is no update under way. The condition `Supported` names it.
         Mechanism::Growth => !progress.is_stalled(),
         Mechanism::Takeover
         | Mechanism::Secrets
@@ -109,11 +110,15 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
     })
 }
 
-/// Says what is next for the members that leave a cluster which goes on.
+/// Describes the next step of removing members, in a scale-in or at the end of a migration. Returns
+/// `None` if no member is to leave.
 pub(super) fn departure<'p>(observed: &Observed, plan: &'p Plan) -> Option<&'p str> {
     let mut steps = vec![Mechanism::SourceStop, Mechanism::Departure];
-    // A comparison that a person has requested lets no member leave.
-    if observed.wished_comparison().is_none() || !observed.held_sources().is_empty() {
+    // A comparison is such a step, unless a person has requested it and no source member waits for
+    // its result.
+    let is_only_on_request =
+        observed.wished_comparison().is_some() && observed.held_sources().is_empty();
+    if !is_only_on_request {
         steps.push(Mechanism::Comparison);
     }
     steps.into_iter().find_map(|step| plan.progress(step).message())

@@ -143,7 +143,7 @@ fn command_to_patch(etcd: &Etcd, spec: &Value) -> String {
 }
 
 impl AdviceInputs<'_> {
-    /// Advises an operation only if the controller would accept the operation.
+    /// Advises the operation `remedy`. If the controller would reject it, says why instead.
     fn advise(self, remedy: Remedy<'_>, action: String, evidence: String) -> Advice {
         match remedy.way_out(self.observed) {
             Ok(way_out) => {
@@ -157,8 +157,8 @@ impl AdviceInputs<'_> {
         }
     }
 
-    /// Whether a restore, a recovery or a revert is under way. Advice that can wait would only
-    /// distract.
+    /// Whether a restore, a recovery or a revert is under way. Advice that isn't urgent is left out
+    /// meanwhile.
     fn is_restoring(self) -> bool {
         let restores = |pod: &Pod| {
             matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed))
@@ -166,13 +166,15 @@ impl AdviceInputs<'_> {
         self.inputs.succession().is_some() || self.pods.iter().any(restores)
     }
 
-    /// Whether the spec names no source. During a migration, the source decides.
-    fn is_alone(self) -> bool {
-        self.etcd.spec.source().is_none()
+    /// Whether the spec names a source. Advice on replicas, a backup store and security then waits
+    /// for the end of the migration.
+    fn has_source(self) -> bool {
+        self.etcd.spec.source().is_some()
     }
 }
 
-/// Says what shows that a wanted pod's node is lost, or that no node takes the pod with its volume.
+/// Returns the evidence that a pod is *stranded*: its node is lost, or no node takes the pod with
+/// its volume. A pod that a scale-in removes doesn't count.
 fn describe_stranded(facts: AdviceInputs<'_>, pod: &Pod) -> Option<String> {
     if pod.ordinal >= facts.target.members || !facts.inputs.is_stranded(pod) {
         return None;
@@ -183,7 +185,7 @@ fn describe_stranded(facts: AdviceInputs<'_>, pod: &Pod) -> Option<String> {
     })
 }
 
-/// Says what shows that a member has lost its data or its node.
+/// Returns the evidence that a member has lost its data or its node.
 fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
     let ordinal = facts.etcd.ordinal(member)?;
     let pod = facts.pods.iter().find(|pod| pod.ordinal == ordinal)?;
@@ -192,6 +194,7 @@ fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
             return Some(format!("the data of {} can't be read", pod.name));
         }
 
+        // An agent also reports `DataLost` for an earlier Etcd's data, which may be intact.
         if !facts.observed.has_earlier_data(pod) {
             return Some(format!("{} has lost its data", pod.name));
         }
@@ -204,6 +207,7 @@ fn describe_loss(facts: AdviceInputs<'_>, member: &str) -> Option<String> {
 }
 
 fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
+    // A wrong `spec.replicas` comes first, since correcting it loses no data.
     if !facts.status.holds(ConditionType::Ready)
         && let Some(SizeAdvice { evidence, scale }) = advise_size(facts.observed)
     {
@@ -226,7 +230,9 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     let is_lost = voters > 0
         && voters.saturating_sub(lost.len()) < quorum(voters)
         && !facts.status.holds(ConditionType::Ready);
-    if !is_lost || !facts.status.other_voters.is_empty() || facts.inputs.succession().is_some() {
+    // `voters` counts only this Etcd's members, which says nothing about a shared cluster's quorum.
+    let is_shared = !facts.status.other_voters.is_empty();
+    if !is_lost || is_shared || facts.inputs.succession().is_some() {
         return None;
     }
 
@@ -237,25 +243,25 @@ fn quorum_lost(facts: AdviceInputs<'_>) -> Option<Advice> {
     } else {
         ""
     };
-    let action = |step| format!("{first}if the lost members won't return, {step}");
-    let (step, page) = if facts.pods.iter().any(Pod::keeps_deleted_claim) {
-        // `recover` and `restore` refuse to end such a pod.
-        ("first secure the data of the deleted PVC", "deleted-pvc.md#without-a-quorum")
-    } else if lost.len() < voters {
-        return Some(facts.advise(
-            Remedy::Recover,
-            action("recover from a surviving member"),
+    let action = |step: &str| format!("{first}if the lost members won't return, {step}");
+    let read_page = |page: &str| AdviceStep::Run(format!("etcd-warden explain docs/{page}"));
+    Some(if facts.pods.iter().any(Pod::keeps_deleted_claim) {
+        // The volume of a deleted PVC ends with its pod, so `recover` and `restore` won't stop it.
+        Advice {
+            action: action("first secure the data of the deleted PVC"),
             evidence,
-        ));
+            step: read_page("deleted-pvc.md#without-a-quorum"),
+        }
+    } else if lost.len() < voters {
+        facts.advise(Remedy::Recover, action("recover from a surviving member"), evidence)
     } else if backup_store(facts.etcd).is_ok() {
-        return Some(facts.advise(Remedy::Restore, action("restore a backup"), evidence));
+        facts.advise(Remedy::Restore, action("restore a backup"), evidence)
     } else {
-        ("restore a snapshot or start empty, since there is no backup store", "recover.md")
-    };
-    Some(Advice {
-        action: action(step),
-        evidence,
-        step: AdviceStep::Run(format!("etcd-warden explain docs/{page}")),
+        Advice {
+            action: action("restore a snapshot or start empty, since there is no backup store"),
+            evidence,
+            step: read_page("recover.md"),
+        }
     })
 }
 
@@ -363,16 +369,16 @@ fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
     let (pod, first) = expiring.min_by_key(|(_, certificate)| &certificate.at)?;
     let evidence = format!("the one of {} is valid until {} ({})", pod.name, first.at, first.file);
     let config = &facts.etcd.spec.etcd;
-    let own = if first.file.contains("/peer/") {
+    let secrets_in_spec = if first.file.contains("/peer/") {
         config.peer_url_tls.as_ref().map(|tls| &tls.secrets)
     } else {
         config.client_url_tls.as_ref()
     };
 
-    let command = match own {
+    let command = match secrets_in_spec {
         Some(tls) => {
-            // The path is that of the mounted file, or of the file's checked copy. The copies of a
-            // port share one directory.
+            // The agent names the client certificate in its mounted Secret, or its own copy of it.
+            // That copy is next to the server certificate, so only the file name tells them apart.
             let is_of_client = first.file.starts_with(TlsFiles::CLIENT.client)
                 || first.file.ends_with("/client/client.crt");
             let secret = match &tls.client_tls_secret_ref {
@@ -387,6 +393,7 @@ fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
                 facts.etcd.namespace
             )
         }
+        // The certificate is an issued one, which a person doesn't replace.
         None => format!("etcd-warden status {} -n {}", facts.etcd.name, facts.etcd.namespace),
     };
     Some(Advice {
@@ -397,6 +404,7 @@ fn certificate_expires(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
+    // An agent reports `quota_used`, in percent, only when its database is near the quota.
     let reported = facts.pods.iter().filter_map(|pod| Some((pod.report()?.quota_used?, &pod.name)));
     let (used, pod) = reported.max_by_key(|(used, _)| *used)?;
     let bytes = |size: &str| Quantity::read(size)?.rounded_up();
@@ -426,17 +434,24 @@ fn quota_nearly_full(facts: AdviceInputs<'_>) -> Option<Advice> {
 fn voters_on_one_node(facts: AdviceInputs<'_>) -> Option<Advice> {
     let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for pod in facts.pods.iter().filter(|pod| pod.ordinal < facts.etcd.spec.replicas) {
-        nodes.entry(pod.node.as_deref()?).or_default().push(&pod.name);
+        // No advice until every pod is scheduled.
+        let node = pod.node.as_deref()?;
+        nodes.entry(node).or_default().push(&pod.name);
     }
 
     let voters = usize::try_from(facts.etcd.spec.replicas).ok()? + facts.status.other_voters.len();
-    let (node, pods) =
-        nodes.iter().find(|(_, pods)| voters > 2 && voters - pods.len() < quorum(voters))?;
+    // One or two voters survive no failure, wherever they run.
+    if voters <= 2 {
+        return None;
+    }
+
+    let (node, pods) = nodes.iter().find(|(_, pods)| voters - pods.len() < quorum(voters))?;
     let constraint = json!({
         "topologyKey": "kubernetes.io/hostname", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule",
         "labelSelector": {"matchLabels": {"app.kubernetes.io/part-of": facts.etcd.name}},
     });
 
+    // A merge patch replaces the whole list, so repeat the constraints for other topology keys.
     let others = facts.etcd.spec.scheduling_constraints.topology_spread_constraints.iter();
     let others = others
         .filter(|other| other.topology_key != "kubernetes.io/hostname")
@@ -476,7 +491,7 @@ fn source_in_manifest(facts: AdviceInputs<'_>) -> Option<Advice> {
 
 fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {
     let voters = facts.etcd.spec.replicas;
-    if !facts.is_alone() || !facts.status.other_voters.is_empty() || !voters.is_multiple_of(2) {
+    if facts.has_source() || !facts.status.other_voters.is_empty() || !voters.is_multiple_of(2) {
         return None;
     }
 
@@ -487,7 +502,8 @@ fn even_voters(facts: AdviceInputs<'_>) -> Option<Advice> {
     })
 }
 
-/// `import` turns compaction off for a source that has never compacted.
+/// Advises compaction after a migration. `etcd-warden import` turns it off in the manifest for a
+/// source that has never compacted.
 fn compaction_off(facts: AdviceInputs<'_>) -> Option<Advice> {
     let is_off = facts.etcd.desired().compaction_retention() == "0";
     if !is_off || !facts.status.holds(ConditionType::SourcesLeft) {
@@ -503,7 +519,7 @@ fn compaction_off(facts: AdviceInputs<'_>) -> Option<Advice> {
 }
 
 fn no_backup(facts: AdviceInputs<'_>) -> Option<Advice> {
-    if !facts.is_alone() || backup_store(facts.etcd).is_ok() {
+    if facts.has_source() || backup_store(facts.etcd).is_ok() {
         return None;
     }
 
@@ -537,7 +553,7 @@ fn backup_not_verified(facts: AdviceInputs<'_>) -> Option<Advice> {
 
 /// Names the largest gap in the protection of the data.
 fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
-    if !facts.is_alone() || facts.is_restoring() {
+    if facts.has_source() || facts.is_restoring() {
         return None;
     }
 
@@ -557,6 +573,7 @@ fn unprotected(facts: AdviceInputs<'_>) -> Option<Advice> {
         let action = "remove spec.security.plainClients once all clients use TLS";
         (action, "clients can connect without it", json!({"plainClients": null}))
     } else if config.auth_secret_ref.is_none() && security.authentication.is_none() {
+        // etcd has authentication already, and the condition `AuthenticationReady` says what to do.
         if lacks_authentication(facts.status) {
             return None;
         }
@@ -579,6 +596,7 @@ fn old_password(facts: AdviceInputs<'_>) -> Option<Advice> {
     let patch = if facts.etcd.spec.etcd.auth_secret_ref.is_some() {
         json!({"stringData": {place.key: "PASSWORD"}})
     } else {
+        // The Secret is the controller's, which generates a password if the key is missing.
         json!({"data": {place.key: null}})
     };
 
@@ -595,18 +613,21 @@ fn old_password(facts: AdviceInputs<'_>) -> Option<Advice> {
 
 fn slow_disk(facts: AdviceInputs<'_>) -> Option<Advice> {
     let slow = facts.pods.iter().map(|pod| (pod.usage().slow_fsync_milliseconds, &pod.name));
-    let (time, pod) = slow.max().filter(|(time, _)| *time > 0)?;
+    // An agent reports 0 for a disk that isn't slow, and otherwise the upper bound of the histogram
+    // bucket with the 99th percentile. Each of etcd's buckets begins at half of its upper bound.
+    let (upper_bound, pod) = slow.max().filter(|(time, _)| *time > 0)?;
     Some(Advice {
         action: "move to a faster storage class".to_owned(),
         evidence: format!(
             "1 % of the writes to the WAL of {pod} take over {} ms, and etcd needs less than 10",
-            time / 2
+            upper_bound / 2
         ),
         step: AdviceStep::Patch(json!({"storageClass": "CLASS", "replaceVolumes": true})),
     })
 }
 
 fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
+    /// The advised size is a multiple of this.
     const STEP_BYTES: u64 = 64 << 20;
     /// A smaller excess isn't worth a change.
     const WASTED_BYTES: u64 = 1 << 30;
@@ -617,19 +638,23 @@ fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
     let cpu = resources.requests.as_ref().and_then(|requests| requests.get("cpu").cloned());
     let [request, limit] = [resources.requests, resources.limits]
         .map(|all| Quantity::read(&all?.get("memory")?.0)?.rounded_up());
-    let is_scaled = facts.status.autoscaling.as_ref().is_some_and(|scaled| scaled.memory.is_some())
-        || facts.pods.iter().any(|pod| pod.has_vertical_autoscaler);
+    let is_autoscaled =
+        facts.status.autoscaling.as_ref().is_some_and(|scaled| scaled.memory.is_some())
+            || facts.pods.iter().any(|pod| pod.has_vertical_autoscaler);
+    // Kubernetes defaults a missing request to the limit.
     let request = request.or(limit).unwrap_or_default();
-    let enough = (used / 2).saturating_mul(3).div_ceil(STEP_BYTES) * STEP_BYTES;
+    let with_headroom = (used / 2).saturating_mul(3);
+    let enough = with_headroom.div_ceil(STEP_BYTES) * STEP_BYTES;
 
     // A member that has just started, or hasn't got its data yet, shows nothing about its need for
     // memory.
     let is_settled = |pod: &Pod| {
         pod.created.is_some_and(|created| facts.inputs.now.duration_since(created).as_hours() >= 24)
     };
-    let (action, kind, present) = match limit {
+    let (action, field, present) = match limit {
         Some(limit) if used > limit / 5 * 4 => ("raise the memory limit", "limits", limit),
-        _ if is_scaled => return None,
+        // Leave the request to the autoscaler.
+        _ if is_autoscaled => return None,
         _ if used > request => ("request more memory", "requests", request),
         _ if request / 4 > used
             && request - used > WASTED_BYTES
@@ -641,10 +666,12 @@ fn memory(facts: AdviceInputs<'_>) -> Option<Advice> {
     };
 
     let next = match limit {
-        Some(limit) if kind == "requests" => enough.min(limit),
+        Some(limit) if field == "requests" => enough.min(limit),
         _ => enough,
     };
-    let mut change = json!({kind: {"memory": quantity(next)}});
+    let mut change = json!({field: {"memory": quantity(next)}});
+    // The default CPU request applies only while the spec has no `resources`, so the patch that
+    // adds them has to repeat it.
     if facts.target.resources.is_none()
         && let Some(Value::Object(requests)) = change.get_mut("requests")
     {

@@ -1,5 +1,5 @@
-//! Chooses the stall that the status shows: in the condition `Stalled`, and in parts as a
-//! recommendation.
+//! Chooses the stall that the status shows. The condition `Stalled` has its whole message, and a
+//! recommendation has its cause, next step and command as separate fields.
 
 use super::MESSAGE_MAX;
 use super::phase::{departure, updates};
@@ -14,7 +14,8 @@ use crate::etcd::{ConditionType, OwnedStatus, Reason, Recommendation};
 
 /// The type of the recommendation that ends a stall or an outage.
 pub(crate) const WAY_OUT: &str = "WayOut";
-/// The same, if the evidence only repeats what a pod shows.
+/// Replaces [`WAY_OUT`] if the cause only repeats what members report: a wait, an alarm or an
+/// outage.
 pub(crate) const MEMBER_WAY_OUT: &str = "MemberWayOut";
 
 /// A stall, with the reason of the condition `Stalled`.
@@ -25,7 +26,7 @@ pub(crate) struct StalledCondition {
 }
 
 impl StalledCondition {
-    /// Returns `None` if nothing blocks the controller.
+    /// Returns the first stall that applies, or `None` if nothing blocks the controller.
     pub(crate) fn find(observed: &Observed, plan: &Plan) -> Option<Self> {
         let found = |reason, stall| Some(Self { reason, stall });
         if let Some(difference) = observed.difference()
@@ -35,6 +36,7 @@ impl StalledCondition {
             return found(Reason::MembersDisagree, Stall::from_difference(difference));
         }
 
+        // A stall is only `Hindered`, with the status `Unknown`, until it has lasted for a while.
         if let Some(stall) = plan.stalls().next().or(plan.obstacle.as_ref()) {
             let is_lasting = plan.waits.stalls.has_lasted()
                 || plan.overdue.is_some()
@@ -42,6 +44,8 @@ impl StalledCondition {
             let reason = if is_lasting { Reason::NoProgress } else { Reason::Hindered };
             return found(reason, stall.clone());
         }
+
+        // A member keeps failing to start or to join.
         if plan.waits.failures.has_lasted()
             && let Some(attempt) = plan.progress(Mechanism::Return).message()
         {
@@ -49,12 +53,16 @@ impl StalledCondition {
             return found(Reason::NoProgress, Stall::from_cluster(observed, &cause));
         }
 
+        // An alarm is no stall while an operation or an update may still clear it, such as a
+        // defragmentation or a higher quota.
         let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
         let cause = "etcd rejects writes: see the condition Writable";
         if !has_remedy && let Some(stall) = Stall::find_alarm(observed, cause) {
             return found(Reason::NotWritable, stall);
         }
-        found(Reason::DeadlineExceeded, plan.overdue.clone()?)
+
+        let overdue_wait = plan.overdue.clone()?;
+        found(Reason::DeadlineExceeded, overdue_wait)
     }
 }
 
@@ -67,12 +75,14 @@ pub(crate) fn find_obstacle(observed: &Observed, plan: &Plan) -> Option<Stall> {
 /// Whether `Stalled` is `True`, and the spec hasn't been corrected since.
 fn is_stalled_already(inputs: &Inputs) -> bool {
     let etcd = &inputs.etcd;
-    let is_corrected =
-        etcd.status.observed_generation != Some(etcd.generation) && inputs.inventory.is_none();
+    // For an Etcd that is or was etcd-druid's, `observedGeneration` can lag without a new spec.
+    let is_from_druid = inputs.inventory.is_some();
+    let is_corrected = etcd.status.observed_generation != Some(etcd.generation) && !is_from_druid;
     etcd.status.holds(ConditionType::Stalled) && !is_corrected
 }
 
-/// Returns the first stall that doesn't merely repeat the result of a comparison.
+/// Returns the first stall that doesn't merely repeat the result of comparing the members' keys,
+/// either directly or as the reason why a learner waits.
 pub(super) fn find_unrelated_stall<'p>(inputs: &Inputs, plan: &'p Plan) -> Option<&'p Stall> {
     for (mechanism, progress) in plan.open() {
         let Some(stall) = progress.stall() else { continue };
@@ -91,7 +101,7 @@ fn waits_for_difference(pod: &Pod) -> bool {
     verdict == Some(Verdict::Different) && pod.wait_reason() == Some(WaitReason::SourceMismatch)
 }
 
-/// Returns the next step of a stall. An outage has one too, even before it counts as a stall.
+/// Recommends the next step of the stall, or of an outage that doesn't count as a stall yet.
 pub(super) fn recommend_way_out(
     observed: &Observed,
     plan: &Plan,

@@ -8,7 +8,8 @@ use crate::controller::observe::Observed;
 use crate::controller::plan::{Mechanism, Plan};
 use crate::etcd::{ConditionStatus, ConditionType, OwnedCondition, OwnedStatus};
 
-/// Returns the phase in a state, unless the controller runs the cluster.
+/// Returns the phase for a state of the takeover. Returns `None` if the controller runs the
+/// cluster, so that the ordinary phases apply.
 pub(crate) const fn takeover_phase(state: TakeoverState) -> Option<Phase> {
     match state {
         TakeoverState::ManagedByDruid | TakeoverState::DruidRuns | TakeoverState::ChecksFailed => {
@@ -20,9 +21,10 @@ pub(crate) const fn takeover_phase(state: TakeoverState) -> Option<Phase> {
     }
 }
 
-/// Returns the status of the condition `TakenOver` in a state.
+/// Returns the status of the condition `TakenOver` for a state of the takeover.
 pub(super) const fn condition_status(state: TakeoverState) -> ConditionStatus {
-    if takeover_phase(state).is_none() { ConditionStatus::True } else { ConditionStatus::False }
+    let controller_runs_cluster = takeover_phase(state).is_none();
+    if controller_runs_cluster { ConditionStatus::True } else { ConditionStatus::False }
 }
 
 pub(crate) fn takeover_status(
@@ -50,12 +52,13 @@ pub(crate) fn takeover_status(
     }
 
     if matches!(state, TakeoverState::InProgress | TakeoverState::HandingBack) {
-        // Admission must not go by a version that etcd-druid doesn't update.
+        // Admission checks images against this version, which would go stale under etcd-druid.
         status.cluster_version = None;
-        // etcd-druid restores a cluster under its former id.
+        // An origin is kept while the cluster id stays. etcd-druid restores a cluster under the
+        // same id, so the origin could become wrong unnoticed.
         status.data_origin = None;
 
-        // Nothing updates the other conditions meanwhile.
+        // Drop the other conditions, since nothing updates them meanwhile.
         let message = "the cluster is being taken over or handed back: see the condition TakenOver";
         status.conditions =
             vec![condition(ConditionType::Ready, ConditionStatus::Unknown, message)];
@@ -72,10 +75,12 @@ pub(crate) fn takeover_status(
         status.last_errors = Vec::new();
     }
 
-    // `observedGeneration` stays unset: etcd-druid would take it for its own, and stop halfway.
+    // Show `Stalled` while etcd-druid runs too, and remove it afterwards. Unlike above, don't set
+    // `observedGeneration`: etcd-druid would think that it has applied the spec, and stop halfway.
+    let stored_state = TakeoverState::from_etcd(etcd);
     if state == TakeoverState::DruidRuns {
         set_condition(&mut status, check_stalled(observed, plan));
-    } else if TakeoverState::from_etcd(etcd) == Some(TakeoverState::DruidRuns) {
+    } else if stored_state == Some(TakeoverState::DruidRuns) {
         status.conditions.retain(|condition| condition.kind != ConditionType::Stalled);
     }
 

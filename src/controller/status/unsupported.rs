@@ -21,25 +21,25 @@ pub fn why_ignored(path: &str) -> Option<&'static str> {
     effects::why_ignored(path)
 }
 
-/// Namespaces of references to Secrets. A pod mounts only Secrets of its own namespace, and
-/// admission accepts no other namespace. The suffix matches `secretRef` and `…SecretRef`.
+/// The end of the path of a Secret reference's namespace, for both `secretRef` and `…SecretRef`.
+/// The field has no effect: a pod mounts only Secrets of its own namespace.
 #[cfg(test)]
-const OWN_NAMESPACE: &str = "ecretRef.namespace";
+const SECRET_NAMESPACE_SUFFIX: &str = "ecretRef.namespace";
 
-/// Whether a field is named as not acted on.
+/// Whether the condition `Supported` can name a field as having no effect.
 #[cfg(test)]
 pub(crate) fn is_named(path: &str) -> bool {
-    path.ends_with(OWN_NAMESPACE) || why_ignored(path).is_some()
+    path.ends_with(SECRET_NAMESPACE_SUFFIX) || why_ignored(path).is_some()
 }
 
 /// Lists the fields that a spec asks for and the controller doesn't act on, each with the reason.
 /// The CRD's defaults don't count: the user didn't set them.
 pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
-    let written =
+    let value_at =
         |names: &[&str]| names.iter().try_fold(&spec, Value::get).cloned().unwrap_or_default();
     let provider = etcd.spec.backup.store.as_ref().and_then(|store| store.provider.as_deref());
-    let ignored = effects::ignored_fields(written, provider);
+    let ignored = effects::ignored_fields(value_at, provider);
     let ignored = ignored.into_iter().map(|(field, why)| (field, why.to_string()));
     let fields = ignored.chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
@@ -50,12 +50,12 @@ pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
         .chain(unknown)
         .chain(unusable_requests(etcd, &target.departed))
         .chain(settings)
-        .chain(references(etcd))
-        .chain(frozen(etcd, target))
+        .chain(secrets_in_other_namespaces(etcd))
+        .chain(changed_frozen_fields(etcd, target))
         .collect()
 }
 
-fn references(etcd: &Etcd) -> Vec<String> {
+fn secrets_in_other_namespaces(etcd: &Etcd) -> Vec<String> {
     let etcd_spec = &etcd.spec.etcd;
     let blocks = [
         ("clientUrlTls", etcd_spec.client_url_tls.as_ref()),
@@ -92,8 +92,9 @@ fn references(etcd: &Etcd) -> Vec<String> {
     found
 }
 
-/// Lists the fields in which the spec differs from what members are registered with.
-fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
+/// Lists the ports and URLs that the spec has changed, although existing members have to keep
+/// theirs.
+fn changed_frozen_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let Some(frozen) = &target.frozen else { return Vec::new() };
     let registered = &frozen.config.endpoints;
     let mut found = Vec::new();
@@ -105,6 +106,7 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
         add("spec.etcd.serverPort", registered.peer_port.to_string());
     }
 
+    // The scheme may change with TLS, so compare all URLs as `http`.
     let plain = |url: &String| Scheme::Http.applied_to(url);
     for port in Port::ALL {
         let all = desired.further_urls(port);
@@ -117,6 +119,7 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
                 continue;
             }
 
+            // Peer URLs have two fields. Name the older one, unless the newer one is or was in use.
             let is_former =
                 port == Port::Peers && !kept.overrides && desired.urls_block(port).is_none();
             let field = if is_former { FORMER_PEER_URLS } else { port.urls_field() };
@@ -128,7 +131,7 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     found
 }
 
-/// Returns the further URLs that a member has.
+/// Returns the URLs that an existing member advertises next to its pod's own, or in their place.
 fn registered_urls<'a>(registered: &'a Endpoints, port: Port, member: &str) -> FurtherUrls<'a> {
     let advertised = registered.advertised.get(member);
     match port {

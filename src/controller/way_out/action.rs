@@ -30,15 +30,16 @@ pub(crate) enum Edit {
     Delete,
     /// The Etcd is deleted, and created again on its PVCs.
     Recreate,
-    /// The same, and the new Etcd names no source.
+    /// Like `Recreate`, and the new Etcd names no source.
     RecreateWithoutSource,
-    /// The same, and the new Etcd names the source's present members.
+    /// Like `Recreate`, and the new Etcd names the source's present members.
     ImportAgain,
     /// The Etcd is deleted, and created under another name.
     Rename,
     /// The Etcd is deleted, and created again without these volumes.
     StartEmpty(KeptVolumes),
-    /// The same, though its members can't leave their cluster. The new Etcd joins its source.
+    /// Like `StartEmpty`, but the new Etcd joins its source. The deletion doesn't wait for the old
+    /// members, which can't leave their cluster.
     JoinAgain(KeptVolumes),
 }
 
@@ -55,7 +56,8 @@ impl Edit {
             | Self::RecreateWithoutSource
             | Self::ImportAgain
             | Self::Rename => true,
-            // In a manifest, this consent would also cover every later loss of the quorum.
+            // In a manifest, `AllowQuorumLoss` would also allow every later loss of the quorum. The
+            // other three create the Etcd again from the same manifest.
             Self::AllowQuorumLoss | Self::Recreate | Self::StartEmpty(_) | Self::JoinAgain(_) => {
                 false
             }
@@ -88,7 +90,7 @@ pub(crate) enum ObjectChange {
         by_force: bool,
         proof: OtherCopy,
     },
-    /// The same, but the `PersistentVolume` stays.
+    /// Like `DeleteVolume`, but the `PersistentVolume` stays.
     SetVolumeAside {
         ordinal: u32,
         by_force: bool,
@@ -105,7 +107,8 @@ pub(crate) enum ObjectChange {
     SwapVolumes(u32, u32),
     /// The PVC with this name loses its owner references.
     DisownClaim(String),
-    /// The pod with this ordinal is deleted, and its successor has a valid token.
+    /// The pod with this ordinal is deleted, so that the next pod gets a valid `ServiceAccount`
+    /// token.
     RenewToken(u32),
     DeleteAllPods,
     /// These nodes are marked as out of service.
@@ -189,6 +192,7 @@ impl KeptVolumes {
             kept.claims.push(claim.name.clone());
             match &claim.volume {
                 Some(volume) => kept.volumes.push(volume.clone()),
+                // Only a bound PVC has a capacity. An unbound PVC has no volume to retain.
                 None if claim.capacity.is_some() => kept.volumes.push(UNKNOWN_VOLUME.to_owned()),
                 None => {}
             }

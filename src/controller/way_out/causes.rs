@@ -13,7 +13,8 @@ use crate::controller::observe::security::Hazard;
 use crate::controller::observe::trial::{NoSuccessor, PodBlocker};
 use crate::controller::sync_error::{SyncError, SyncErrorCode};
 
-/// The policies in `data-deletion.yaml` look for the words `rename it`.
+/// The instruction for an Etcd whose name is taken. Keep the words `rename it`: the admission
+/// policies in `data-deletion.yaml` look for them.
 const RENAME: &str = "Delete this Etcd, and rename it";
 
 impl Stall {
@@ -83,6 +84,7 @@ impl Stall {
         Self::new(blocker.to_string(), way_out)
     }
 
+    /// Returns the stall for a pod that is kept because its replacement couldn't be created.
     pub(crate) fn from_no_successor(observed: &Observed, error: &NoSuccessor) -> Self {
         let preface = format!("{} isn't deleted, since it wouldn't return: ", error.pod);
         Self::from_pod_blocker(observed, &error.blocker).after(&preface)
@@ -102,6 +104,7 @@ impl Stall {
         Self::new(risk.to_string(), way_out)
     }
 
+    /// Returns the stall for Secrets with which a member wouldn't return from a restart.
     pub(crate) fn from_hazard(observed: &Observed, hazard: &Hazard) -> Self {
         match hazard {
             Hazard::Unusable(why) => Self::from_secret(why),
@@ -112,18 +115,19 @@ impl Stall {
     }
 
     /// Returns the ways out if running members trust only a CA that the Secrets no longer have.
-    /// All pods may restart at once with the new CA, if that is safe.
+    /// The first is to put the former Secrets back. The second is to restart all pods at once with
+    /// the new CA, unless the cluster is shared, or a volume would end with its pod.
     pub(crate) fn from_lost_ca(observed: &Observed, cause: String, instruction: &str) -> Self {
-        let restore = WayOut::repair(Cause::Secret);
+        let restore_secret = WayOut::repair(Cause::Secret);
         if observed.security.is_shared {
-            return Self::new(cause, restore.saying(instruction));
+            return Self::new(cause, restore_secret.saying(instruction));
         }
         if observed.on_deleted_claims().next().is_some() {
             let instruction = format!("{instruction}. Delete no pod, since a PVC is deleted");
-            return Self::new(cause, restore.saying(instruction));
+            return Self::new(cause, restore_secret.saying(instruction));
         }
 
-        Self::new(cause, restore.saying(instruction))
+        Self::new(cause, restore_secret.saying(instruction))
             .or(WayOut::change(&observed.inputs.etcd, ObjectChange::DeleteAllPods))
     }
 }
@@ -138,11 +142,13 @@ impl WayOut {
             return Self::spare_source(observed);
         }
 
-        // A StatefulSet may take the only copy of its data with it, and its pods may need the
-        // objects of its name. Any pod may use the ServiceAccount `default`.
+        // Advise no deletion while another owner has a StatefulSet of this Etcd's name. Deleting it
+        // may lose the only copy of its data, and its pods may need the other objects.
         let set = observed.inputs.object(Kind::StatefulSet, &etcd.name);
-        let may_be_needed = set.is_some_and(|set| !observed.inputs.owns(set))
-            || (kind == Kind::ServiceAccount.name() && name == "default");
+        let has_foreign_set = set.is_some_and(|set| !observed.inputs.owns(set));
+        // Any pod of the namespace may use this account.
+        let is_default_account = kind == Kind::ServiceAccount.name() && name == "default";
+        let may_be_needed = has_foreign_set || is_default_account;
         if !may_be_needed {
             Self::change(etcd, ObjectChange::DeleteForeign { kind, name: name.to_owned() })
         } else if observed.has_members {
@@ -177,7 +183,7 @@ impl Observed {
         Some(Stall::from_risk(self, &self.find_deleted_claims()?))
     }
 
-    /// Names the links that have stayed broken, and their consequence.
+    /// Returns the stall for members that have been unable to reach each other for a while.
     pub(crate) fn explain_partition(&self) -> Option<Stall> {
         let confirmed = self.inputs.broken_links().into_iter().filter(|link| link.is_confirmed);
         let confirmed: Vec<String> = confirmed.map(|link| link.describe()).collect();
@@ -193,11 +199,14 @@ impl Observed {
     }
 }
 
-/// Returns the way out for a PVC that has lost its finalizer, so that its volume may be gone.
+/// Advises to give up a volume and restore the backup, as the last resort of a cluster that has no
+/// quorum and isn't shared.
 fn fall_back_on_backup(observed: &Observed) -> Option<WayOut> {
-    if !observed.inputs.etcd.status.other_voters.is_empty() || has_quorum(observed) {
+    let is_shared = !observed.inputs.etcd.status.other_voters.is_empty();
+    if is_shared || has_quorum(observed) {
         return None;
     }
+    // The PVC object no longer exists, since it has lost its finalizer. Its volume may be gone too.
     let pod = observed.on_deleted_claims().find(|pod| pod.claim.is_none())?;
     let (proof, until) = OtherCopy::find_in_backup(observed)?;
 
@@ -209,6 +218,7 @@ fn fall_back_on_backup(observed: &Observed) -> Option<WayOut> {
     )))
 }
 
+/// Returns the ways to save the data of deleted PVCs, whose volumes end with their pods.
 fn for_deleted_claims(observed: &Observed, cause: String) -> Stall {
     let etcd = &observed.inputs.etcd;
     if observed.inputs.pods.iter().all(|pod| pod.runs_no_etcd() || pod.trouble.is_some()) {
@@ -227,6 +237,7 @@ fn for_deleted_claims(observed: &Observed, cause: String) -> Stall {
         return Stall::new(cause, WayOut::run(etcd, Command::RescueVolumes));
     }
 
+    // The Etcd is to hibernate, and still runs its pods.
     let pods = observed.target.pods;
     let wake = WayOut::edit(etcd, Edit::Scale(pods))
         .saying(format!("Set spec.replicas to {pods}, so that it can move to new volumes"));

@@ -25,13 +25,14 @@ impl Stall {
         stall.quoting(&pod.name)
     }
 
-    /// Gives a wait for the members the ways out of whatever is wrong with the cluster.
+    /// Returns a stall with `cause`, and the ways out for the first thing that is wrong with the
+    /// cluster. If nothing is known, it points to the container logs.
     pub(crate) fn from_cluster(observed: &Observed, cause: &str) -> Self {
         Self::from_cluster_state(observed, cause)
             .unwrap_or_else(|| Self::new(cause, WayOut::repair(Cause::Member)))
     }
 
-    /// The same, but returns `None` if nothing is known to be wrong with the cluster.
+    /// Like [`Self::from_cluster`], but returns `None` if nothing is known to be wrong.
     pub(crate) fn from_cluster_state(observed: &Observed, cause: &str) -> Option<Self> {
         let mut pods = observed
             .inputs
@@ -42,16 +43,16 @@ impl Stall {
             .or_else(|| Self::find_alarm(observed, cause))
             .or_else(|| Self::find_outvoted(observed, cause))
             .or_else(|| Self::find_down_voters(observed, cause))
-            .or_else(|| Self::find_absent_part(observed, cause))
+            .or_else(|| Self::find_unavailable_members(observed, cause))
     }
 
-    fn find_absent_part(observed: &Observed, cause: &str) -> Option<Self> {
-        let part = find_missing_part(observed)?;
-        let recover = match part {
+    fn find_unavailable_members(observed: &Observed, cause: &str) -> Option<Self> {
+        let to_repair = find_cause_of_unavailability(observed)?;
+        let recover = match to_repair {
             Cause::Voters(_) => WayOut::recover_alone(observed),
             _ => None,
         };
-        Some(Self::new(cause, WayOut::repair(part)).or(recover))
+        Some(Self::new(cause, WayOut::repair(to_repair)).or(recover))
     }
 
     /// Returns the ways out for the voters of other owners that are down.
@@ -62,9 +63,10 @@ impl Stall {
         }
         let start = WayOut::repair(Cause::Voters(down.values().cloned().collect()));
 
-        // If members differ, the right copy may be on that voter.
+        // Advise no removal while members have different keys: the down voter's may be right.
         let can_remove = has_quorum(observed) && observed.difference().is_none();
-        // On an overloaded node, a member can miss a check and still answer its own agent.
+        // Nor if its own Etcd reports it as serving. On an overloaded node, a member can miss our
+        // health check and still answer its own agent.
         let serves = |name| {
             observed.inputs.related_etcds.iter().any(|related| related.serving.contains(name))
         };
@@ -76,7 +78,8 @@ impl Stall {
         Some(Self::new(cause, start).or(remove).or(WayOut::recover_alone(observed)))
     }
 
-    /// Returns the way out for members with wrong data, which may outlast the alarm.
+    /// Returns the way out for *outvoted* members, whose data differs from the majority's. They can
+    /// remain after the alarm `CORRUPT` was disarmed.
     fn find_outvoted(observed: &Observed, cause: &str) -> Option<Self> {
         // A member that is being scaled in can't be replaced.
         if let Some((pod, proof)) = OtherCopy::find_outvoted(observed)
@@ -102,6 +105,7 @@ impl Stall {
         } else if !observed.inputs.has_alarm(NOSPACE) {
             return None;
         } else if observed.target.others.all > 0 {
+            // The full database may be another owner's, to which `spec.etcd.quota` doesn't apply.
             WayOut::repair(Cause::Manual("database-full.md"))
         } else {
             correct(observed, "spec.etcd.quota").saying("Raise spec.etcd.quota, or delete keys")
@@ -131,7 +135,8 @@ impl WayOut {
         Self::change(&observed.inputs.etcd, change)
     }
 
-    /// The same by `replace-member`, which first removes the member from the cluster.
+    /// Gives a member a new volume by `replace-member`, which first removes the member from the
+    /// cluster. Falls back on [`Self::new_volume`] if the data may exist nowhere else.
     pub(crate) fn replace(observed: &Observed, pod: &Pod) -> Self {
         let Some(proof) = OtherCopy::find(observed, pod) else {
             return Self::new_volume(observed, pod);
@@ -140,13 +145,14 @@ impl WayOut {
         Self::run(&observed.inputs.etcd, Command::ReplaceMember(member, proof))
     }
 
-    /// Gives up an unusable volume while only the voters of other owners have a quorum.
+    /// Gives a member with an unusable volume a new one. The shared cluster has a quorum without
+    /// that member, so it can join again.
     pub(crate) fn rejoin_quorum_elsewhere(observed: &Observed, pod: &Pod) -> Self {
         Self::new_volume(observed, pod)
             .saying("If its volume stays unusable, give the member a new one")
     }
 
-    /// Gives up an unusable volume without which a shared cluster has no quorum.
+    /// Points to the manual, for an unusable volume without which a shared cluster has no quorum.
     pub(crate) fn restore_shared_quorum() -> Self {
         Self::repair(Cause::Manual("lost-nodes.md#a-shared-cluster"))
             .saying("If its volume stays unusable")
@@ -162,9 +168,9 @@ impl WayOut {
         Some(Self::replace_cluster(observed, Command::RecoverWithout(lost)))
     }
 
-    /// Runs a command that writes a new cluster's data next to the present data, and names the
-    /// volumes that are too full for that. An etcd without a quorum writes nothing, so it may not
-    /// have noticed.
+    /// Advises a command that writes a new cluster's data next to the present data, and first to
+    /// enlarge the volumes that are too full for that. No error may show that they are, since an
+    /// etcd without a quorum writes nothing.
     pub(crate) fn replace_cluster(observed: &Observed, command: Command) -> Self {
         let way_out = Self::run(&observed.inputs.etcd, command);
         let full = observed.inputs.pods.iter().filter(|pod| pod.usage().lacks_room);
@@ -180,7 +186,7 @@ impl WayOut {
         ))
     }
 
-    /// Lets these source members leave without a comparison, with those that are named already.
+    /// Adds `members` to the annotation that lets source members leave without a comparison.
     pub(crate) fn allow_source_removal(observed: &Observed, members: &[&str]) -> Self {
         let all = observed.named_sources().into_iter().chain(members.iter().copied());
         let edit = Edit::AllowSourceRemoval(all.map(str::to_owned).collect());
@@ -207,8 +213,9 @@ fn correct(observed: &Observed, field: &'static str) -> WayOut {
     WayOut::edit(&observed.inputs.etcd, Edit::Correct(field))
 }
 
-/// Finds what keeps members from a quorum, if no member has a blocker of its own.
-fn find_missing_part(observed: &Observed) -> Option<Cause> {
+/// Finds why members are unavailable although none has a blocker of its own: a pod is missing,
+/// another Etcd of the cluster has absent members, or members don't reach the rest of the cluster.
+fn find_cause_of_unavailability(observed: &Observed) -> Option<Cause> {
     let inputs = &observed.inputs;
     if let Some(ordinal) = observed.missing_pod() {
         return Some(Cause::Pod(inputs.etcd.pod_name(ordinal)));
@@ -240,7 +247,7 @@ fn for_ended_migration(observed: &Observed, pod: &Pod) -> Option<WayOut> {
         return None;
     }
 
-    // A deletion becomes the next step only if there is something to restore.
+    // Give the command that deletes the Etcd only if the store has a backup to restore.
     let way_out = if OtherCopy::find_in_backup(observed).is_some() {
         WayOut::edit(etcd, Edit::RecreateWithoutSource)
     } else {
@@ -252,7 +259,8 @@ fn for_ended_migration(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     ))
 }
 
-/// Returns `None` if the member serves, or only waits for other members.
+/// Returns the ways out for what is wrong with this member itself. Returns `None` if the member
+/// serves, or only waits for other members.
 fn find_own_blocker(observed: &Observed, pod: &Pod, cause: &str) -> Option<Stall> {
     Some(find_repair(observed, pod, cause)?.or(for_volume_lost_in_join(observed, pod)))
 }
@@ -267,15 +275,17 @@ fn for_volume_lost_in_join(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     }
 
     let without_vote: Vec<String> = new_members(observed).collect();
+    // A probe, if the agent has made one, says whether the member's own data lists it as a voter.
     let may_vote = |pod: &&Pod| {
         !without_vote.contains(&inputs.etcd.member(pod.ordinal))
             && pod.probe().is_none_or(|probe| probe.is_voter)
     };
-    let own = inputs.pods.iter().filter(may_vote);
-    let voters = observed.target.others.all + own.clone().count();
-    let lost = own.filter(|pod| inputs.has_lost_volume(pod)).count();
+    let own_voters = inputs.pods.iter().filter(may_vote);
+    let voters = observed.target.others.all + own_voters.clone().count();
+    let lost = own_voters.filter(|pod| inputs.has_lost_volume(pod)).count();
 
-    // An empty member can't join without a quorum, which the present volume may still restore.
+    // Advise a new volume only if the other voters are a quorum, which an empty member needs to
+    // join. Otherwise, the present volume may be the only way to get the quorum back.
     Some(if voters - lost >= quorum(voters) {
         WayOut::rejoin_quorum_elsewhere(observed, pod)
     } else {
@@ -300,7 +310,8 @@ fn find_repair(observed: &Observed, pod: &Pod, cause: &str) -> Option<Stall> {
     Some(Stall::new(cause, way_out))
 }
 
-/// Whether a pod's volume outlasts it, and it is absent already, or would be the only absent pod.
+/// Whether deleting a pod is harmless: its PVC isn't deleted, and either the pod isn't ready
+/// anyway, or all members of the cluster are.
 fn can_be_restarted(observed: &Observed, pod: &Pod) -> bool {
     let are_all_ready = observed.missing_pod().is_none()
         && observed.inputs.pods.iter().all(|pod| pod.is_ready && !pod.is_terminating)
@@ -310,9 +321,12 @@ fn can_be_restarted(observed: &Observed, pod: &Pod) -> bool {
 
 fn for_pod_without_agent(observed: &Observed, pod: &Pod) -> WayOut {
     let Some(trouble) = &pod.trouble else { return WayOut::repair(Cause::Pod(pod.name.clone())) };
-    if let Some(claim) = pod.claim.as_ref().filter(|claim| claim.capacity.is_none()) {
+    let unbound_claim = pod.claim.as_ref().filter(|claim| claim.capacity.is_none());
+    if let Some(claim) = unbound_claim {
         let hint = claim.hint(&observed.inputs.etcd.namespace);
         let request = claim.describe_request();
+        // Before there is a cluster, the controller can create the PVC again from a corrected spec,
+        // unless the PVC names a volume or a snapshot.
         let or_correct = if observed.record.is_none() && !claim.has_origin {
             ". Or correct spec.storageCapacity, or spec.storageClass with spec.replaceVolumes: true"
         } else {
@@ -334,12 +348,14 @@ fn for_pod_without_agent(observed: &Observed, pod: &Pod) -> WayOut {
     }
 }
 
-/// Has the ways out for each reason why an agent waits. `change::returning` adds the operations,
-/// which the controller must be known to accept.
+/// Returns the ways out for the reason why an agent waits, or `None` if it has none of its own.
+/// `change::returning` adds operations such as `recover`, once it knows that the controller would
+/// accept them.
 fn for_wait_reason(observed: &Observed, pod: &Pod, report: &Report, cause: &str) -> Option<Stall> {
     let etcd = &observed.inputs.etcd;
-    // An earlier Etcd has left this data, and no member of this Etcd is in the source.
-    let is_instead_of_join = report.stamp.volume.is_foreign
+    // The Etcd is to join a source, and no member has yet. But the volume has an earlier Etcd's
+    // data that can still run, so the person may want that cluster in place of the join.
+    let can_run_earlier_data = report.stamp.volume.is_foreign
         && !report.stamp.volume.has_left_elsewhere
         && observed.inputs.is_joining()
         && etcd.status.members.is_empty();
@@ -347,12 +363,13 @@ fn for_wait_reason(observed: &Observed, pod: &Pod, report: &Report, cause: &str)
 
     let waiting = report.waiting.as_ref()?;
     let way_out = match waiting.why {
-        WaitReason::Unreachable if is_instead_of_join => {
+        WaitReason::Unreachable if can_run_earlier_data => {
             return Some(Stall::new(cause, WayOut::repair(Cause::Network)).or(without_source()));
         }
-        WaitReason::ForeignData if is_instead_of_join => {
+        WaitReason::ForeignData if can_run_earlier_data => {
             return Some(Stall::new(cause, without_source()).or(WayOut::new_volume(observed, pod)));
         }
+        // The learner has given up its copy, which would have filled the source's quota.
         WaitReason::Unhealthy if pod.is_withdrawn() => {
             WayOut::repair(Cause::Manual("migrate.md#room-in-the-quota"))
         }
@@ -384,10 +401,9 @@ fn for_wait_reason(observed: &Observed, pod: &Pod, report: &Report, cause: &str)
         },
         // A member with an empty volume joins again once the others have a quorum.
         WaitReason::DataLost if report.volume == Volume::Empty => return None,
-        WaitReason::DataLost => {
-            OtherCopy::find(observed, pod)?;
-            WayOut::new_volume(observed, pod)
-        }
+        // Keep a damaged volume while it may have the only copy.
+        WaitReason::DataLost if OtherCopy::find(observed, pod).is_none() => return None,
+        WaitReason::DataLost => WayOut::new_volume(observed, pod),
         WaitReason::Collision => return Some(for_collision(observed, report, cause)),
         WaitReason::Removed if observed.is_to_leave(pod) => return None,
         WaitReason::Removed if are_all_removed(&observed.inputs) => {
@@ -417,7 +433,8 @@ fn are_all_removed(inputs: &Inputs) -> bool {
     inputs.pods.iter().all(|pod| pod.wait_reason() == Some(WaitReason::Removed))
 }
 
-/// An Etcd without a source loses all its members only after a migration to another Etcd.
+/// Returns the ways out if all members were removed from their cluster. Without a source, that
+/// happens only after a migration to another Etcd, so deleting this Etcd comes first.
 fn for_removed_members(observed: &Observed, pod: &Pod, cause: &str) -> Stall {
     let delete = WayOut::edit(&observed.inputs.etcd, Edit::Delete);
     let join_again = WayOut::new_volume(observed, pod);
@@ -451,17 +468,17 @@ fn find_owner_of_volume(observed: &Observed, pod: &Pod, report: &Report) -> Opti
     })
 }
 
-/// The name and the URLs of an Etcd's members can't be changed.
+/// Returns the ways out if another member has this member's name or URL. An Etcd's members can't
+/// change either, so the other member must be removed, or the Etcd gets another name.
 fn for_collision(observed: &Observed, report: &Report, cause: &str) -> Stall {
-    // An entry that was never started has no name.
-    let has_name = |member: &&Listed| member.name == report.name;
-    let named = report.members.iter().find(has_name);
+    let same_name = report.members.iter().find(|member| member.name == report.name);
+    // etcd lists a member that was added and never started without a name. Its URL can collide.
     let unstarted = report.members.iter().find(|member| member.name.is_empty());
-    if let (None, Some(unstarted)) = (named, unstarted) {
+    if let (None, Some(unstarted)) = (same_name, unstarted) {
         return Stall::new(cause, remove(observed, unstarted));
     }
 
-    let dead = named.filter(|member| member.unhealthy);
+    let dead = same_name.filter(|member| member.unhealthy);
     Stall::new(cause, WayOut::edit(&observed.inputs.etcd, Edit::Rename))
         .or(dead.map(|member| remove(observed, member)))
 }

@@ -1,4 +1,7 @@
 //! The proof that the data on a member's volume exists elsewhere.
+//!
+//! A member *serves* if it answers linearizable reads. Its volume is *lasting* if its PVC isn't
+//! being deleted.
 
 use std::collections::BTreeSet;
 
@@ -26,18 +29,19 @@ impl OtherCopy {
 
         let served = find_served_cluster(observed, pod)?;
         let is_served = match pod.report().map(|report| &report.volume) {
-            // A former cluster's data is what `revert` returns to.
+            // Another cluster's data has no copy, and `revert` may need it.
             Some(Volume::Data { cluster, .. }) => *cluster == served,
             Some(Volume::Empty) => true,
             Some(Volume::Unreadable(_)) if pod.stamp().volume.is_foreign => false,
-            // Only its member's past shows whose data such a volume has.
+            // The volume can't tell whose data it has. If `status.members` lists the pod's member,
+            // that member has been in this cluster, so take the data to be this cluster's.
             Some(Volume::Unreadable(_)) | None => observed.inputs.lists(pod),
         };
         is_served.then_some(Self(()))
     }
 
     /// Returns the one member whose keys differ from those of a majority, with the proof that this
-    /// majority serves. etcd's alarm counts only until the agents have found such a member.
+    /// majority serves. The agents' comparison names the member, or else etcd's alarm `CORRUPT`.
     pub(crate) fn find_outvoted(observed: &Observed) -> Option<(&Pod, Self)> {
         let inputs = &observed.inputs;
         let mut blamed: Vec<MemberId> = observed.outvoted().iter().map(|it| it.id).collect();
@@ -48,8 +52,13 @@ impl OtherCopy {
 
         let mut blamed = blamed.into_iter();
         let id = blamed.next()?;
-        let voters = inputs.pods.iter().filter(|pod| pod.is_voter()).count();
-        if blamed.any(|other| other != id) || voters < 3 || observed.target.others.all > 0 {
+        let are_several_blamed = blamed.any(|other| other != id);
+
+        // It takes two voters to outvote a third. Only this Etcd's voters are counted, which shows
+        // no majority in a cluster that also has voters of other owners.
+        let own_voters = inputs.pods.iter().filter(|pod| pod.is_voter()).count();
+        let is_shared = observed.target.others.all > 0;
+        if are_several_blamed || own_voters < 3 || is_shared {
             return None;
         }
 
@@ -77,13 +86,17 @@ impl OtherCopy {
         };
         let lasting: usize = etcds_in_cluster(observed).map(count_lasting).sum();
 
-        // While no own member has a list, the status misses every change of the membership.
+        // Prefer the other Etcds' member lists. This Etcd's status is stale while none of its own
+        // members reports a list.
+        let listed_voters = listed_elsewhere(observed).len();
+        if listed_voters > 0 {
+            return lasting >= quorum(listed_voters);
+        }
+
+        // A stale status can miss voters, but there are at least the `lasting` ones that serve now.
         let status = &observed.inputs.etcd.status;
-        let voters = match listed_elsewhere(observed).len() {
-            0 => status.members.len() + status.other_voters.len().max(lasting),
-            listed => listed,
-        };
-        lasting >= quorum(voters)
+        let other_voters = status.other_voters.len().max(lasting);
+        lasting >= quorum(status.members.len() + other_voters)
     }
 }
 
@@ -96,8 +109,9 @@ fn listed_elsewhere(observed: &Observed) -> BTreeSet<MemberId> {
     etcds_in_cluster(observed).flat_map(|related| related.voters.iter().copied()).collect()
 }
 
-/// Whether other Etcds list a member of this one. A source that was restored to a time before the
-/// join has the cluster's id, but none of the later writes.
+/// Whether the member lists of other Etcds have a member of this Etcd. The same cluster id isn't
+/// enough: a source that was restored to a time before the join has it, but none of the later
+/// writes.
 fn is_listed_elsewhere(observed: &Observed) -> bool {
     let listed = listed_elsewhere(observed);
     let mut own =
@@ -105,7 +119,8 @@ fn is_listed_elsewhere(observed: &Observed) -> bool {
     own.any(|id| listed.contains(&id))
 }
 
-/// Returns the cluster that another member serves with a quorum, from a lasting volume.
+/// Returns the cluster that has a quorum, and is served from a lasting volume other than `pod`'s:
+/// by another member of this Etcd, or else by the members of other Etcds.
 fn find_served_cluster(observed: &Observed, pod: &Pod) -> Option<ClusterId> {
     let mut others = observed.inputs.pods.iter().filter(|other| other.name != pod.name);
     let voter = others.find(|other| other.proves_quorum() && !other.has_deleted_claim());

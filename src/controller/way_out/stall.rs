@@ -10,7 +10,8 @@ use crate::controller::etcd::Etcd;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct WayOut {
     action: Action,
-    /// What must be done first. It stays at the beginning of the instruction.
+    /// A step that must be done first, or `""`. `instruction` begins with a copy of this text,
+    /// which `saying` and `after` keep in front.
     preparation: String,
     instruction: String,
     command: Option<String>,
@@ -20,7 +21,8 @@ pub(crate) struct WayOut {
 
 impl WayOut {
     pub(crate) fn edit(etcd: &Etcd, edit: Edit) -> Self {
-        // In a manifest, an edit that only ends a deletion would apply to the next Etcd.
+        // The edit of an Etcd that is being deleted only serves to finish the deletion. In the
+        // manifest, it would also apply to the next Etcd of this name.
         let needs_manifest = edit.belongs_in_manifest() && !etcd.is_terminating;
         Self { needs_manifest, ..Self::new(edit.text(etcd), Action::Edit(edit)) }
     }
@@ -71,7 +73,8 @@ impl WayOut {
         }
     }
 
-    /// Returns the command that carries the action out, or else the command to begin with.
+    /// Returns the command that carries the action out, or else one that inspects or edits the
+    /// object concerned.
     pub(crate) fn command(&self, etcd: &Etcd) -> String {
         self.command.clone().unwrap_or_else(|| self.action.command_to_begin(etcd))
     }
@@ -155,6 +158,7 @@ impl Stall {
 
     /// Returns the first way out that a command carries out, or else the very first.
     pub(crate) fn next_step(&self) -> &WayOut {
+        // The command of a repair only shows a page of the manual.
         let has_command = |way_out: &&WayOut| {
             way_out.command.is_some() && !matches!(way_out.action, Action::Repair(_))
         };

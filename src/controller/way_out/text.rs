@@ -53,6 +53,7 @@ impl Edit {
             ),
             Self::Restore(moment) => {
                 let mut annotations = format!("{RESTORE}={}", in_shell(moment));
+                // `KEY-` removes an annotation, so that the Etcd's own backups are restored.
                 if etcd.annotations.contains_key(RESTORE_PREFIX) {
                     annotations = format!("{annotations} {RESTORE_PREFIX}-");
                 }
@@ -139,7 +140,7 @@ impl Command {
                     "etcd-warden replace-member {name} {member} -n {namespace} --delete-volume"
                 ),
             ),
-            // The endpoints of a source may no longer answer.
+            // Go through this Etcd's members, since the source's endpoints may no longer answer.
             Self::RemoveMember(id) => with_command(
                 format!("If member {id} is gone for good, remove it"),
                 format!("etcd-warden etcdctl {name} -n {namespace} -- member remove {id}"),
@@ -299,6 +300,7 @@ impl Action {
             Self::Change(ObjectChange::RemoveFinalizers(_)) => {
                 format!("kubectl edit statefulset {name} -n {namespace}")
             }
+            // The only other change without a command is `SwapVolumes`.
             Self::Change(_) => Cause::Storage.command_to_inspect(etcd),
             Self::Edit(_) | Self::Run(_) => format!("kubectl edit etcd {name} -n {namespace}"),
         }

@@ -35,7 +35,7 @@ const POD_PREFIXES: [&str; 5] = [
     "seccomp.security.alpha.kubernetes.io/",
 ];
 
-/// Returns what an annotation holds.
+/// Returns the form that an annotation's value should have, which decides whether it is recorded.
 pub(crate) fn annotation_content(key: &str) -> Content {
     match key {
         "druid.gardener.cloud/operation"

@@ -1,5 +1,10 @@
-//! Filters one value or one key. Findings, audit records and `lint`'s source lines all use these
-//! functions. Each returns `None` for a text that can stay.
+//! Redacts what may be a credential in one value or one key. Findings, audit records and `lint`'s
+//! source lines all use these functions. Each filter returns the redacted text, or `None` if the
+//! text can stay as it is.
+//!
+//! - A *mark* is the text that replaces what was redacted, such as `(removed)`.
+//! - An *ordinary mistake* is an invalid value of only words and small numbers, such as `Fast_SSD`.
+//! - A *labelled value* follows the name of a credential, as in `password=VALUE`.
 
 use std::borrow::Cow;
 
@@ -44,6 +49,7 @@ impl Content {
             Self::Any | Self::Url | Self::Image => true,
             Self::IfValid(_) => {
                 let number = number.to_string();
+                // Only a small number without an exponent stays. A long number may be a password.
                 !number.contains('e') && has_only_words(&number)
             }
             _ => false,
@@ -61,6 +67,7 @@ impl Content {
     }
 }
 
+/// Redacts the credentials in URLs, and everything from the first labelled value on.
 fn filter_text(text: &str, field: FieldKind, mark: &str) -> Option<String> {
     let clean = without_url_credentials(text, field, mark);
     let rest = clean.as_deref().unwrap_or(text);
@@ -75,6 +82,7 @@ fn is_url_template(text: &str) -> bool {
     })
 }
 
+/// Redacts an image reference, in which a user may have put a registry login by mistake.
 fn filter_image(text: &str, mark: &str) -> Option<String> {
     if is_image(text) {
         // `password:VALUE` has the form of a name with a tag.
@@ -84,22 +92,26 @@ fn filter_image(text: &str, mark: &str) -> Option<String> {
     if has_misplaced_version(text) {
         return None;
     }
+    // `USER:PASSWORD@IMAGE` loses its login.
     if let Some(rest) = after_login(text) {
-        // Without a path, `NAME:TAG` may as well be `USER:PASSWORD`.
+        // The image stays only if it has a path, since `NAME:TAG` may as well be `USER:PASSWORD`.
         let image = rest.trim_start_matches('@');
         let image = if image.contains('/') && is_image(image) { image } else { mark };
         return Some(format!("{mark}@{image}"));
     }
+    // An invalid digest stays if it is hexadecimal, such as one that was cut short.
     if matches!(check_image(text), Err(ImageError::Digest { .. })) && text.contains('@') {
         let (name, digest) = text.rsplit_once(':')?;
         let is_hex = digest.bytes().all(|byte| byte.is_ascii_hexdigit());
         return (!is_hex).then(|| format!("{name}:{mark}"));
     }
 
-    // Any of several words may be a login, and so may `USER:PASSWORD` without a path.
     let image = text.trim();
-    let may_be_login = image.contains(char::is_whitespace) && !image.contains("{{")
-        || (image.contains(':') && !image.contains('/') && !has_version(image));
+    let is_template = image.contains("{{");
+    let has_several_words = image.contains(char::is_whitespace) && !is_template;
+    let may_be_user_and_password =
+        image.contains(':') && !image.contains('/') && !has_version(image);
+    let may_be_login = has_several_words || may_be_user_and_password;
     if may_be_login || !image.split(':').all(is_ordinary_mistake) {
         return Some(mark.to_owned());
     }
@@ -131,19 +143,21 @@ fn is_version(text: &str) -> bool {
 #[expect(clippy::needless_bitwise_bool, reason = "a lazy operator would be an early exit")]
 pub(crate) fn is_plain_path(text: &str) -> bool {
     text.bytes().fold(true, |all, byte| {
+        // The range has `-`, `.` and `/`.
         let is_sign = (b'-'..=b'/').contains(&byte) | (byte == b'_');
         let is_bracket = (byte == b'[') | (byte == b']');
         all & (byte.is_ascii_alphanumeric() | is_sign | is_bracket)
     })
 }
 
-/// Filters the key of a map, or the name of an unknown field. `NAME=VALUE` and `NAME:VALUE` are one
-/// key in YAML, and keep their name.
+/// Filters the key of a map, or the name of an unknown field. YAML reads a mistyped `NAME=VALUE` or
+/// `NAME:VALUE` as one key. Such a key keeps its `NAME`, and loses its `VALUE`.
 pub(crate) fn filter_key(key: &str) -> Option<String> {
     if is_plain_path(key) || is_mark(key) || is_ordinary_mistake(key) {
         return None;
     }
 
+    // For `pw=hunter`, `start` is `pw=`, `name` is `pw`, and `value` is `hunter`.
     let start = key.split_inclusive(['=', ':', ' ']).next().unwrap_or_default();
     let name = start.strip_suffix(['=', ':', ' ']).filter(|name| has_only_words(name));
     let value = key.get(start.len()..).unwrap_or_default();
@@ -152,6 +166,7 @@ pub(crate) fn filter_key(key: &str) -> Option<String> {
         Some(name) if names_credential(name) => format!("{start}{REMOVED}"),
         _ if key.contains("://") => Content::Url.filter(key, REMOVED)?,
         Some(name) if is_well_known_label(name) && is_ordinary_mistake(value) => return None,
+        // In `WORD WORD` and in `USER:PASSWORD@HOST`, the first word may be part of a login too.
         Some(_) if !start.ends_with(' ') && !value.contains('@') => format!("{start}{REMOVED}"),
         _ => REMOVED.to_owned(),
     };
@@ -161,8 +176,11 @@ pub(crate) fn filter_key(key: &str) -> Option<String> {
 /// Filters a text from an unknown field of an Etcd. It stays only if its form is harmless in any
 /// field.
 pub(crate) fn filter_anywhere(text: &str) -> Option<String> {
-    let is_variable = !text.contains([' ', '-']) && !text.contains(char::is_lowercase);
-    if PATH.accepts(text) || is_ordinary_mistake(text) || (is_variable && has_only_words(text)) {
+    let resembles_env_name = !text.contains([' ', '-']) && !text.contains(char::is_lowercase);
+    if PATH.accepts(text)
+        || is_ordinary_mistake(text)
+        || (resembles_env_name && has_only_words(text))
+    {
         return None;
     }
 

@@ -1,4 +1,5 @@
-//! Follows a field path through the layout of an Etcd.
+//! Looks up a field path, such as `spec.etcd.env[0].name` or `spec.labels[app]`, in the *layout* of
+//! an Etcd: the tree of its declared fields, which says what the audit log may record of each.
 
 use super::{annotation_content, etcd_layout, filter_key};
 use crate::etcd::json::audit::{Content, Layout};
@@ -11,7 +12,7 @@ pub(crate) fn content_at(field: &str) -> Option<Content> {
     Some(match (layout, key) {
         (Layout::Object(_), _) if rest.is_empty() => return None,
         (Layout::Scalar(content), _) if rest.is_empty() => *content,
-        // One URL in the place of a list of URLs.
+        // The user may have written a single URL where a list of URLs belongs.
         (Layout::List(item), _) if matches!(**item, Layout::Scalar(Content::Url)) => Content::Url,
         (Layout::Map(content), Some(key)) => content.of_entry(key),
         (Layout::Map(content), None) if let Some(key) = rest.strip_prefix('.') => {
@@ -47,8 +48,10 @@ fn follow_path(field: &str) -> (&'static Layout, &str) {
     (layout, rest)
 }
 
+/// Follows the first field name or list index of a path. Returns the layout there, and the rest.
 fn take_step<'p>(layout: &'static Layout, path: &'p str) -> Option<(&'static Layout, &'p str)> {
     match layout {
+        // This only unwraps a lazily parsed layout, and consumes nothing of the path.
         Layout::Kubernetes(layout) => Some((&***layout, path)),
         Layout::List(item) => {
             let (index, rest) = path.strip_prefix('[')?.split_once(']')?;

@@ -5,71 +5,73 @@ use std::ops::RangeInclusive;
 use crate::base::text::phrase::{Phrase, phrase, quote};
 use crate::etcd::names::ordinal;
 
-/// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern
-/// compares numbers digit by digit: a range may run backwards within one group of numbers, but
-/// never into an earlier group.
+/// The values that the regular expression in etcd-druid's CRD accepts for one field of a schedule.
+///
+/// That expression checks the order of a range only roughly. It splits the numbers into *groups*,
+/// such as the hours 0 to 9, 10 to 19 and 20 to 23. A range may run backwards within a group, as
+/// `15-12` does, but never into an earlier group, as `15-3` would.
 struct DruidCronField {
     name: &'static str,
     /// Smallest and largest number.
     numbers: RangeInclusive<u64>,
     /// Largest number that a range may begin with.
-    range_begin: u64,
+    range_start_max: u64,
     /// The first numbers of the second and later groups.
-    groups: &'static [u64],
+    group_starts: &'static [u64],
     /// Smallest and largest `a` of `a/step`.
-    stepped: RangeInclusive<u64>,
-    /// Largest step; the smallest is 1.
-    step: u64,
+    step_starts: RangeInclusive<u64>,
+    /// Largest `step` of `a/step`. The smallest is 1.
+    step_max: u64,
 }
 
 const CRON_FIELDS: [DruidCronField; 5] = [
     DruidCronField {
         name: "minute",
         numbers: 0..=59,
-        range_begin: 59,
-        groups: &[],
-        stepped: 1..=59,
-        step: 60,
+        range_start_max: 59,
+        group_starts: &[],
+        step_starts: 1..=59,
+        step_max: 60,
     },
     DruidCronField {
         name: "hour",
         numbers: 0..=23,
-        range_begin: 23,
-        groups: &[10, 20],
-        stepped: 1..=23,
-        step: 24,
+        range_start_max: 23,
+        group_starts: &[10, 20],
+        step_starts: 1..=23,
+        step_max: 24,
     },
     DruidCronField {
         name: "day of month",
         numbers: 1..=31,
-        range_begin: 31,
-        groups: &[10, 30],
-        stepped: 1..=30,
-        step: 31,
+        range_start_max: 31,
+        group_starts: &[10, 30],
+        step_starts: 1..=30,
+        step_max: 31,
     },
     DruidCronField {
         name: "month",
         numbers: 1..=12,
-        range_begin: 12,
-        groups: &[10],
-        stepped: 1..=12,
-        step: 12,
+        range_start_max: 12,
+        group_starts: &[10],
+        step_starts: 1..=12,
+        step_max: 12,
     },
     DruidCronField {
         name: "day of week",
         numbers: 1..=7,
-        range_begin: 6,
-        groups: &[],
-        stepped: 1..=6,
-        step: 7,
+        range_start_max: 6,
+        group_starts: &[],
+        step_starts: 1..=6,
+        step_max: 7,
     },
 ];
 
 impl DruidCronField {
     fn accepts(&self, text: &str) -> bool {
         if let Some((from, step)) = text.split_once('/') {
-            let is_valid_start = from == "*" || parse_within(from, &self.stepped).is_some();
-            return is_valid_start && parse_within(step, &(1..=self.step)).is_some();
+            let is_valid_start = from == "*" || parse_within(from, &self.step_starts).is_some();
+            return is_valid_start && parse_within(step, &(1..=self.step_max)).is_some();
         }
 
         match text.split_once('-') {
@@ -79,7 +81,7 @@ impl DruidCronField {
     }
 
     fn accepts_range(&self, low: &str, high: &str) -> bool {
-        let Some(low) = parse_within(low, &(*self.numbers.start()..=self.range_begin)) else {
+        let Some(low) = parse_within(low, &(*self.numbers.start()..=self.range_start_max)) else {
             return false;
         };
         let Some(high) = parse_within(high, &self.numbers) else { return false };
@@ -87,13 +89,13 @@ impl DruidCronField {
     }
 
     fn group(&self, number: u64) -> usize {
-        self.groups.iter().filter(|begin| number >= **begin).count()
+        self.group_starts.iter().filter(|begin| number >= **begin).count()
     }
 
     /// Returns a regular expression that accepts the same values.
     fn pattern(&self) -> String {
-        let from = numbers_pattern(*self.stepped.start(), *self.stepped.end());
-        let step = numbers_pattern(1, self.step);
+        let from = numbers_pattern(*self.step_starts.start(), *self.step_starts.end());
+        let step = numbers_pattern(1, self.step_max);
         let ranges: Vec<String> =
             self.group_bounds().map(|(low, high)| self.range_pattern(low, high)).collect();
         format!(
@@ -105,8 +107,9 @@ impl DruidCronField {
 
     /// Returns the first and the last number of every group.
     fn group_bounds(&self) -> impl Iterator<Item = (u64, u64)> {
-        let begins = std::iter::once(*self.numbers.start()).chain(self.groups.iter().copied());
-        let ends = self.groups.iter().map(|begin| begin - 1).chain([*self.numbers.end()]);
+        let begins =
+            std::iter::once(*self.numbers.start()).chain(self.group_starts.iter().copied());
+        let ends = self.group_starts.iter().map(|begin| begin - 1).chain([*self.numbers.end()]);
         begins.zip(ends)
     }
 
@@ -115,7 +118,7 @@ impl DruidCronField {
     fn range_pattern(&self, low: u64, high: u64) -> String {
         format!(
             "{}-{}",
-            numbers_pattern(low, high.min(self.range_begin)),
+            numbers_pattern(low, high.min(self.range_start_max)),
             numbers_pattern(low, *self.numbers.end())
         )
     }

@@ -34,8 +34,8 @@ impl Duration {
     /// Etcd with a longer duration.
     pub(crate) const TOO_LONG: Self = Self { nanoseconds: 1_000_000 * 3_600_000_000_000 };
 
-    /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Signs,
-    /// blanks and a bare `0` aren't allowed.
+    /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Days,
+    /// signs, blanks and a bare `0` aren't allowed.
     pub(crate) fn read(text: &str) -> Option<Self> {
         if text.contains('d') {
             return None;
@@ -99,12 +99,12 @@ pub(crate) fn go_duration(text: &str) -> Option<time::Duration> {
     u64::try_from(duration.nanoseconds).ok().map(time::Duration::from_nanos)
 }
 
-/// Where a number needs digits.
+/// Which spellings of a fraction are accepted.
 #[derive(Clone, Copy)]
 enum Syntax {
-    /// On both sides of a decimal point.
+    /// A decimal point needs digits on both sides, as in `1.5s`.
     Crd,
-    /// On either side.
+    /// `.5s` and `1.s` are valid too.
     Go,
 }
 
@@ -121,15 +121,16 @@ fn parse_part(text: &str, syntax: Syntax) -> Option<(u128, &str)> {
         return None;
     }
 
-    let (unit, length) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
+    let (unit, unit_nanos) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
     let whole = if whole.is_empty() { 0 } else { whole.parse().unwrap_or(u128::MAX) };
-    let whole = whole.saturating_mul(*length);
+    let whole_nanos = whole.saturating_mul(*unit_nanos);
 
-    // Rounds up, so that only 0 is read as 0.
-    let share = fraction
+    // Computes `0.FRACTION × unit` from the last digit to the first, so that a long fraction
+    // can't overflow. Rounds up, so that only 0 is read as 0.
+    let fraction_nanos = fraction
         .bytes()
-        .rfold(0, |later, digit| (later + u128::from(digit - b'0') * length).div_ceil(10));
-    Some((whole.saturating_add(share), rest.get(unit.len()..)?))
+        .rfold(0, |sum, digit| (sum + u128::from(digit - b'0') * unit_nanos).div_ceil(10));
+    Some((whole_nanos.saturating_add(fraction_nanos), rest.get(unit.len()..)?))
 }
 
 fn split_digits(text: &str) -> (&str, &str) {

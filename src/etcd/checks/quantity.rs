@@ -82,6 +82,7 @@ impl Quantity {
     }
 }
 
+/// Returns whether a text begins with `-`, and the text without its sign.
 fn split_sign(text: &str) -> (bool, &str) {
     match text.strip_prefix('-') {
         Some(rest) => (true, rest),
@@ -147,24 +148,28 @@ fn magnitude(number: &str, base: u32, exponent: i32) -> Option<i128> {
         return Some(0);
     }
 
-    let mut tens = 9 - i32::try_from(fraction.len()).unwrap_or(i32::MAX);
+    // `value` has the digits without the point. Billionths move the point 9 places to the right,
+    // and each digit of the fraction moves it one place back.
+    let mut power_of_ten = 9 - i32::try_from(fraction.len()).unwrap_or(i32::MAX);
     if base == 10 {
-        tens = tens.saturating_add(exponent);
+        power_of_ten = power_of_ten.saturating_add(exponent);
     } else {
         value = value.saturating_mul(1_i128.checked_shl(u32::try_from(exponent).ok()?)?);
     }
-    Some(shift_decimal(value, tens))
+    Some(shift_decimal(value, power_of_ten))
 }
 
-fn shift_decimal(value: i128, tens: i32) -> i128 {
+/// Returns `value × 10^power_of_ten` for a positive `value`, rounded up, and at most `i128::MAX`.
+fn shift_decimal(value: i128, power_of_ten: i32) -> i128 {
     // Nearly all powers fit 64 bits, where they are much cheaper.
-    let digits = tens.unsigned_abs();
+    let digits = power_of_ten.unsigned_abs();
     let power = 10_u64.checked_pow(digits).map(i128::from).or_else(|| 10_i128.checked_pow(digits));
-    match (power, tens >= 0) {
-        (Some(power), true) => value.saturating_mul(power),
-        (None, true) => i128::MAX,
-        (Some(power), false) => value / power + i128::from(value % power != 0),
-        (None, false) => 1,
+    match power {
+        Some(power) if power_of_ten >= 0 => value.saturating_mul(power),
+        Some(power) => value / power + i128::from(value % power != 0),
+        None if power_of_ten >= 0 => i128::MAX,
+        // The divisor exceeds every `value`, and the quotient is rounded up.
+        None => 1,
     }
 }
 
@@ -195,8 +200,8 @@ fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Che
     }
 }
 
-/// Returns the size that a slip such as `20GB` or `20 gib` means. A fixed example could shrink a
-/// running cluster's quota.
+/// Corrects a mistyped size such as `20GB` or `20 gib` to `20Gi`. The fix suggests this size, since
+/// a user who copied a general example could shrink a running cluster's quota.
 fn with_binary_unit(text: &str) -> Option<String> {
     let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
     let unit = match unit.trim_end().to_ascii_lowercase().as_str() {

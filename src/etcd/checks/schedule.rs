@@ -50,11 +50,12 @@ impl CronField {
             None if matches!(range, "*" | "?") => (self.least, last),
             None => {
                 let from = self.read_number(range)?;
+                // `5/10` means from 5 to the end, in steps of 10.
                 (from, if step.is_some() { last.max(from) } else { from })
             }
         };
 
-        // SAT-SUN is a weekend.
+        // At the end of a range, Sunday is day 7, so that `SAT-SUN` doesn't run backwards.
         let to = if to == 0 && from > 0 && self.names == WEEKDAYS { 7 } else { to };
         let step = step.map_or(Some(1), |step| step.parse().ok().filter(|step| *step > 0))?;
         if step == 1 {
@@ -112,7 +113,7 @@ pub(crate) struct Schedule {
     /// Whether the schedule contains day 7 of the week, which the cron library of
     /// etcd-backup-restore doesn't support.
     pub weekday_7: bool,
-    /// The numbers that each field contains, one bit for each.
+    /// For each of [`CRON_FIELDS`], the set of its numbers: bit `n` is set if it contains `n`.
     numbers: [u64; 5],
     /// Whether the schedule restricts both the day of month and the day of week. A match of either
     /// is enough then, as in a `CronJob`.
@@ -123,7 +124,8 @@ impl Schedule {
     /// Parses a schedule. The error names the invalid field.
     pub(crate) fn parse(text: &str) -> Result<Self, Phrase> {
         let parts @ [_, _, day, _, weekday] = split_fields(expand_macro(text))?;
-        // Only etcd-druid's CRD lets a range run backwards.
+        // An item without numbers is a range that runs backwards. It is valid only in a schedule
+        // that etcd-druid's CRD accepts.
         let is_valid = |numbers: &u64| *numbers != 0 || check_druid_schedule(text).is_ok();
         let mut numbers = [0; 5];
         for ((field, part), numbers) in CRON_FIELDS.iter().zip(parts).zip(&mut numbers) {
@@ -154,7 +156,7 @@ impl Schedule {
         let [minutes, hours, ..] = self.numbers;
         let after = Offset::UTC.to_datetime(after);
         let dates = after.date().series(1.day()).take(FIVE_YEARS_IN_DAYS);
-        // The times of the first date may be over, but not those of the second.
+        // Two matching dates are enough: only on the day of `after` can all times be over.
         let next = dates.filter(|date| self.has_date(*date)).take(2).find_map(|date| {
             let times_in = |hour| list(minutes, 0..=59).map(move |min| date.at(hour, min, 0, 0));
             list(hours, 0..=23).flat_map(times_in).find(|time| *time > after)
@@ -172,22 +174,28 @@ impl Schedule {
         fits && contains(months, date.month())
     }
 
-    /// Formats the schedule for a `CronJob`, which knows neither weekday 7 nor all of these ranges.
+    /// Formats the schedule for a `CronJob`, with lists in place of ranges. A `CronJob` accepts
+    /// neither weekday 7 nor a range that runs backwards.
     pub(crate) fn for_kubernetes(&self) -> String {
         let [minutes, hours, days, months, weekdays] = self.numbers;
 
+        // Move Sunday from bit 7 to bit 0.
         let weekdays = weekdays & 0x7f | weekdays >> 7 & 1;
-        let is_and = !self.is_either_day;
 
-        // If either kind of day is enough, a day field without numbers adds nothing.
-        let (days, weekdays, is_and) = match (is_and, days, weekdays) {
-            (false, 0, _) => (u64::MAX, weekdays, true),
-            (false, _, 0) => (days, u64::MAX, true),
-            _ => (days, weekdays, is_and),
+        // A `CronJob` runs on a match of either day field only if neither field is `*`. So to keep
+        // that meaning, write even a full field as a list.
+        let keeps_either_day = self.is_either_day && days != 0 && weekdays != 0;
+        let format_days = if keeps_either_day { format_list } else { format_field };
+
+        // If either field may match and one is empty, the other alone decides. The empty field then
+        // becomes `*`.
+        let every_number = u64::MAX;
+        let (days, weekdays) = match (days, weekdays) {
+            (0, _) if self.is_either_day => (every_number, weekdays),
+            (_, 0) if self.is_either_day => (days, every_number),
+            _ => (days, weekdays),
         };
 
-        // With a `*` in one of the two day fields, a match of either is no longer enough.
-        let format_days = if is_and { format_field } else { format_list };
         [
             format_field(minutes, 0..=59),
             format_field(hours, 0..=23),

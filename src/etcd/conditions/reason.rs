@@ -6,6 +6,14 @@ use super::explanation::{
 };
 use super::kind::{ConditionStatus, ConditionType};
 
+/// Defines [`Reason`] from rows of this form:
+///
+/// ```text
+/// Variant = "name in the status": status, [condition types], page of the manual or "",
+///     "summary", alarm "etcd's alarm that causes it";
+/// ```
+///
+/// The alarm is optional.
 macro_rules! reasons {
     ($($reason:ident = $name:literal: $status:ident, [$($kind:ident),+], $page:expr, $summary:literal $(, alarm $alarm:literal)?;)+) => {
         /// The `reason` of a condition.

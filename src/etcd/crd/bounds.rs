@@ -1,4 +1,7 @@
 //! The table of constraints that the schema puts on fields, apart from their types and defaults.
+//!
+//! The CRD has two variants. The *structural* CRD is for use with the webhook, and leaves most
+//! checks to it. The *full* CRD checks all that a schema and CEL can, for use without the webhook.
 
 use super::node::{self, SchemaPathError};
 use super::{In, Strength};
@@ -10,7 +13,8 @@ use serde_json::{Value, json};
 /// One constraint of the schema on one field.
 #[derive(Clone, Copy, Debug)]
 pub struct Bound {
-    /// The field's path, such as `spec.etcd.bootstrapWithExistingCluster.members[].name`.
+    /// The field's path, such as `spec.etcd.bootstrapWithExistingCluster.members[].name`. `[]`
+    /// stands for the items of a list, and `{}` for the values of a map.
     pub path: &'static str,
     /// The CRDs that contain the constraint.
     pub stands: In,
@@ -70,6 +74,8 @@ impl Keyword {
     }
 }
 
+/// Writes the constraints of one variant into the schema: [`BOUNDS`], and a maximum length for each
+/// *period*, which is a duration or a schedule.
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), SchemaPathError> {
     let periods = declared().iter().filter(|field| field.check.is_some_and(is_period_check));
     let all = BOUNDS.iter().copied().chain(periods.map(|field| full(&field.path, PERIOD_LENGTH)));
@@ -79,10 +85,12 @@ pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), Schema
         }
     }
 
+    // The API server applies the defaults of a block's fields only if the block exists.
     for block in super::defaults::DEFAULTED_BLOCKS {
         node::set(schema, &format!("spec.{block}"), "default", json!({}))?;
     }
-    // The API server would drop these keys without a value before a webhook could warn.
+    // `tls:` without a value is `null`. The API server would drop that key before a webhook could
+    // warn that it enables nothing.
     for path in ["spec.security", "spec.security.tls", "spec.security.authentication"] {
         node::set(schema, path, "nullable", true.into())?;
     }
@@ -202,9 +210,9 @@ pub const BOUNDS: &[Bound] = &[
         Entries(10),
     ),
     rule("spec.etcd.bootstrapWithExistingCluster.members", "bootstrap-members", NotEmpty),
-    // Since members are identified by name, ratcheting tolerates an unchanged member when another
-    // member changes. For use with the webhook, the list stays as in etcd-druid: a schema reports
-    // "Duplicate value" and nothing else.
+    // In the full CRD, members are identified by name, so that validation ratcheting tolerates an
+    // unchanged member when another changes. The structural CRD keeps etcd-druid's atomic list, so
+    // that the webhook explains a duplicate: the API server would only say "Duplicate value".
     rule(
         "spec.etcd.bootstrapWithExistingCluster.members",
         "bootstrap-member-name-unique",

@@ -43,7 +43,7 @@ pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Assessment> 
     Some(check_reports(observed))
 }
 
-/// The time that a backup covers. The span that ends last is the greatest.
+/// The time that a backup covers. `until` comes first, so that `max` finds the span that ends last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CoveredSpan<'a> {
     until: Timestamp,
@@ -57,6 +57,7 @@ fn covered_span(report: &BackupReport) -> Option<CoveredSpan<'_>> {
 fn check_reports(observed: &Observed) -> Assessment {
     let inputs = &observed.inputs;
     let reports = || inputs.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    // A notice is an error despite which the backup goes on: the prefix has another head.
     if let Some(notice) = reports().find_map(|report| report.notice()) {
         return assessment(Reason::OtherBackupsFound, notice);
     }
@@ -77,17 +78,17 @@ fn check_reports(observed: &Observed) -> Assessment {
         };
     };
 
-    let due = next_backup(&inputs.etcd.spec.backup, until);
-    let works = inputs.pods.iter().any(has_working_backup);
+    let due = next_backup_due(&inputs.etcd.spec.backup, until);
+    let is_any_working = inputs.pods.iter().any(has_working_backup);
     if inputs.now.duration_since(due) > BACKUP_LATE {
         let message = format!("nothing after {until:.0} can be recovered{because}");
         assessment(Reason::BackupFailed, message)
-    } else if !works && error.is_some() {
+    } else if !is_any_working && error.is_some() {
         let message = format!(
             "no member is backed up, and the last reported backup is of {until:.0}{because}"
         );
         assessment(Reason::BackupFailed, message)
-    } else if !works && Safeguard::PresentEvidence.is_on() {
+    } else if !is_any_working && Safeguard::PresentEvidence.is_on() {
         assessment(
             Reason::NotReported,
             format!("no member that is ready reports a backup, and the last one is of {until:.0}"),
@@ -108,9 +109,10 @@ fn check_reports(observed: &Observed) -> Assessment {
 /// next to an etcd that doesn't serve reports a failure, which says nothing about the store.
 fn explain_pending_backup(observed: &Observed) -> Option<&'static str> {
     let inputs = &observed.inputs;
+    let has_recorded_cluster = observed.record.is_some();
     let serving = || inputs.pods.iter().filter(|pod| pod.is_ready);
     if serving().next().is_none() {
-        let is_new = observed.record.is_none() || inputs.succession().is_some();
+        let is_new = !has_recorded_cluster || inputs.succession().is_some();
         return is_new.then_some("backups begin when the new cluster runs");
     }
 
@@ -123,13 +125,14 @@ fn explain_pending_backup(observed: &Observed) -> Option<&'static str> {
         serving().any(|pod| pod.backup.as_ref().and_then(BackupReport::failure).is_some());
     let is_starting = match inputs.succession() {
         Some(succession) => succession.is_between_clusters(),
-        None => observed.record.is_none() && inputs.etcd.status.bootstrap_attempt.is_some(),
+        None => !has_recorded_cluster && inputs.etcd.status.bootstrap_attempt.is_some(),
     };
     let is_early = is_starting || time_to_first_backup(inputs).is_some();
     (is_early || !has_failure).then_some("no member has reported a backup yet")
 }
 
-/// Returns how long the first backup of a new cluster may still take.
+/// Returns what remains of [`FIRST_BACKUP_WITHIN`] since a new cluster became ready. Returns `None`
+/// if that time is over, or if the cluster isn't new.
 fn time_to_first_backup(inputs: &Inputs) -> Option<std::time::Duration> {
     let status = &inputs.etcd.status;
     let ready = status.find(ConditionType::Ready)?;
@@ -139,32 +142,35 @@ fn time_to_first_backup(inputs: &Inputs) -> Option<std::time::Duration> {
         inputs.now
     };
 
-    // A restore may have ended long before its cluster serves.
-    let began: Timestamp = status.data_origin.as_ref()?.since.parse().ok()?;
-    if serves_since.duration_since(began) > BACKUP_LATE {
+    // `Ready` also turns `True` after an outage, so compare with the time at which the data was
+    // created. The margin is wide, since a restore may end long before its cluster serves.
+    let created: Timestamp = status.data_origin.as_ref()?.since.parse().ok()?;
+    let is_old_cluster = serves_since.duration_since(created) > BACKUP_LATE;
+    if is_old_cluster {
         return None;
     }
     FIRST_BACKUP_WITHIN.checked_sub(inputs.now.duration_since(serves_since))?.try_into().ok()
 }
 
-/// Returns how long it is until the newest backup is too old, or the first one is due, unless
-/// another one is reported.
+/// Returns the time until `BackupReady` changes if no further backup is reported: until the newest
+/// backup is too old, or until the first backup is overdue.
 pub(crate) fn time_to_late_backup(inputs: &Inputs) -> Option<std::time::Duration> {
     let newest = inputs.pods.iter().filter_map(|pod| covered_span(pod.backup.as_ref()?)).max();
     let Some(newest) = newest else {
         let has_report = inputs.pods.iter().any(|pod| pod.backup.is_some());
         return if has_report { time_to_first_backup(inputs) } else { None };
     };
-    let due = next_backup(&inputs.etcd.spec.backup, newest.until);
+    let due = next_backup_due(&inputs.etcd.spec.backup, newest.until);
     BACKUP_LATE.checked_sub(inputs.now.duration_since(due))?.try_into().ok()
 }
 
-/// The report of a pod that isn't ready may be old.
+/// Whether a pod reports a backup without a failure. It must be ready, or its report may be old.
 fn has_working_backup(pod: &Pod) -> bool {
     pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.failure().is_none())
 }
 
 pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option<Assessment> {
+    // The mechanism has a message only while it isn't done with the `CronJob`.
     if let Some(why) = plan.progress(Mechanism::Verification).message() {
         return Some(assessment(Reason::NotScheduled, why));
     }
@@ -178,8 +184,8 @@ pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option
     Some(assessment(Reason::Scheduled, format!("the CronJob {name} verifies the backups")))
 }
 
-/// Applies only if the backup was ever verified, or the job has failed: a person who has set up
-/// verification expects it to go on.
+/// Checks the result and the age of the last verification. Returns `None` if no verification has
+/// succeeded or failed yet.
 pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let inputs = &observed.inputs;
     let reports = inputs.pods.iter().filter_map(|pod| pod.backup.as_ref());
@@ -187,7 +193,9 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessmen
     let verified = times.max();
     let etcd = &inputs.etcd;
 
-    if let Some(began) = failed_verification(inputs).filter(|began| verified < Some(*began)) {
+    if let Some(began) = failed_verification(inputs)
+        && verified.is_none_or(|last_success| last_success < began)
+    {
         let message = format!(
             "the verification of {began:.0} has failed: \
              kubectl logs -n {} -l app.kubernetes.io/name={},\
@@ -198,7 +206,7 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessmen
         return Some(assessment(Reason::VerificationFailed, message));
     }
 
-    // A failure stands until the next run has ended.
+    // Keep showing the previous failure while the next verification runs.
     if let Some(before) = etcd.status.find(ConditionType::BackupVerified)
         && before.reason == Reason::VerificationFailed
         && is_verifying(inputs)
@@ -221,11 +229,11 @@ pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Assessmen
     })
 }
 
-/// Returns when something newer than a moment should be in the store.
-fn next_backup(backup: &OwnedBackup, until: Timestamp) -> Timestamp {
+/// Returns when the next backup is due, if the newest backup ends at `until`.
+fn next_backup_due(backup: &OwnedBackup, until: Timestamp) -> Timestamp {
     let period = backup.delta_snapshot_period.as_deref().and_then(Duration::read);
     let next = match period {
-        // Only full snapshots are taken, once a day without a schedule.
+        // A period of 0 leaves only full snapshots. Without a schedule, they are taken once a day.
         Some(period) if period.is_zero() => {
             match backup.full_snapshot_schedule.as_deref().and_then(Schedule::read) {
                 Some(schedule) => schedule.next(until),
@@ -236,6 +244,7 @@ fn next_backup(backup: &OwnedBackup, until: Timestamp) -> Timestamp {
             let seconds = i64::try_from(period.nanoseconds / 1_000_000_000).unwrap_or(i64::MAX);
             until.checked_add(SignedDuration::from_secs(seconds)).ok()
         }
+        // The default period, 20 s, is negligible next to `BACKUP_LATE`.
         None => Some(until),
     };
     next.unwrap_or(Timestamp::MAX)

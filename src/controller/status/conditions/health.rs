@@ -17,8 +17,9 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::Reason;
 use crate::etcd::operation::OpState;
 
-/// A member is ready only as a voter that answers a linearizable read, so one ready member proves a
-/// quorum. A member that reports no quorum proves nothing, even if the kubelet hasn't noticed yet.
+/// Checks whether the cluster has a quorum. A pod is ready only if its member is a voter that
+/// answers a linearizable read, so one ready pod proves a quorum. It doesn't count if its agent
+/// already reports that the quorum is lost.
 pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let inputs = &observed.inputs;
     if let Some(succession) =
@@ -34,50 +35,55 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
         return Some(stopped(&observed.inputs));
     }
 
-    let ready = inputs.pods.iter().filter(|pod| pod.proves_quorum()).count();
-    if ready > 0
+    let serving = inputs.pods.iter().filter(|pod| pod.proves_quorum()).count();
+    // Readiness lags behind: a pod can still be ready when too few voters are left.
+    if serving > 0
         && !inputs.etcd.is_terminating
         && let Some(voters) = missing_quorum(observed)
     {
         let needed = quorum(voters.all);
-        let there = voters.available;
-        let waits = waits(observed);
+        let available = voters.available;
+        let waits = describe_waits(observed);
         let separator = if waits.is_empty() { "" } else { "; " };
         let message = format!(
-            "quorum needs {needed} voters, and only {there} are available{separator}{waits}"
+            "quorum needs {needed} voters, and only {available} are available{separator}{waits}"
         );
         return Some(assessment(Reason::QuorumLost, message));
     }
 
-    Some(if ready > 0 {
+    Some(if serving > 0 {
         let all = observed.target.pods;
         let unhealthy = describe_unhealthy_others(observed);
         assessment(
             Reason::Quorate,
-            format!("{ready} of {all} members answer linearizable reads{unhealthy}"),
+            format!("{serving} of {all} members answer linearizable reads{unhealthy}"),
         )
     } else if !observed.has_members {
         assessment(Reason::NoMembersInStatus, no_cluster_yet(plan))
     } else if inputs.etcd.is_terminating {
-        assessment(Reason::Terminating, format!("it is being deleted; {}", waits(observed)))
+        assessment(
+            Reason::Terminating,
+            format!("it is being deleted; {}", describe_waits(observed)),
+        )
     } else if observed.record.is_none() {
-        // A quorum that never was can't be lost.
-        let why = incomplete_bootstrap(observed).map_or_else(|| waits(observed), String::from);
+        // No cluster is recorded yet, so it has had no quorum that it could lose.
+        let why =
+            incomplete_bootstrap(observed).map_or_else(|| describe_waits(observed), String::from);
         assessment(
             Reason::NotQuorateYet,
             format!("no member answers linearizable reads yet; {why}"),
         )
     } else if inputs.reports().next().is_none() {
-        assessment(Reason::NotReported, format!("no member reports; {}", waits(observed)))
+        assessment(Reason::NotReported, format!("no member reports; {}", describe_waits(observed)))
     } else if inputs.pods.iter().any(Pod::serves_without_report) {
         assessment(
             Reason::NotReported,
-            format!("the members that are ready don't report; {}", waits(observed)),
+            format!("the members that are ready don't report; {}", describe_waits(observed)),
         )
     } else {
         assessment(
             Reason::QuorumLost,
-            format!("no member answers linearizable reads; {}", waits(observed)),
+            format!("no member answers linearizable reads; {}", describe_waits(observed)),
         )
     })
 }
@@ -98,7 +104,8 @@ fn describe_unhealthy_others(observed: &Observed) -> String {
     )
 }
 
-/// etcd rejects writes while an alarm is raised, and still answers reads.
+/// Checks whether etcd accepts writes. While the alarm `CORRUPT` or `NOSPACE` is raised, it rejects
+/// them, and still answers reads.
 pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.target.pods == 0 {
         return Some(stopped(&observed.inputs));
@@ -113,8 +120,8 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let namespace = &observed.inputs.etcd.namespace;
 
     let corrupt: Vec<&&Alarm> = alarms.iter().filter(|alarm| alarm.kind == CORRUPT).collect();
-    let is_orphaned = corrupt.iter().all(|alarm| has_departed(observed, alarm.member));
-    Some(if !corrupt.is_empty() && is_orphaned {
+    let blames_only_departed = corrupt.iter().all(|alarm| has_departed(observed, alarm.member));
+    Some(if !corrupt.is_empty() && blames_only_departed {
         // The member that has left may have been the one with the right data.
         let message = format!(
             "etcd rejects writes, since a member held different data: {raised}. If the remaining \
@@ -144,7 +151,10 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
         );
         assessment(Reason::MembersDiffer, message)
     } else if !alarms.is_empty() {
-        let raise = if alarms.iter().any(|alarm| find_other(observed, alarm.member).is_some()) {
+        // The only other alarm is `NOSPACE`.
+        let is_foreign_member_full =
+            alarms.iter().any(|alarm| find_foreign_member(observed, alarm.member).is_some());
+        let raise = if is_foreign_member_full {
             "spec.etcd.quota doesn't apply to another owner's member: raise that member's \
              --quota-backend-bytes, or let it leave"
         } else {
@@ -178,7 +188,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
 }
 
 /// Finds a listed member that doesn't belong to this Etcd.
-fn find_other(observed: &Observed, id: MemberId) -> Option<&Listed> {
+fn find_foreign_member(observed: &Observed, id: MemberId) -> Option<&Listed> {
     listed(observed)?.iter().find(|member| member.id == id && !is_own(observed, member))
 }
 
@@ -194,7 +204,7 @@ fn describe_alarm(observed: &Observed, Alarm { kind, member }: &Alarm) -> String
     }
 
     let quota = observed.inputs.pods.iter().find_map(|pod| pod.stamp().cluster.quotas.get(member));
-    let detail = match (find_other(observed, *member), quota) {
+    let detail = match (find_foreign_member(observed, *member), quota) {
         (Some(other), Some(quota)) => {
             format!(" ({}, whose own quota is {})", other.name, size(*quota))
         }
@@ -209,8 +219,8 @@ fn no_cluster_yet(plan: &Plan) -> &str {
     plan.progress(Mechanism::Bootstrap).message().unwrap_or("no member has an id yet")
 }
 
-/// Lists who waits for what.
-fn waits(observed: &Observed) -> String {
+/// Says what each member that isn't a ready voter waits for. Empty if all are ready voters.
+fn describe_waits(observed: &Observed) -> String {
     let waits = observed.waits(|pod| {
         if pod.is_ready && pod.is_voter() {
             return None;
@@ -229,7 +239,7 @@ pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Asse
         return Some(assessment(Reason::NoMembersInStatus, no_cluster_yet(plan)));
     }
 
-    let waits = waits(observed);
+    let waits = describe_waits(observed);
     Some(if !waits.is_empty() {
         assessment(Reason::NotAllMembersReady, waits)
     } else if let Some(partition) = observed.explain_partition() {
@@ -239,7 +249,8 @@ pub(super) fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Asse
     })
 }
 
-/// A running container has its volume, and the agent reports the volume's content.
+/// Checks each member's volume by its agent's report. An agent that reports runs in a container, so
+/// the volume is mounted.
 pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let inputs = &observed.inputs;
     let wanted = observed.target.pods;
@@ -250,8 +261,9 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
         return Some(assessment(Reason::ClaimDeleted, why));
     }
 
-    let mut expected_whole = inputs.pods.iter().filter(|pod| !pod.is_withdrawn());
-    let unreadable = expected_whole.find_map(|pod| match &pod.report()?.volume {
+    // A withdrawn learner has given up its unfinished copy, so its data needn't be readable.
+    let mut checked_pods = inputs.pods.iter().filter(|pod| !pod.is_withdrawn());
+    let unreadable = checked_pods.find_map(|pod| match &pod.report()?.volume {
         Volume::Unreadable(why) => Some(format!("the volume of {}: {why}", pod.name)),
         Volume::Empty | Volume::Data { .. } => None,
     });
@@ -260,7 +272,8 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
         return Some(assessment(Reason::VolumeUnreadable, unreadable));
     }
 
-    // Until a new cluster answers, an empty volume looks lost.
+    // Skip this check during a succession: until the new cluster answers, the agent of an empty
+    // volume reports its data as lost.
     let find_in_pod = |pod| Some((find_volume_reason(observed, pod)?, pod));
     if Safeguard::PresentEvidence.is_on()
         && inputs.succession().is_none()
@@ -269,9 +282,11 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
         return Some(assessment(reason, pod.waits_for()?));
     }
 
-    // Only an etcd that answers shows that the data of a member can be read.
+    // For a member in `status.members`, only an etcd that answers shows that the data can be read.
     let is_proved = |pod: &Pod| {
-        pod.role().is_some() || !inputs.lists(pod) || !Safeguard::PresentEvidence.is_on()
+        let etcd_answers = pod.role().is_some();
+        let is_member = inputs.lists(pod);
+        etcd_answers || !is_member || !Safeguard::PresentEvidence.is_on()
     };
     let has_reported = |ordinal: &u32| {
         inputs.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod))
@@ -293,6 +308,7 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
 fn find_volume_reason(observed: &Observed, pod: &Pod) -> Option<Reason> {
     match pod.wait_reason()? {
         WaitReason::ForeignData => Some(Reason::ForeignData),
+        // An agent also reports `DataLost` for an earlier Etcd's data, which may be intact.
         WaitReason::DataLost if observed.has_earlier_data(pod) => Some(Reason::ForeignData),
         WaitReason::DataLost => Some(Reason::DataLost),
         _ => None,
@@ -300,18 +316,20 @@ fn find_volume_reason(observed: &Observed, pod: &Pod) -> Option<Reason> {
 }
 
 pub(super) fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Assessment> {
-    let ids: BTreeSet<ClusterId> = observed.inputs.reports().flat_map(clusters).collect();
-    let all: BTreeSet<ClusterId> = ids.iter().copied().chain(observed.cluster()).collect();
+    let reported: BTreeSet<ClusterId> = observed.inputs.reports().flat_map(clusters).collect();
+    let all: BTreeSet<ClusterId> = reported.iter().copied().chain(observed.cluster()).collect();
     let named = all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    Some(match (ids.len(), all.len()) {
-        (0, _) => assessment(Reason::NoClusterIDDetected, "no member reports a cluster"),
-        (_, 1) => assessment(
+    Some(if reported.is_empty() {
+        assessment(Reason::NoClusterIDDetected, "no member reports a cluster")
+    } else if all.len() == 1 {
+        assessment(
             Reason::NoClusterIDMismatchDetected,
             format!("all members that report are in cluster {named}"),
-        ),
-        _ => assessment(
+        )
+    } else {
+        assessment(
             Reason::MultipleClusterIDsDetected,
             format!("clusters {named} are reported or recorded: check the members' volumes"),
-        ),
+        )
     })
 }

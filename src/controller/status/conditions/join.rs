@@ -16,7 +16,11 @@ pub(super) fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Assessment> 
     Some(assessment(reason, join.message(observed.target.pods)))
 }
 
-/// Keeps the last comparison of a migration, which a pod reports only for a while.
+/// Shows the last comparison of the members' keys in a migration. A pod reports a comparison only
+/// for a while. After that, the result is taken from the stored condition.
+///
+/// If dead source members leave without a comparison, the message names them first. The result for
+/// the other members follows after [`OF_THE_OTHERS`].
 pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment> {
     let uncompared = explain_uncompared(observed);
     if let Some(difference) = observed.difference() {
@@ -28,7 +32,7 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment>
         let Some(uncompared) = uncompared else { return Some(assessment(reason, difference)) };
 
         let reported = observed.reported_difference();
-        // The stored message begins with the uncompared members already.
+        // Without a report, `difference` is the stored message. Don't name the members twice.
         let difference =
             reported.as_deref().unwrap_or_else(|| without_uncompared_members(&difference));
         return Some(assessment(reason, format!("{uncompared}{OF_THE_OTHERS}{difference}")));
@@ -42,6 +46,7 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment>
         return Some(assessment(Reason::LeftUncompared, message + &others.unwrap_or_default()));
     }
 
+    // These source members need a comparison before they may leave, but are down.
     let down = observed.held_and_down_sources();
     if !down.is_empty() {
         return Some(assessment(
@@ -51,10 +56,9 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment>
     }
 
     let reason = |is_equal| if is_equal { Reason::HashesEqual } else { Reason::NotCompared };
+    let is_requested = observed.wished_comparison().is_some();
     match observed.latest_comparison() {
-        Some(comparison)
-            if comparison.verdict == Verdict::Equal && observed.wished_comparison().is_some() =>
-        {
+        Some(comparison) if comparison.verdict == Verdict::Equal && is_requested => {
             Some(assessment(Reason::EqualOnRequest, &comparison.message))
         }
         Some(comparison) => {

@@ -1,4 +1,4 @@
-//! The conditions: what is proved, what isn't so, and what can't be seen.
+//! Computes `status.conditions`. The table [`CONDITIONS`] has one check for each type.
 #![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 mod autoscaling;
@@ -37,7 +37,8 @@ fn assessment(reason: Reason, message: impl Into<String>) -> Assessment {
 /// Etcd.
 type ConditionCheck = fn(&Observed, &Plan) -> Option<Assessment>;
 
-/// Every condition that the controller writes. Conditions of other controllers stay unchanged.
+/// Every condition that the controller writes, except for `TakenOver`, which `status::takeover`
+/// adds.
 const CONDITIONS: [(ConditionType, ConditionCheck); 20] = [
     (ConditionType::AllMembersReady, all_members_ready),
     (ConditionType::AllMembersUpdated, all_members_updated),
@@ -66,13 +67,13 @@ pub fn conditions_written() -> impl Iterator<Item = &'static str> {
     CONDITIONS.iter().map(|(kind, _)| *kind).chain([ConditionType::TakenOver]).map(Into::into)
 }
 
-/// Checks every condition, and keeps the conditions of other controllers.
+/// Checks every condition in the table, and keeps the stored conditions of other types.
 pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition> {
     let before = &observed.inputs.etcd.status;
-    let is_foreign =
+    let has_no_check =
         |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| condition.kind != *kind);
     let mut conditions: Vec<OwnedCondition> =
-        before.conditions.iter().filter(is_foreign).cloned().collect();
+        before.conditions.iter().filter(has_no_check).cloned().collect();
     for (kind, check) in CONDITIONS {
         if let Some(assessment) = check(observed, plan) {
             conditions.push(condition(observed, kind, assessment));
@@ -119,14 +120,15 @@ pub(super) fn dated_condition(
     now: &str,
 ) -> OwnedCondition {
     let message = escaped(&shortened(message, MESSAGE_MAX));
-    let before = before.filter(|before| before.status == status);
-    if let Some(before) =
-        before.filter(|before| before.reason == reason && before.message == message)
+    let with_same_status = before.filter(|before| before.status == status);
+    if let Some(before) = with_same_status
+        && before.reason == reason
+        && before.message == message
     {
         return before.clone();
     }
 
-    let since = before.map(|before| before.last_transition_time.clone());
+    let since = with_same_status.map(|before| before.last_transition_time.clone());
     OwnedCondition {
         kind: kind.to_string(),
         status: status.to_string(),
@@ -149,8 +151,8 @@ fn stopped(inputs: &Inputs) -> Assessment {
 }
 
 fn supported(observed: &Observed, _: &Plan) -> Option<Assessment> {
-    // Security comes first, since `tls::stored_dormancy` and earlier releases read the message
-    // back, and a long message is cut at the end.
+    // A long message is cut at its end, so the security fields come first. Earlier releases and
+    // `change::tls::stored_dormancy` read from the message that `authSecretRef` has no effect.
     let mut unsupported = unsupported_security(&observed.security);
     unsupported.extend(unsupported_fields(&observed.inputs.etcd, &observed.target));
     unsupported.extend(observed.inputs.installation.platform.blockers(&observed.inputs.etcd));

@@ -19,9 +19,10 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<As
         return Some(assessment(Reason::NotAllMembersUpdated, "it is being deleted"));
     }
 
-    let first =
+    // Show the first stalled update, or else the first update.
+    let shown_update =
         updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
-    Some(match (first, plan.progress(Mechanism::Upgrade)) {
+    Some(match (shown_update, plan.progress(Mechanism::Upgrade)) {
         (Some(Progress::Stalled(why)), _) => {
             assessment(Reason::NotAllMembersUpdated, format!("waits: {why}"))
         }
@@ -34,16 +35,19 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<As
     })
 }
 
-/// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD:
-/// `Ready` stays `True` meanwhile. Flux doesn't read `Stalled` while `Reconciling` is `True`.
+/// Says whether a change is under way, for tools such as `kubectl wait`, Flux and Argo CD. They
+/// can't wait for `Ready`, which stays `True` during a change. A stall makes the condition
+/// `Unknown`, since Flux doesn't read `Stalled` while `Reconciling` is `True`.
 pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let phase = Phase::now(observed, plan, observed.inputs.is_joined());
+    // A volume that does grow makes the phase `Updating`.
     let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
     if stalled(observed, plan).reason.status() == ConditionStatus::True || has_stalled_growth {
         return Some(assessment(Reason::Stalled, "see the condition Stalled"));
     }
 
     Some(match phase {
+        // A member has failed outside of any change, and has yet to start again.
         Phase::Running if plan.is_open(Mechanism::Return) => {
             assessment(Reason::NothingInProgress, "no change is under way")
         }
@@ -66,9 +70,9 @@ pub(super) fn stalled(observed: &Observed, plan: &Plan) -> Assessment {
     }
 }
 
-/// The type and the reasons are etcd-druid's, for programs that wait for this condition. The
-/// condition exists before any member leaves, since it tells admission that a controller removes
-/// members.
+/// Says whether members are joining or leaving. The type and the reasons are etcd-druid's. The
+/// condition is written even without a scale operation: admission takes its presence to mean that
+/// the controller can remove members, and so allows a lower `spec.replicas`.
 pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     if observed.inputs.etcd.is_terminating {
         return None;
@@ -80,16 +84,17 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
     let wanted = observed.target.members;
     let present = observed.target.pods;
     if let Some(next) = plan.progress(Mechanism::Hibernation).message() {
-        let is_needed = plan.progress(Mechanism::Hibernation).is_stalled()
+        let others_need_votes = plan.progress(Mechanism::Hibernation).is_stalled()
             && check_other_votes(observed).is_err();
         return Some(assessment(
-            if is_needed { Reason::VotesNeeded } else { Reason::Hibernating },
+            if others_need_votes { Reason::VotesNeeded } else { Reason::Hibernating },
             next,
         ));
     }
 
     let new: Vec<String> = new_members(observed).collect();
-    let is_growing = observed.record.is_some() && !new.is_empty();
+    // Until a cluster is recorded, all members are new.
+    let is_scaling_out = observed.record.is_some() && !new.is_empty();
     Some(match departure(observed, plan) {
         Some(next) if wanted < present => {
             assessment(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
@@ -98,7 +103,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
             Reason::BootstrapMembersRemoval,
             format!("members of the source cluster leave: {next}"),
         ),
-        None if observed.inputs.is_joining() || is_growing => {
+        None if observed.inputs.is_joining() || is_scaling_out => {
             let joining = if new.is_empty() {
                 "the join is being completed".to_owned()
             } else {

@@ -1,5 +1,8 @@
 //! The conditions about TLS and authentication. An Etcd has each condition only if the feature is
 //! used or wanted.
+//!
+//! `security.wanted` has the settings of the spec, `security.next` those of the pod template, and
+//! `security.authentication` the state of etcd that the voters report.
 
 use super::{Assessment, assessment};
 use crate::base::member::Authentication;
@@ -19,18 +22,20 @@ use crate::etcd::Reason;
 use crate::etcd::desired::Port;
 use crate::etcd::operation::OpSource;
 
-/// Returns why a Secret can't be read, written or issued. Such an error explains whatever is wrong
-/// with the Secret's content.
+/// Returns why a Secret can't be read, written or issued. The checks show this error in place of an
+/// error about the Secret's content, which would only be its consequence.
 fn secrets_error(plan: &Plan) -> Option<&str> {
     plan.progress(Mechanism::Secrets).stall().map(Stall::message)
 }
 
 pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let security = &observed.security;
-    let is_used = |port| {
-        security.next.side(port).before.max(security.wanted.side(port).level) > TlsLevel::Plain
+    let has_or_wants_tls = |port| {
+        let in_old_pods = security.next.side(port).before;
+        let in_spec = security.wanted.side(port).level;
+        in_old_pods > TlsLevel::Plain || in_spec > TlsLevel::Plain
     };
-    if !Port::ALL.into_iter().any(is_used) {
+    if !Port::ALL.into_iter().any(has_or_wants_tls) {
         return None;
     }
     Some(check_tls(observed, plan))
@@ -41,6 +46,7 @@ fn check_tls(observed: &Observed, plan: &Plan) -> Assessment {
     if let Some(why) = secrets_error(plan) {
         return assessment(Reason::InvalidSecret, why);
     }
+    // A hazard is a reason why a member wouldn't return from a restart.
     let hazard = security.hazard.as_ref().map(|hazard| Stall::from_hazard(observed, hazard));
     if let Some(why) = security.errors.first().cloned().or_else(|| hazard.map(String::from)) {
         if plan.is_open(Mechanism::Secrets) {
@@ -73,9 +79,10 @@ fn check_tls(observed: &Observed, plan: &Plan) -> Assessment {
 }
 
 fn describe_tls_change(security: &Security) -> Option<String> {
-    if let Some(changeover) = &security.changeover {
-        return Some(changeover.describe());
+    if let Some(change_of_client_ca) = &security.changeover {
+        return Some(change_of_client_ca.describe());
     }
+    // Only the last step of such a change is left.
     if security.changes_client_ca() {
         return Some("the members restart to drop the former CA of clients".to_owned());
     }
@@ -94,7 +101,8 @@ fn describe_port(security: &Security, port: Port) -> String {
     format!("{} {how}", port.name())
 }
 
-/// Says who rejects a certificate: applications with a binding, the JSON gateway, or a member.
+/// Says who rejects a certificate: applications that connect as their binding Secret says, etcd's
+/// JSON gateway, or a member.
 fn rejected_certificate(observed: &Observed) -> Option<String> {
     let clients = &observed.security.next.clients;
     if let Some(secrets) = Secrets::from_inputs(&observed.inputs) {
@@ -113,9 +121,9 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<A
     const STOPPED: &str = "backups, operations, scaling and the repair of a lost disk have stopped";
 
     let security = &observed.security;
-    let is_denied = security.authentication == Some(Authentication::Denied);
+    let are_agents_denied = security.authentication == Some(Authentication::Denied);
     if security.wanted.authentication.is_none() && security.next.authentication.is_none() {
-        if !is_denied {
+        if !are_agents_denied {
             let (reason, message) = check_unwanted_authentication(observed)?;
             return Some(assessment(reason, message));
         }
@@ -138,7 +146,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<A
         });
     }
 
-    Some(if is_denied {
+    Some(if are_agents_denied {
         assessment(
             Reason::Changing,
             format!("until a member has restarted with its credentials, its {STOPPED}"),
@@ -170,17 +178,20 @@ fn check_shared_users(observed: &Observed) -> Assessment {
     }
 }
 
+/// Checks authentication in a cluster with only this Etcd's members. There, the operation
+/// [`SYNC_AUTHENTICATION`] gives etcd the users of the spec.
 fn check_own_users(observed: &Observed, plan: &Plan) -> Assessment {
     let security = &observed.security;
     let mut operations = plan.status.operations.iter();
     let last = operations.rfind(|operation| {
         operation.is_from(OpSource::Spec) && operation.kind == SYNC_AUTHENTICATION
     });
+    // `is_pending` goes by the stored status, so it misses an operation that has just succeeded.
     let is_pending = pending_authentication(observed).is_some();
-    let is_applied = authentication_revision(observed, &plan.status.operations)
+    let has_just_synced = authentication_revision(observed, &plan.status.operations)
         != observed.inputs.etcd.status.authentication_revision;
 
-    let is_syncing = is_pending && !is_applied;
+    let is_syncing = is_pending && !has_just_synced;
     if is_syncing && let Some(last) = last {
         return assessment(Reason::Changing, format!("{}: {}", last.kind, last.message));
     }
@@ -203,42 +214,44 @@ fn check_logins(observed: &Observed) -> Assessment {
     let etcd = &observed.inputs.etcd;
     let security = &observed.security;
     let users = observed.target.users.as_ref();
-    let user = security.logins.as_ref().and_then(|logins| logins.rejected.as_deref());
-    let rejected = users.and_then(|users| users.passwords().find(|(name, _)| user == Some(name)));
-    let rejected = rejected.map(|(user, password)| {
+    let rejected_user = security.logins.as_ref().and_then(|logins| logins.rejected.as_deref());
+    let rejected_login =
+        users.and_then(|users| users.passwords().find(|(name, _)| rejected_user == Some(name)));
+    let rejection = rejected_login.map(|(user, password)| {
         format!("etcd rejects the user {user} with the password in the Secret {}", password.secret)
     });
     let is_root_passwordless =
         security.logins.as_ref().is_some_and(|logins| logins.is_root_passwordless);
-    let is_outdated = match (&etcd.status.authentication_revision, &security.passwords) {
+    let has_unapplied_users = match (&etcd.status.authentication_revision, &security.passwords) {
         (Some(applied), Some(Ok(wanted))) => applied != wanted,
+        // Without two revisions to compare, every declared user counts as not applied.
         _ => !etcd.desired().users().is_empty(),
     };
 
-    match (rejected, security.shares_users) {
-        (Some(rejected), true) => {
+    match rejection {
+        Some(rejected) if security.shares_users => {
             assessment(Reason::SharedCluster, format!("{rejected}: {FROZEN}"))
         }
-        (Some(rejected), false) => assessment(
+        Some(rejected) => assessment(
             Reason::LoginFailed,
             format!(
                 "{rejected}: to undo a change by etcdctl, request the operation \
                  {SYNC_AUTHENTICATION}"
             ),
         ),
-        _ if users.is_some() && security.logins.is_none() => {
+        None if users.is_some() && security.logins.is_none() => {
             assessment(Reason::NotReported, "no member has logged in with the passwords yet")
         }
-        (None, true) if is_outdated => assessment(
+        None if security.shares_users && has_unapplied_users => assessment(
             Reason::SharedCluster,
             format!("the users of the spec aren't applied yet: {FROZEN}"),
         ),
-        (None, _) if is_root_passwordless => assessment(
+        None if is_root_passwordless => assessment(
             Reason::RootWithoutPassword,
             "enabled; root has no password, and etcd can't give it one: its clients need a \
              certificate",
         ),
-        (None, true) => assessment(Reason::AsWanted, format!("enabled; {FROZEN}")),
-        (None, false) => assessment(Reason::AsWanted, "enabled, with the passwords in the Secrets"),
+        None if security.shares_users => assessment(Reason::AsWanted, format!("enabled; {FROZEN}")),
+        None => assessment(Reason::AsWanted, "enabled, with the passwords in the Secrets"),
     }
 }

@@ -1,5 +1,9 @@
 //! CEL rules about changes. Most of these rules are at the root, because the state of a join is in
 //! the status. No rule here can fail if neither spec nor status changes.
+//!
+//! Each expression is true for a change that is allowed, and mostly lists the allowed cases with
+//! `||`. The path `""` is the root. In a loop, `m` is an entry of the new object, and `o` of the
+//! stored one. The "existing cluster" is the source, in `bootstrapWithExistingCluster`.
 
 use super::fragments::{
     ADVERTISED, BOOTSTRAP, all_of, any_of, has, has_tls, matches, not_joining, same_optional_urls,
@@ -24,8 +28,8 @@ pub(super) fn validations() -> Vec<Validation> {
     all
 }
 
-/// At the root, because the API server doesn't evaluate rules below `spec.etcd` if the stored
-/// object lacks that block.
+/// Checks that no source is added to an existing Etcd. The rule is at the root, because the API
+/// server doesn't evaluate rules below `spec.etcd` if the stored object lacks that block.
 fn bootstrap_create_only() -> Validation {
     Validation::change(
         "bootstrap-create-only",
@@ -72,8 +76,9 @@ fn bootstrap_no_removal() -> Validation {
     .with_field_path(".spec.etcd.bootstrapWithExistingCluster")
 }
 
-/// Checks that a list is neither added, removed nor changed. Another rule reports the removal of
-/// the whole block.
+/// Checks that a list of the source is neither added, removed nor changed during a join. `same` is
+/// the condition that the old and the new list are equal. [`bootstrap_no_removal`] reports a source
+/// that is removed or emptied.
 fn frozen_list(list: &str, same: &str) -> Validation {
     let path = format!("{BOOTSTRAP}.{list}");
     Validation::change(
@@ -208,16 +213,17 @@ fn same_advertised() -> String {
     )
 }
 
-/// Before a join is complete, `bootstrap-replicas-frozen` applies instead.
+/// Checks that `spec.replicas` shrinks only to 0, unless the controller removes members. The last
+/// case leaves a running Etcd that is still joining to `bootstrap-replicas-frozen`.
 fn replicas_no_shrink() -> Validation {
     // `replicas-range` rejects a negative number.
-    let grows = "self.spec.replicas <= 0 || self.spec.replicas >= oldSelf.spec.replicas";
+    let keeps_members = "self.spec.replicas <= 0 || self.spec.replicas >= oldSelf.spec.replicas";
     Validation::change(
         "replicas-no-shrink",
         "",
         any_of(&[
             &format!("!{}", has("oldSelf", REPLICAS)),
-            &format!("{} && ({grows} || {})", has("self", REPLICAS), takes_members_out()),
+            &format!("{} && ({keeps_members} || {})", has("self", REPLICAS), takes_members_out()),
             &format!("oldSelf.spec.replicas != 0 && !({})", not_joining()),
         ]),
         literal(
@@ -248,7 +254,7 @@ fn replicas_wake() -> Validation {
     .with_field_path(".spec.replicas")
 }
 
-/// Returns the minor version in the tag of an object's image, as a number.
+/// Returns the CEL expression for the minor version in an image's tag: 6 for `etcd:v3.6.4`.
 fn image_minor(object: &str) -> String {
     format!(
         "int({object}.{IMAGE}.find({}).find({}).substring(2))",
@@ -268,7 +274,9 @@ fn image_minor_jump() -> Validation {
     let version = format!("oldSelf.{CLUSTER_VERSION}");
     let has_no_members =
         format!("!{} || size(oldSelf.status.members) == 0", has("oldSelf", "status.members"));
-    let returns = all_of(&[
+    // An upgrade that the cluster hasn't completed can be taken back, to `status.clusterVersion` or
+    // the minor after it. Once there are members, that works only by one minor, from 3.6 on.
+    let undoes_upgrade = all_of(&[
         &has("oldSelf", CLUSTER_VERSION),
         &matches(&version, r"^3\.[0-9]{1,4}$"),
         &format!("({new} - int({version}.substring(2))) in [0, 1] && {new} < {old}"),
@@ -284,7 +292,7 @@ fn image_minor_jump() -> Validation {
             &format!("!{}", matches(&format!("self.{IMAGE}"), version_tag)),
             &format!("!{}", matches(&format!("oldSelf.{IMAGE}"), version_tag)),
             &format!("({new} - {old}) in ({may_downgrade} ? [-1, 0, 1] : [0, 1])"),
-            &returns,
+            &undoes_upgrade,
         ]),
         literal(
             "etcd's minor version can stay or rise by one: an older one can't read the data, and \
@@ -299,18 +307,20 @@ fn immutable() -> Vec<Validation> {
     const IMMUTABLE: &str = "can't change after the Etcd was created. Restore the stored value, or \
                              remove the field if it had none";
 
-    let replaces = (
+    // An exception is the beginning of the expression, and the end of the message.
+    let no_exception = ("", "");
+    let unless_replaced = (
         "has(self.replaceVolumes) && self.replaceVolumes || ",
         ". To move the members to new volumes, set replaceVolumes",
     );
     [
-        ("member-name-prefix-immutable", "memberNamePrefix", ".memberNamePrefix", ("", "")),
-        ("storage-class-immutable", "storageClass", ".storageClass", replaces),
+        ("member-name-prefix-immutable", "memberNamePrefix", ".memberNamePrefix", no_exception),
+        ("storage-class-immutable", "storageClass", ".storageClass", unless_replaced),
         (
             "volume-claim-template-immutable",
             "volumeClaimTemplate",
             ".volumeClaimTemplate",
-            ("", ""),
+            no_exception,
         ),
     ]
     .into_iter()
