@@ -196,10 +196,7 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), CommandError> {
     let (_, bump) = outcome.bump().map_err(failed)?;
     let database = &outcome.recovered.database;
     append_checksum(database).map_err(|error| unwritten(file, &error))?;
-
-    // Check again: the file may have been created during the recovery.
-    must_be_new(file)?;
-    fs::rename(database, file).map_err(|error| unwritten(file, &error))?;
+    move_snapshot(database, file)?;
     print_as_is((description + &describe_bump(file, bump)).as_bytes())
 }
 

@@ -249,6 +249,12 @@ async fn follow_condition(
         if is_done(&etcd) {
             return Ok(etcd);
         }
+        if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
+            return Err(failed(
+                "--timeout is over, and the controller continues: run the command again to follow \
+                 it",
+            ));
+        }
 
         let message =
             etcd.status.find(ConditionType::TakenOver).map_or("", |condition| &condition.message);
@@ -271,12 +277,6 @@ async fn follow_condition(
         }
 
         wait.say(&steps.line(message, MessageKind::Step, Instant::now()))?;
-        if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
-            return Err(failed(
-                "--timeout is over, and the controller continues: run the command again to follow \
-                 it",
-            ));
-        }
     }
 }
 
