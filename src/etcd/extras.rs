@@ -1,5 +1,8 @@
-//! The further variables and mounts of a spec that no container gets. With such entries, the author
-//! of an Etcd could mislead the agent, or run other programs than an allowed image's.
+//! Finds the entries of a spec's `env`, `volumeMounts` and `volumes` that the pods don't get.
+//!
+//! An entry is dropped if it is malformed, or uses a reserved name or path. With a reserved one,
+//! the author of an Etcd could mislead the agent, or run other programs than an allowed image's.
+//! Each check returns the reason for dropping an entry, or `None` if the entry passes.
 
 use std::path::{Component, Path};
 
@@ -43,13 +46,13 @@ const RESERVED_PATHS: [&str; 22] = [
 ];
 
 /// Says why a container doesn't get a variable.
-pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
+pub(crate) fn explain_dropped_variable(variable: &Value) -> Option<String> {
     reserved_name(variable)
         .map(|why| why.to_string())
         .or_else(|| explain_malformed::<EnvVar>(variable))
 }
 
-/// Says why the name of a variable is reserved.
+/// Says why a variable's name isn't allowed: it is missing or reserved.
 pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
     let name = at(variable, "name").as_str().unwrap_or_default();
     if name.is_empty() {
@@ -66,7 +69,7 @@ pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
     is_reserved.then(|| phrase!("the variable {} is reserved{}", quote(name), remedy))
 }
 
-/// Says why a pod doesn't get a volume, whatever the administrator allows.
+/// Says why a volume is malformed. Whether its type is allowed (`--volume-types`) isn't checked.
 pub(crate) fn malformed_volume(volume: &Value) -> Option<String> {
     explain_malformed::<Volume>(volume)
 }
@@ -75,11 +78,12 @@ pub(crate) fn malformed_volume(volume: &Value) -> Option<String> {
 /// change of the StatefulSet.
 fn explain_malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
     let why = match T::deserialize(entry) {
-        Ok(known) => {
-            format!(
-                "it has the unknown field {}",
-                quoted(find_unknown_field(entry, &json!(known))?)
-            )
+        Ok(parsed) => {
+            // Parsing drops unknown fields, so a round trip reveals them. Without one, the entry is
+            // well-formed.
+            let known = json!(parsed);
+            let unknown = find_unknown_field(entry, &known)?;
+            format!("it has the unknown field {}", quoted(unknown))
         }
         Err(error) => escaped(&shortened(&error.to_string(), VALUE_MAX)),
     };
@@ -103,13 +107,14 @@ fn find_unknown_field<'v>(given: &'v Value, known: &Value) -> Option<&'v String>
 }
 
 /// Says why a container doesn't get a mount.
-pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
+pub(crate) fn explain_dropped_mount(mount: &Value) -> Option<String> {
     reserved_path(mount)
         .map(|why| why.to_string())
         .or_else(|| explain_malformed::<VolumeMount>(mount))
 }
 
-/// Says why the path of a mount is reserved.
+/// Says why a mount's path isn't allowed: it is relative, has `..`, or is at, above or below a
+/// reserved path.
 pub(crate) fn reserved_path(mount: &Value) -> Option<Phrase> {
     let text = at(mount, "mountPath").as_str().unwrap_or_default();
     let path = Path::new(text);
@@ -125,15 +130,15 @@ pub(crate) fn reserved_path(mount: &Value) -> Option<Phrase> {
     })
 }
 
-/// Lists the fields of an Etcd with a reserved entry, each with the reason.
+/// Lists the dropped entries of an Etcd, reserved or malformed, each as its field and the reason.
 pub(crate) fn reserved(object: &Value) -> impl Iterator<Item = (&'static str, String)> {
     type Check = fn(&Value) -> Option<String>;
     let fields: [(&str, Check); 5] = [
         ("spec.volumes", malformed_volume),
-        ("spec.etcd.env", reserved_variable),
-        ("spec.backup.env", reserved_variable),
-        ("spec.etcd.volumeMounts", reserved_mount),
-        ("spec.backup.volumeMounts", reserved_mount),
+        ("spec.etcd.env", explain_dropped_variable),
+        ("spec.backup.env", explain_dropped_variable),
+        ("spec.etcd.volumeMounts", explain_dropped_mount),
+        ("spec.backup.volumeMounts", explain_dropped_mount),
     ];
 
     fields.into_iter().flat_map(|(field, check)| {
@@ -169,7 +174,8 @@ mod tests {
 
     #[test]
     fn no_mount_hides_a_program_or_the_data() {
-        let is_reserved = |path: &&str| reserved_mount(&json!({"mountPath": path})).is_some();
+        let is_reserved =
+            |path: &&str| explain_dropped_mount(&json!({"mountPath": path})).is_some();
         let hiding = [
             "/",
             "/usr",

@@ -116,13 +116,13 @@ pub(crate) const REPLICAS_MAX: i64 = 99;
 
 /// Type of the condition that reports the progress of a join.
 pub(crate) const BOOTSTRAPPED: &str = ConditionType::Bootstrapped.into_str();
-/// Until when a join freezes settings, in the words of messages.
+/// The phrase with which messages say how long a join forbids changes of some fields.
 pub(crate) const BEFORE_JOINED: &str =
     "during the join (until the condition BootstrappedWithExistingCluster is True)";
 /// Type of the condition that is `True` once every source member has left a shared cluster.
 pub(crate) const SOURCES_LEFT: &str = ConditionType::SourcesLeft.into_str();
-/// Condition that members are neither joining nor leaving. Only a controller that can remove
-/// members writes this condition.
+/// Type of the condition that is `True` while no member joins or leaves. Only a controller that can
+/// remove members writes this condition.
 pub(crate) const SCALE_OPERATION_COMPLETE: &str = ConditionType::ScaleOperationComplete.into_str();
 
 /// Annotation that allows a shared cluster to lose its quorum. Only the value `"true"` counts.
@@ -142,10 +142,10 @@ pub(crate) const GARDENER_CONFIRMATION: &str = "confirmation.gardener.cloud/dele
 pub(crate) const RESTART: &str = "etcd-warden.dev/restart";
 /// Annotation with the time of a request to defragment all databases.
 pub(crate) const DEFRAGMENT: &str = "etcd-warden.dev/defragment";
-/// Annotation with a member that is to lead, and the time of that request.
+/// Annotation that requests a transfer of the leadership: a member's name, and the request's time.
 pub(crate) const LEAD: &str = "etcd-warden.dev/lead";
-/// Annotation with the moment of a backup that a new cluster begins with: `latest`, a time, or
-/// `before` a request.
+/// Annotation with the moment of a backup from which a new cluster is restored: `latest`,
+/// `latest-or-empty`, a time, a revision or an index.
 pub(crate) const RESTORE: &str = "etcd-warden.dev/restore";
 /// Annotation with the prefix of the backup to restore, if the backup belongs to another Etcd.
 pub(crate) const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";

@@ -32,7 +32,8 @@ pub(crate) fn is_dns1035_label(name: &str) -> bool {
 /// Whether a name is an RFC 1123 subdomain: labels joined with dots, 253 characters at most. A
 /// label may be longer than 63 characters, as in Kubernetes' own check.
 pub(crate) fn is_rfc1123_subdomain(name: &str) -> bool {
-    // One pass, since each URL of a review is checked.
+    // A single pass, since admission calls this for every URL. Starting after an imaginary dot
+    // rejects an empty name, and one that begins with `.` or `-`.
     let mut previous = b'.';
     for byte in name.bytes() {
         let fits = match byte {
@@ -63,7 +64,7 @@ pub(crate) fn is_label_value(value: &str) -> bool {
     value.is_empty() || is_qualified_part(value)
 }
 
-/// Whether a Secret or a ConfigMap can have a key.
+/// Whether a text is a valid data key of a Secret or a ConfigMap.
 pub(crate) fn is_key(key: &str) -> bool {
     let is_plain = key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
     is_plain && (1..=SUBDOMAIN_MAX).contains(&key.len()) && key != "." && !key.starts_with("..")
@@ -74,8 +75,8 @@ pub(crate) fn is_host(name: &str) -> bool {
     name.parse::<IpAddr>().is_ok() || is_rfc1123_subdomain(name.strip_prefix("*.").unwrap_or(name))
 }
 
-/// Whether the name of a bucket or a container has 3 to 63 characters of `A-Z a-z 0-9 . _ -` and is alphanumeric at
-/// both ends.
+/// Whether a text is a valid name of a store's bucket, which the spec calls `container`: 3 to 63
+/// characters of `A-Z a-z 0-9 . _ -`, alphanumeric at both ends.
 pub(super) fn is_container(name: &str) -> bool {
     name.len() >= 3 && is_label_value(name)
 }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-/// The value of `--namespaces`. The default is all namespaces.
+/// The value of `--namespaces`. The empty set, which is the default, stands for all namespaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Namespaces(BTreeSet<String>);
 
 impl Namespaces {
-    /// The annotation of the controller's Lease that lists the namespaces, so that commands know
-    /// whose status is outdated.
+    /// The annotation of the controller's Lease that lists the namespaces. From it, CLI commands
+    /// learn that the controller doesn't update the status of Etcds in other namespaces.
     pub(crate) const ANNOTATION: &str = "etcd-warden.dev/namespaces";
 
     /// Creates the set. An empty list of names stands for all namespaces.
@@ -33,7 +33,7 @@ impl Namespaces {
         !self.is_limited() || self.0.contains(namespace)
     }
 
-    /// Returns the extent of each request that is needed to list a resource in these namespaces.
+    /// Returns the scopes to list or watch: one for each namespace, or a single cluster-wide one.
     pub(crate) fn extents(&self) -> Vec<WatchScope> {
         if self.is_limited() {
             self.0.iter().cloned().map(WatchScope::Namespace).collect()
@@ -42,7 +42,7 @@ impl Namespaces {
         }
     }
 
-    /// Returns the extent that contains a namespace.
+    /// Returns the scope whose list or watch covers a managed namespace.
     pub(crate) fn extent_of(&self, namespace: &str) -> WatchScope {
         if self.is_limited() {
             WatchScope::Namespace(namespace.to_owned())

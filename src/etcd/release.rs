@@ -14,7 +14,7 @@ pub const REPOSITORY: &str = "gcr.io/etcd-development/etcd";
 /// The minors that members can run, from the oldest on.
 const MINORS: [Minor; 3] = [Minor::new(3, 5), Minor::new(3, 6), Minor::new(3, 7)];
 
-/// One patch for each of [`MINORS`].
+/// One patch number for each of [`MINORS`]: `[10, 0, 0]` stands for 3.5.10, 3.6.0 and 3.7.0.
 type Patches = [u64; MINORS.len()];
 
 /// The newest patches, which the tests run.
@@ -26,12 +26,13 @@ pub enum EtcdFix {
     /// `etcdutl snapshot restore` can raise the revision.
     BumpsRevision,
     /// The check of compactions' hashes raises no false alarm. Before 3.5.10, a compaction that a
-    /// restart has interrupted gets a wrong hash (etcd issue 15919). The patches up to 3.5.18 have
-    /// changed which deleted keys a compaction keeps, also after a restart.
+    /// restart has interrupted gets a wrong hash (etcd issue 15919). The patches up to 3.5.18 also
+    /// differ in which deleted keys a compaction keeps, which changes the hash too.
     ReliableCompactionHash,
-    /// etcd stores promotions where 3.6 reads them (etcd issue 19557).
+    /// A learner's promotion is also stored in the database, from which 3.6 reads the members (etcd
+    /// issue 19557).
     StoresPromotions,
-    /// No known fault damages data. 3.5 could bring removed members back in the update to 3.6, and
+    /// No known bug damages data. 3.5 could bring removed members back in the update to 3.6, and
     /// 3.6 could record a learner as a voter.
     NoKnownDataFault,
     /// A nested transaction can't write other users' keys (CVE-2026-33343).
@@ -93,7 +94,8 @@ pub struct Minor {
 
 impl Minor {
     /// The first minor that can't read requests of the v2 API in a write-ahead log. From 3.7.4 on,
-    /// etcd skips those that 3.5 wrote by itself, but a tag need not tell the patch.
+    /// etcd skips the v2 requests that 3.5 writes by itself. We don't rely on that, since an
+    /// image's tag may omit the patch.
     pub(crate) const WITHOUT_V2: Self = Self::new(3, 7);
 
     /// Creates a minor version.
@@ -110,15 +112,16 @@ impl Minor {
         Self::of_version(tag)
     }
 
-    /// Parses a version that etcd reports or that a tag contains. Only the minors of etcd 3 have a
-    /// known order.
+    /// Parses a version that etcd reports or that a tag contains. Returns `None` unless the major
+    /// is 3: for other majors, we don't know which minor may follow which.
     pub fn of_version(tag: &str) -> Option<Self> {
         let tag = tag.strip_prefix('v').unwrap_or(tag);
         let end = tag.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(tag.len());
         let (version, rest) = tag.split_at(end);
+        // `ordinal` parses a decimal number without leading zeros.
         let mut numbers = version.split('.').map(ordinal);
-        let Some(Some(major)) = numbers.next() else { return None };
-        let Some(Some(minor)) = numbers.next() else { return None };
+        let major = numbers.next().flatten()?;
+        let minor = numbers.next().flatten()?;
 
         let has_valid_patch = numbers.all(|number| number.is_some());
         let has_valid_suffix = rest.is_empty() || rest.starts_with(['-', '+', '_']);
@@ -133,7 +136,7 @@ impl Minor {
         next == self || (next.major == self.major && Some(next.minor) == self.minor.checked_add(1))
     }
 
-    /// Whether etcd's downgrade leads from this minor to `earlier`.
+    /// Whether etcd can downgrade from this minor to `earlier`: by one minor, and from 3.6 on.
     pub(crate) fn can_go_back_to(self, earlier: Self) -> bool {
         self >= Self::new(3, 6) && earlier.next() == self
     }
@@ -214,6 +217,7 @@ impl Release {
     /// Returns the release in an image's tag, or `None` if the tag has no version of etcd with
     /// three numbers.
     pub(crate) fn of_image(image: &str) -> Option<Self> {
+        // Rejects a tag that is no version of etcd 3, such as etcd-wrapper's `v0.6.2`.
         Minor::of_image(image)?;
         let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
         tag.trim_start_matches('v').split('_').next()?.parse().ok()
@@ -224,7 +228,7 @@ impl Release {
         cluster.minor.may_become(self.minor)
     }
 
-    /// Returns the next release that has a fix, if this release lacks it.
+    /// Returns the first later release that has a fix. Returns `None` if this release has the fix.
     pub fn next_with(self, fix: EtcdFix) -> Option<Self> {
         let first = fix.first_releases().into_iter().find(|first| self.minor <= first.minor)?;
         (self < first).then_some(first)
@@ -235,7 +239,8 @@ impl Release {
         self.next_with(fix).is_none()
     }
 
-    /// Whether 3.6 loses promotions that this release has applied. Only 3.5 is followed by 3.6.
+    /// Whether an update from this release to 3.6 turns promoted members back into learners. This
+    /// concerns only 3.5, since no earlier minor can be updated to 3.6.
     pub(crate) fn loses_promotions(self) -> bool {
         self.minor == Minor::new(3, 5) && !self.has(EtcdFix::StoresPromotions)
     }

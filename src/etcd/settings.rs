@@ -1,5 +1,6 @@
-//! `spec.etcd.settings`: the table of etcd's further settings, and how each minor version spells a
-//! setting in the configuration file.
+//! `spec.etcd.settings`: the flags of etcd that have no field of their own in the spec. Says which
+//! are supported, with which values, and how each minor version spells them in the configuration
+//! file.
 
 use std::collections::BTreeMap;
 
@@ -25,13 +26,16 @@ pub(crate) const REQUEST_BYTES: &str = "max-request-bytes";
 pub(crate) const HASH_CHECK: &str = "compact-hash-check-enabled";
 pub(crate) const WALS: &str = "max-wals";
 pub(crate) const TLS_MINIMUM: &str = "tls-min-version";
+/// The highest allowed value of `max-txn-ops`.
 pub(crate) const TXN_OPS_MAX: u32 = 65_536;
 
 /// The field that decides the setting `auth-token-ttl`.
 pub(crate) const TOKEN_LIFETIME: &str = "spec.security.authentication.tokenLifetime";
 
-/// etcd's defaults of the heartbeat interval and the election timeout, in milliseconds.
-const DEFAULT_MILLISECONDS: [u64; 2] = [100, 1000];
+/// etcd's default of the heartbeat interval.
+const DEFAULT_HEARTBEAT_MS: u64 = 100;
+/// etcd's default of the election timeout.
+const DEFAULT_ELECTION_MS: u64 = 1000;
 /// The election timeout is at least this many heartbeat intervals.
 pub(crate) const HEARTBEATS: u64 = 5;
 
@@ -53,9 +57,12 @@ impl Schema for Settings {
 /// The values of a setting.
 #[derive(Clone, Copy, Debug)]
 enum AllowedValues {
+    /// A number from the first to the second value, inclusive.
     Number(u64, u64),
+    /// A duration from the first to the second value, inclusive.
     Time(&'static str, &'static str),
     Word(&'static [&'static str]),
+    /// `true` or `false`.
     Switch,
     /// Names of cipher suites.
     Ciphers,
@@ -79,8 +86,8 @@ use Spelling::{Experimental, Gate, New, Same};
 /// `tests/agent/settings.rs` tests each row against the real etcd.
 const SUPPORTED_SETTINGS: &[(&str, AllowedValues, Spelling)] = &[
     (HEARTBEAT, Number(10, 2000), Same),
-    // etcd decides a membership change within 5 s and two election timeouts. Agents count on an
-    // answer within 30 s.
+    // etcd decides a membership change within 5 s plus two election timeouts. The maximum keeps
+    // that below the 30 s that agents count on.
     (ELECTION, Number(100, 10_000), Same),
     ("initial-election-tick-advance", Switch, Same),
     // A request is one message between peers, and peers drop a message of 512 MiB.
@@ -138,8 +145,8 @@ const AGENT_SETTINGS: &[(&str, Option<&str>)] = &[
 ];
 
 impl AllowedValues {
-    /// Converts a value for the configuration file. Numbers, switches and lists may also be written
-    /// as text.
+    /// Converts a value for the configuration file, or returns `None` if it isn't allowed. Numbers,
+    /// booleans and lists may also be written as text.
     fn read(self, value: &Value) -> Option<Value> {
         let text = text(value)?;
         match self {
@@ -170,6 +177,8 @@ impl AllowedValues {
         }
     }
 
+    /// Returns the first and the last allowed value. For cipher suites, these are two lists with
+    /// one suite that HTTP/2 accepts.
     fn extremes(self) -> [Value; 2] {
         match self {
             Number(least, most) => [least, most].map(Value::from),
@@ -181,7 +190,8 @@ impl AllowedValues {
     }
 }
 
-/// Formats a value for a flag of the agent.
+/// Formats a setting's value as text, as the agent's flags take it: a list is joined with commas.
+/// Returns `None` for `null`, an object, or a list with anything but strings.
 pub(crate) fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
@@ -225,7 +235,8 @@ pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
         .map(|(name, values, _)| (*name, values.describe().to_string(), values.extremes()))
 }
 
-/// Returns what a setting holds, for a value that [`is_recorded`] doesn't accept.
+/// Returns the audit log's filter for a value that [`is_recorded`] doesn't accept. The filter lets
+/// harmless mistakes through, such as a misspelt cipher suite.
 pub(crate) fn content(name: &str) -> Content {
     match SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name) {
         Some((_, Ciphers, _)) => Content::OnlyIfValid(|list| {
@@ -290,12 +301,13 @@ fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> I
 fn explain_unknown_setting(name: &str) -> InputFinding {
     let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
-    let typed = letters(bare);
-    let similar =
-        SUPPORTED_SETTINGS.iter().find(|(known, ..)| has_typos_at_most(&typed, &letters(known), 2));
-    let owned = AGENT_SETTINGS.iter().find(|(prefix, _)| bare.starts_with(prefix));
+    let written = letters(bare);
+    let similar = SUPPORTED_SETTINGS
+        .iter()
+        .find(|(known, ..)| has_typos_at_most(&written, &letters(known), 2));
+    let agent_setting = AGENT_SETTINGS.iter().find(|(prefix, _)| bare.starts_with(prefix));
 
-    match (owned, similar) {
+    match (agent_setting, similar) {
         (Some((_, Some(field))), _) => InputFinding::new(
             "the agent sets it",
             phrase!("{}, and write {} instead", removal("remove it"), *field),
@@ -318,10 +330,9 @@ fn explain_unknown_setting(name: &str) -> InputFinding {
 
 /// Returns the heartbeat interval and the election timeout, in milliseconds.
 pub(crate) fn times(settings: &Settings) -> [u64; 2] {
-    let [heartbeat, election] = DEFAULT_MILLISECONDS;
     [
-        read_number(settings, HEARTBEAT).unwrap_or(heartbeat),
-        read_number(settings, ELECTION).unwrap_or(election),
+        read_number(settings, HEARTBEAT).unwrap_or(DEFAULT_HEARTBEAT_MS),
+        read_number(settings, ELECTION).unwrap_or(DEFAULT_ELECTION_MS),
     ]
 }
 
@@ -331,8 +342,8 @@ pub(crate) fn read_number(settings: &Settings, name: &str) -> Option<u64> {
     value.as_u64()
 }
 
-/// Lists the settings that can't be used, each with the reason. Without a minor, the settings of
-/// every minor are accepted.
+/// Lists the settings that can't be used, each with the reason. If `minor` is `None`, a setting
+/// passes if any minor has it.
 pub(crate) fn check_settings(
     settings: &Settings,
     minor: Option<Minor>,
@@ -343,9 +354,8 @@ pub(crate) fn check_settings(
         .collect();
 
     let [heartbeat, election] = times(settings);
-    if election < HEARTBEATS * heartbeat
-        && found.iter().all(|(name, _)| ![HEARTBEAT, ELECTION].contains(name))
-    {
+    let are_times_valid = found.iter().all(|(name, _)| ![HEARTBEAT, ELECTION].contains(name));
+    if election < HEARTBEATS * heartbeat && are_times_valid {
         let problem = phrase!(
             "{} ({}) must be at least {} times {} ({})",
             ELECTION,
@@ -355,10 +365,9 @@ pub(crate) fn check_settings(
             heartbeat
         );
         let why = InputFinding::new(problem, "write a longer timeout or a shorter interval");
-        found.push((
-            if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT },
-            why,
-        ));
+        // Report the finding at a setting that the spec has.
+        let culprit = if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT };
+        found.push((culprit, why));
     }
 
     if set().any(|(name, _)| name == CIPHERS)
@@ -372,10 +381,11 @@ pub(crate) fn check_settings(
 
 /// Adds the defaults in which we differ from etcd.
 ///
-/// The check of compactions' hashes finds a member with wrong data, and costs no further read. Its
-/// alarm stops all writes, so it is left to the owner of a shared cluster. The initial check stays
-/// off: it makes all other members read their whole database at once, and keeps a sound member from
-/// starting next to a damaged one.
+/// The only one is [`HASH_CHECK`], which finds a member with wrong data, and costs no further read.
+/// It isn't added in a shared cluster, since its alarm would also stop the other owner's writes.
+///
+/// `initial-corrupt-check` stays off: it makes all other members read their whole database at once,
+/// and keeps a sound member from starting next to a damaged one.
 pub(crate) fn with_defaults(settings: &Settings, release: Release, is_shared: bool) -> Settings {
     let mut all = settings.clone();
     if adds_hash_check(settings, release) && !is_shared {
@@ -384,7 +394,8 @@ pub(crate) fn with_defaults(settings: &Settings, release: Release, is_shared: bo
     all
 }
 
-/// Whether a member gets the check of compactions' hashes by default, unless its cluster is shared.
+/// Whether [`HASH_CHECK`] is unset, and reliable in this release. [`with_defaults`] then enables
+/// it, unless the cluster is shared.
 pub(crate) fn adds_hash_check(settings: &Settings, release: Release) -> bool {
     release.has(EtcdFix::ReliableCompactionHash) && !settings.contains_key(HASH_CHECK)
 }

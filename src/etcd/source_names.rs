@@ -6,31 +6,35 @@ use crc_fast::{CrcAlgorithm, checksum};
 use super::names::{LABEL_MAX, hyphenated, is_rfc1123_label};
 use super::{MemberNames, MemberUrl, OwnedSourceMember};
 
-/// Whether the spec can't have this real name. A member without a name has never started, and can't
-/// be listed at all.
+/// Whether a member needs an alias in the spec: its real name is no RFC 1123 label, or is
+/// `default`, which etcd gives to every member without `--name`. An empty name needs none: that
+/// member has never started, and can't be listed at all.
 pub(crate) fn needs_alias(name: &str) -> bool {
     name == "default" || (!name.is_empty() && !is_rfc1123_label(name))
 }
 
-/// Whether a URL names a pod that has the name of one of this Etcd's pods, in the same namespace.
-/// No `memberNamePrefix` renames pods. An unknown namespace may be any.
+/// Whether a source's URL points at a pod whose name the Etcd `etcd` needs for a pod of its own:
+/// `<etcd>-<ordinal>`, in the Etcd's namespace. `memberNamePrefix` doesn't help, since it renames
+/// only members. `namespace` is `None` if the Etcd's namespace isn't known.
 pub(crate) fn takes_pod_name(url: &str, etcd: &str, namespace: Option<&str>) -> bool {
     let host = MemberUrl::read(url).host();
     let labels: Vec<&str> = host.trim_end_matches('.').split('.').collect();
     let (pod, is_in_namespace) = match labels[..] {
-        // Such a name only resolves in the pod's own namespace.
+        // `<pod>.<service>` only resolves in the pod's own namespace.
         [pod, _] => (pod, true),
-        [pod, _, other] => (pod, namespace == Some(other)),
-        [pod, _, other, "svc"] | [pod, _, other, "svc", "cluster", "local"] => {
-            (pod, namespace.is_none_or(|namespace| namespace == other))
+        // This may be an ordinary domain such as `etcd-0.example.org`, so the namespace must match.
+        [pod, _, pod_namespace] => (pod, namespace == Some(pod_namespace)),
+        // This is certainly a pod, so an unknown namespace counts as a match.
+        [pod, _, pod_namespace, "svc"] | [pod, _, pod_namespace, "svc", "cluster", "local"] => {
+            (pod, namespace.is_none_or(|namespace| namespace == pod_namespace))
         }
         _ => return false,
     };
     is_in_namespace && MemberNames { prefix: None, name: etcd }.ordinal(pod).is_some()
 }
 
-/// Returns a label that resembles a member's name. If that label is taken or needs an alias itself,
-/// the member's id is appended.
+/// Returns a DNS label that resembles a member's name. If that label is taken or needs an alias
+/// itself, the member's id is appended.
 pub(crate) fn alias(name: &str, id: u64, is_taken: impl Fn(&str) -> bool) -> String {
     let mut similar = hyphenated(&name.to_ascii_lowercase());
     if similar.is_empty() {
@@ -46,7 +50,7 @@ pub(crate) fn alias(name: &str, id: u64, is_taken: impl Fn(&str) -> bool) -> Str
     similar + &suffix
 }
 
-/// Returns a number for the host and port of a URL. A report has no room for the URLs themselves.
+/// Returns a checksum of a URL's host and port. An agent's report has no room for whole URLs.
 pub(crate) fn url_checksum(url: &str) -> u64 {
     let url = MemberUrl::read(url);
     let port = url.place().and_then(|place| place.port).unwrap_or_default();

@@ -10,12 +10,14 @@ pub(crate) use super::resource::security::OwnedUser;
 use crate::base::text::phrase::{InputFinding, phrase, value};
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
-/// The default lifetime of a token. The lifetime is short, since only a change of a user revokes a
-/// token.
+/// The default lifetime of an auth token. It is short, since etcd can't revoke a single token: a
+/// token ends early only if a user is changed.
 pub(crate) const TOKEN_SECONDS: u64 = 600;
-/// The controller reads each user's Secret in every reconciliation.
+/// Maximum number of declared users. The controller reads each one's Secret in every
+/// reconciliation.
 pub(crate) const USERS_MAX: usize = 32;
-/// With these two limits, all users fit into the members' ConfigMap.
+/// Maximum number of a user's key prefixes. With this limit and the next, all users fit into the
+/// members' ConfigMap.
 const PREFIXES_MAX: usize = 32;
 const PREFIX_BYTES_MAX: usize = 256;
 
@@ -26,13 +28,13 @@ pub(crate) fn token_seconds(text: &str) -> Option<u64> {
         .filter(|seconds| (60..=365 * 86_400).contains(seconds))
 }
 
-/// Reads a list of users. An entry of the wrong type has no name.
+/// Reads a list of users. An entry that can't be parsed becomes a user without a name.
 pub(crate) fn read(list: &Value) -> Vec<OwnedUser> {
     items_of(list).iter().map(|user| OwnedUser::deserialize(user).unwrap_or_default()).collect()
 }
 
-/// Whether a list has no finding. Only such a list is compared, at a cost that grows with the
-/// square of its size.
+/// Whether [`check_users`] finds nothing, which also bounds the list's size. Check this before
+/// comparing users with each other, which takes quadratic time.
 pub(crate) fn are_valid(users: &[OwnedUser]) -> bool {
     check_users(users).is_empty()
 }
@@ -53,6 +55,8 @@ impl UserFinding {
     }
 }
 
+/// Checks the users' names and prefixes. In a list that is too long, the first surplus entry is
+/// reported, and later entries are skipped.
 pub(crate) fn check_users(users: &[OwnedUser]) -> Vec<UserFinding> {
     let mut findings = Vec::new();
     for (index, user) in users.iter().enumerate().take(USERS_MAX + 1) {
@@ -138,32 +142,33 @@ impl OwnedUser {
         self.read.iter().chain(&self.read_write)
     }
 
-    /// Returns a permission that this user has and `next` lacks, as a verb and a prefix.
+    /// Returns a permission that this user has and its updated entry `next` lacks: `"read"` or
+    /// `"write"`, and the prefix. A lost read permission comes first.
     pub(crate) fn lost_access(&self, next: &Self) -> Option<(&'static str, &str)> {
-        let unread =
+        let unreadable =
             self.prefixes().find(|prefix| !next.prefixes().any(|kept| prefix.starts_with(kept)));
-        if let Some(prefix) = unread {
+        if let Some(prefix) = unreadable {
             return Some(("read", prefix));
         }
 
-        let unwritten = self
+        let unwritable = self
             .read_write
             .iter()
             .find(|prefix| !next.read_write.iter().any(|kept| prefix.starts_with(kept)))?;
-        Some(("write", unwritten))
+        Some(("write", unwritable))
     }
 
-    /// Returns a prefix of the keys that this user writes and `other` reaches. Applications share
-    /// keys by reading, so read access counts only if the overlap looks unintended, as with `/app`
-    /// and `/app2/`.
+    /// Returns a prefix that this user may write and `other` may access too. Applications often
+    /// read each other's keys on purpose. So read access counts only if it looks accidental: the
+    /// reader's prefix is shorter and lacks a final `/`, as `/app` covers `/app2/`.
     pub(crate) fn overlap<'a>(&'a self, other: &'a Self) -> Option<&'a str> {
         self.read_write.iter().find_map(|own| {
-            let writes = other.read_write.iter().any(|wider| own.starts_with(wider));
-            let reads = other
+            let other_writes = other.read_write.iter().any(|wider| own.starts_with(wider));
+            let other_reads_by_accident = other
                 .read
                 .iter()
                 .any(|wider| own.starts_with(wider) && own != wider && !wider.ends_with('/'));
-            (writes || reads).then_some(own.as_str())
+            (other_writes || other_reads_by_accident).then_some(own.as_str())
         })
     }
 }

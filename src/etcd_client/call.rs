@@ -37,6 +37,7 @@ impl Endpoint {
         time: Duration,
         message: Bytes,
     ) -> Result<Bytes, EtcdError> {
+        // `patience` is the endpoint's minimum timeout.
         let time = self.patience.max(time);
         self.call(method, time, || request_with_timeout(message.clone(), time), send_unary).await
     }
@@ -45,8 +46,9 @@ impl Endpoint {
         A::decode(answer).map_err(|error| EtcdError::of_answer(self.url(), &error.to_string()))
     }
 
-    /// Sends a request with the current token, if there is one. If etcd wants another token, logs
-    /// in and repeats the request.
+    /// Sends a request with the token of the last login, or else with a token that this client
+    /// signs, or else without a token. If etcd rejects that and the client has a password, logs in
+    /// and repeats the request once.
     pub(super) async fn call<M, T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
         method: Method,
@@ -57,13 +59,14 @@ impl Endpoint {
         let attempt =
             |token| Box::pin(self.send_once(method, time, with_token(request(), token), &send));
 
-        let kept = self.login.as_ref().and_then(|login| login.token.load_full());
-        let is_logged_in = kept.is_some();
-        let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
-        let token = kept.map(|token| token.to_string()).or_else(signed);
+        let login_token = self.login.as_ref().and_then(|login| login.token.load_full());
+        let is_logged_in = login_token.is_some();
+        let sign_token = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
+        let token = login_token.map(|token| token.to_string()).or_else(sign_token);
         let has_token = token.is_some();
 
         let login = match (attempt(token).await, &self.login) {
+            // Another login as the same user would be denied too.
             (Err(error), Some(_)) if is_logged_in && error.is(Kind::PermissionDenied) => {
                 return Err(error);
             }
@@ -80,8 +83,8 @@ impl Endpoint {
         attempt(Some(token)).await
     }
 
-    /// Checks the client's password, if there is one. Ordinary requests skip the password if the
-    /// client certificate names a user.
+    /// Checks the client's password, if there is one, by logging in. Another request may succeed
+    /// with a wrong password, since it needs no login if the client certificate names a user.
     pub(crate) async fn check_password(&self) -> Result<(), EtcdError> {
         let Some(login) = &self.login else { return Ok(()) };
         let password = (login.user.password)()
@@ -127,12 +130,14 @@ impl Endpoint {
         };
 
         let result = timeout(time, call).await;
-        let was_established =
-            self.is_established.swap(matches!(result, Ok(Ok(_))), Ordering::Relaxed);
+        let has_succeeded = matches!(result, Ok(Ok(_)));
+        let was_established = self.is_established.swap(has_succeeded, Ordering::Relaxed);
         let (error, is_timeout) = match result {
             Ok(Ok(answer)) => return Ok(answer.into_inner()),
             Ok(Err(status)) => {
                 let is_timeout = matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded);
+                // A closed connection suggests a rejected certificate, unless the previous request
+                // has succeeded.
                 let classify =
                     if was_established { EtcdError::of_established } else { EtcdError::of_status };
                 (classify(self.url(), &status), is_timeout)
@@ -140,7 +145,9 @@ impl Endpoint {
             Err(_) => (EtcdError::late(self.url(), time), true),
         };
 
-        // With a token from before a rewind, etcd doesn't answer before reaching the token's index.
+        // Forget the token after a timeout, which it may have caused. etcd's simple tokens contain
+        // a Raft index, and etcd doesn't answer until it has applied that index. A cluster that was
+        // restored to an earlier state may be far behind it.
         if let Some(login) = &self.login
             && is_timeout
         {
@@ -150,8 +157,9 @@ impl Endpoint {
     }
 }
 
-/// Whether a login may cure an error. Without a token, an unknown user is that of the client
-/// certificate. With a token, the request itself names the unknown user.
+/// Whether a login may cure an error. That is so for every authentication error but one: in answer
+/// to a token, "user not found" means a user that the request names, as in `UserGet`. Without a
+/// token it means the client certificate's user, and a login helps.
 fn needs_login(error: &EtcdError, has_token: bool) -> bool {
     error.is(Kind::Authentication) && !(has_token && error.is(Kind::UnknownUser))
 }

@@ -15,38 +15,41 @@ use super::{Endpoint, EtcdError};
 /// Creates clients. Clones of a factory share the logins.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientFactory {
-    token_key: Option<PathBuf>,
-    /// A key that all members have.
-    known_key: Option<TokenKey>,
+    /// The file with the key that signs tokens for this Etcd's own members.
+    own_key_file: Option<PathBuf>,
+    /// A key that signs tokens for every member that the factory connects to.
+    common_key: Option<TokenKey>,
     user: Option<Arc<EtcdUser>>,
-    /// By URL, since members of different owners don't accept each other's tokens.
+    /// One login for each URL, since a source member and a member of this Etcd don't accept each
+    /// other's tokens.
     logins: Arc<Mutex<HashMap<String, Arc<Login>>>>,
 }
 
 impl ClientFactory {
-    /// Creates a factory whose clients sign their tokens with the key in a file, or else log in as
-    /// a user.
-    pub(crate) fn new(token_key: Option<PathBuf>, user: Option<EtcdUser>) -> Self {
-        Self { token_key, known_key: None, user: user.map(Arc::new), logins: Arc::default() }
+    /// Creates a factory. Clients from [`Self::connect_own`] sign their tokens with the key in
+    /// `own_key_file`. Every client logs in as `user` if etcd demands that.
+    pub(crate) fn new(own_key_file: Option<PathBuf>, user: Option<EtcdUser>) -> Self {
+        Self { own_key_file, common_key: None, user: user.map(Arc::new), logins: Arc::default() }
     }
 
-    /// Lets the clients sign tokens with a key that was read already.
+    /// Lets the clients sign their tokens with this key, whichever member they connect to.
     pub(crate) fn signing_with(self, key: Option<&[u8]>) -> Self {
-        Self { known_key: key.map(TokenKey::new), ..self }
+        Self { common_key: key.map(TokenKey::new), ..self }
     }
 
     /// Creates a client that connects with the first request.
     pub(crate) fn connect(&self, url: &str, trust: ServerTrust<'_>) -> Result<Endpoint, EtcdError> {
-        self.connect_with(url, trust, self.known_key.clone())
+        self.connect_with(url, trust, self.common_key.clone())
     }
 
-    /// Does the same for a member of this Etcd, which accepts tokens of the key in the file.
+    /// Like [`Self::connect`], for a member of this Etcd. If the factory has a key file, reads it,
+    /// and the client signs its tokens with that key.
     pub(crate) fn connect_own(
         &self,
         url: &str,
         trust: ServerTrust<'_>,
     ) -> Result<Endpoint, EtcdError> {
-        let Some(path) = &self.token_key else { return self.connect(url, trust) };
+        let Some(path) = &self.own_key_file else { return self.connect(url, trust) };
         self.connect_with(url, trust, Some(read_token_key(url, path)?))
     }
 

@@ -9,7 +9,7 @@ use rustls::client::danger::ServerCertVerifier;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use tonic::client::Grpc;
-use tonic::transport::{Channel, ClientTlsConfig, Endpoint as Dialled, Identity};
+use tonic::transport::{Channel, ClientTlsConfig, Endpoint as TonicEndpoint, Identity};
 use tonic::{Request, Streaming};
 use tonic_prost::ProstCodec;
 
@@ -69,8 +69,8 @@ pub struct List {
     pub members: Vec<Member>,
 }
 
-/// A hash of all keys. Two clusters with the same hash, at the same revision and with the same
-/// compaction, have the same history since then.
+/// A hash of all keys. If two members agree in all three fields, they have the same history from
+/// `compacted` to `revision`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyHash {
     /// The revision up to which the hash covers the keys.
@@ -93,6 +93,8 @@ impl Hashed {
     /// In a request, the number that stands for the member's latest revision.
     pub(crate) const LATEST: i64 = 0;
 
+    /// Normalizes an answer: replaces [`Self::LATEST`] by the revision that it stood for, and
+    /// spells "never compacted" as 0.
     pub(crate) fn new(answer: KeyHash, latest: i64) -> Self {
         let revision = if answer.revision == Self::LATEST { latest } else { answer.revision };
         // Before the first compaction, a member says -1 or 0.
@@ -114,12 +116,10 @@ impl Endpoint {
     /// Creates a client that connects with the first request. With `name`, the server's certificate
     /// must be valid for that name instead of the URL's host.
     pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, EtcdError> {
-        Self::connect(
-            url,
-            tls.map_or(ServerTrust::None, |files| ServerTrust::SignedBy(files, name)),
-            None,
-            None,
-        )
+        let trust = tls.map_or(ServerTrust::None, |files| ServerTrust::SignedBy(files, name));
+        let token_key = None;
+        let login = None;
+        Self::connect(url, trust, token_key, login)
     }
 
     pub(super) fn connect(
@@ -129,32 +129,37 @@ impl Endpoint {
         login: Option<Arc<Login>>,
     ) -> Result<Self, EtcdError> {
         let unusable = |error: &dyn std::error::Error| EtcdError::of_setup(url, error);
-        let dialled = Dialled::from_shared(url.to_owned()).map_err(|error| unusable(&error))?;
-        let dialled = dialled.connect_timeout(CONNECT_TIMEOUT);
+        let builder = TonicEndpoint::from_shared(url.to_owned())
+            .map_err(|error| unusable(&error))?
+            .connect_timeout(CONNECT_TIMEOUT);
 
-        let plain = ClientTlsConfig::new();
+        let base = ClientTlsConfig::new();
         let tls: Option<(_, Arc<dyn ServerCertVerifier>)> = match trust {
             _ if !url.starts_with("https:") => None,
             ServerTrust::None => None,
             ServerTrust::SignedBy(files, name) => {
-                let named = name.into_iter().fold(plain, ClientTlsConfig::domain_name);
+                let named = match name {
+                    Some(name) => base.domain_name(name),
+                    None => base,
+                };
                 let verifier =
                     files.verifier().map_err(|error| EtcdError::from_tls_error(url, &error))?;
                 Some((with_identity(named, files), Arc::new(verifier)))
             }
             ServerTrust::Unverified(files) => {
-                Some((with_identity(plain, files), Arc::new(Trusted::Any)))
+                Some((with_identity(base, files), Arc::new(Trusted::Any)))
             }
-            ServerTrust::Any => Some((plain, Arc::new(Trusted::Any))),
+            ServerTrust::Any => Some((base, Arc::new(Trusted::Any))),
         };
 
-        let dialled = match tls {
+        let configured = match tls {
+            // `with_any_version` also accepts a client certificate of X.509 version 1.
             Some((config, verifier)) => with_any_version(|| {
-                dialled.clone().tls_config_with_verifier(config.clone(), Arc::clone(&verifier))
+                builder.clone().tls_config_with_verifier(config.clone(), Arc::clone(&verifier))
             }),
-            None => Ok(dialled),
+            None => Ok(builder),
         };
-        let channel = dialled.map_err(|error| unusable(&error))?.connect_lazy();
+        let channel = configured.map_err(|error| unusable(&error))?.connect_lazy();
         Ok(Self {
             url: url.to_owned(),
             channel,
@@ -170,8 +175,9 @@ impl Endpoint {
         Self { patience, ..self }
     }
 
-    /// Sets the auth revision in signed tokens. Reading keys needs the exact revision, and a
-    /// learner accepts no login instead.
+    /// Sets the auth revision (etcd's counter of changes to users and roles) in the tokens that
+    /// this client signs. etcd returns keys only for a token with the current revision. A login
+    /// would give such a token, but a learner accepts none.
     pub(crate) const fn set_auth_revision(&mut self, revision: u64) {
         if let Some(key) = &mut self.token_key {
             key.revision = revision;
@@ -203,7 +209,7 @@ impl Endpoint {
         let answer: MemberListResponse = self
             .unary(Method::MemberList, READ_TIMEOUT, MemberListRequest { linearizable: true })
             .await?;
-        Ok(List { cluster: self.cluster(answer.header)?, members: answer.members })
+        Ok(List { cluster: self.cluster_id(answer.header)?, members: answer.members })
     }
 
     /// Does a linearizable read, which succeeds only with a quorum.
@@ -222,8 +228,8 @@ impl Endpoint {
         };
         let send = |mut client: Client, path, request| async move {
             match client.unary(request, path, ProstCodec::default()).await {
-                // A token that the client has signed names another auth revision. etcd compares the
-                // revisions after the quorum has answered.
+                // A token that this client has signed may name the wrong auth revision. That counts
+                // as success, since etcd compares the revisions only after the quorum has answered.
                 Err(status) if status.message().contains("revision of auth store is old") => {
                     Ok(tonic::Response::new(()))
                 }
@@ -234,8 +240,8 @@ impl Endpoint {
     }
 
     /// Waits until the member has applied everything that the cluster has acknowledged. Fails
-    /// without a quorum, but not without a user: etcd checks the user only after a quorum has
-    /// confirmed the read.
+    /// without a quorum. An authentication error counts as success, since etcd checks the user only
+    /// after a quorum has confirmed the read.
     pub(crate) async fn confirm_quorum(&self) -> Result<(), EtcdError> {
         match self.read().await {
             Err(error) if error.is(Kind::Authentication) => Ok(()),
@@ -306,7 +312,7 @@ impl Endpoint {
             self.unary(Method::MemberAdd, CHANGE_TIMEOUT, request).await?;
         let added =
             answer.member.ok_or_else(|| EtcdError::odd(&self.url, "an add without a member"))?;
-        let list = List { cluster: self.cluster(answer.header)?, members: answer.members };
+        let list = List { cluster: self.cluster_id(answer.header)?, members: answer.members };
         Ok((MemberId(added.id), list))
     }
 
@@ -364,7 +370,7 @@ impl Endpoint {
         self.unary(Method::MoveLeader, READ_TIMEOUT, MoveLeaderRequest { target_id: to.0 }).await
     }
 
-    fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, EtcdError> {
+    fn cluster_id(&self, header: Option<ResponseHeader>) -> Result<ClusterId, EtcdError> {
         let id = header.map(|header| header.cluster_id).filter(|id| *id != 0);
         let proxy = "the answer has no cluster id, as from etcd's gRPC proxy: use the client URL \
                      of a member";
@@ -393,6 +399,7 @@ pub(super) fn request_with_timeout<T>(message: T, time: Duration) -> Request<T> 
     request
 }
 
+/// Adds the client certificate, unless the files have only a CA.
 fn with_identity(config: ClientTlsConfig, files: &Files) -> ClientTlsConfig {
     if files.certificate.is_empty() && files.key.is_empty() {
         return config;

@@ -21,8 +21,8 @@ pub struct EtcdError {
     advice: Advice,
 }
 
-/// Kinds of errors. The kinds up to [`Kind::Unknown`] are classes, and each later kind is a special
-/// case of one class.
+/// Kinds of errors, on two levels. The kinds up to [`Kind::Unknown`] are broad classes. Each later
+/// kind is a special case of one class, as `WrongPassword` is of `Authentication`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The endpoint doesn't answer.
@@ -47,7 +47,8 @@ pub(crate) enum Kind {
     Unhealthy,
     /// The member that was asked isn't the leader.
     NotLeader,
-    /// The request may have taken effect or not. Only a new member list shows the result.
+    /// Any error outside of the classes above, such as a timeout. A membership change may then have
+    /// taken effect or not: only a new member list shows the result.
     Unknown,
 
     /// The request wasn't sent, since the cluster's version doesn't allow the method.
@@ -110,7 +111,7 @@ impl Kind {
 }
 
 /// Parts of error messages from etcd, tonic and TLS, and the kind of error that each part shows.
-/// The first match counts.
+/// The first match counts, so "Peer URLs already exists" must precede "already exists".
 const KIND_BY_WORDS: &[(&str, Kind)] = &[
     ("too many learner members", Kind::OtherLearner),
     ("in sync with leader", Kind::CatchingUp),
@@ -152,12 +153,12 @@ const KIND_BY_WORDS: &[(&str, Kind)] = &[
 ];
 
 /// How a connection ends after the server rejected the client's certificate. With TLS 1.3, the
-/// client has finished its handshake by then, and receives a random part of the alert. Compared in
-/// lower case: the system's own messages begin with a capital letter.
+/// client has finished its handshake by then, so timing decides which of these errors it sees.
+/// Compared in lower case: the system's own messages begin with a capital letter.
 const REJECTED_CERTIFICATE_WORDS: [&str; 4] =
     ["received fatal alert", "connection closed", "broken pipe", "connection reset by peer"];
 
-fn may_reject_certificate(text: &str) -> bool {
+fn suggests_rejected_certificate(text: &str) -> bool {
     let lower = text.to_ascii_lowercase();
     REJECTED_CERTIFICATE_WORDS.iter().any(|word| lower.contains(word))
 }
@@ -172,14 +173,15 @@ impl EtcdError {
     pub(crate) fn of_status(url: &str, status: &Status) -> Self {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
         let unanswered = status.source().is_some() || status.code() == Code::Unavailable;
-        let otherwise = if unanswered { Kind::Unreachable } else { Kind::Unknown };
-        Self::classify(url, &text, otherwise, "client certificate")
+        let fallback = if unanswered { Kind::Unreachable } else { Kind::Unknown };
+        Self::classify(url, &text, fallback, "client certificate")
     }
 
-    /// Does the same for a connection that has carried an answer, and so has passed its handshake.
+    /// Like [`Self::of_status`], for a connection that has carried an answer. The server has thus
+    /// accepted the certificate, and a closed connection means only that it is unreachable.
     pub(crate) fn of_established(url: &str, status: &Status) -> Self {
         let text = status.source().map_or_else(|| status.message().to_owned(), innermost);
-        if may_reject_certificate(&text) {
+        if suggests_rejected_certificate(&text) {
             return Self::new(Kind::Unreachable, format!("{url}: {}", tail(&text)));
         }
         Self::of_status(url, status)
@@ -190,13 +192,15 @@ impl EtcdError {
         Self::classify(url, &innermost(error), Kind::Unreachable, "peer certificate")
     }
 
-    fn classify(url: &str, text: &str, otherwise: Kind, own_certificate: &str) -> Self {
-        if url.starts_with("https:") && may_reject_certificate(text) {
-            // All such errors get the same text. Otherwise the report would change with every
-            // attempt.
+    /// Creates an error from its text. `fallback` is the kind for a text that isn't recognised, and
+    /// `certificate_name` is what the message calls the certificate that this client presents.
+    fn classify(url: &str, text: &str, fallback: Kind, certificate_name: &str) -> Self {
+        if url.starts_with("https:") && suggests_rejected_certificate(text) {
+            // All such errors get the same text. Otherwise the agent's report would change with
+            // every attempt.
             let message = format!(
                 "{url}: closes the connection in the handshake: it rejects this member's \
-                 {own_certificate}, mostly"
+                 {certificate_name}, mostly"
             );
             return Self {
                 advice: Advice::CompareCertificates,
@@ -205,7 +209,7 @@ impl EtcdError {
         }
 
         let known = KIND_BY_WORDS.iter().find(|(words, _)| text.contains(words));
-        let kind = known.map_or(otherwise, |(_, kind)| *kind);
+        let kind = known.map_or(fallback, |(_, kind)| *kind);
         let advice = match kind.class() {
             Kind::Certificate => Advice::CompareCertificates,
             Kind::Authentication if kind == Kind::WrongPassword => Advice::CorrectPassword,
@@ -220,6 +224,7 @@ impl EtcdError {
     /// certificates are unusable.
     pub(crate) fn of_setup(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
+        // "ertificate" matches with a small and with a capital C.
         if text.contains("UnsupportedCertVersion")
             || text.contains("ertificate")
             || text.contains("key")
@@ -277,12 +282,14 @@ impl EtcdError {
         Self::new(Kind::Unknown, format!("{url}: {}", tail(why)))
     }
 
-    /// Returns the message for a caller that gives its own advice about users.
+    /// Returns the message without [`Advice::GiveUser`], for a caller that gives its own advice
+    /// about users. Any other advice stays.
     pub(crate) fn without_advice(&self) -> String {
         if self.advice == Advice::GiveUser { self.message.clone() } else { self.to_string() }
     }
 
-    /// Returns the message for a command that takes etcdctl's flags.
+    /// Returns the message for a CLI command that takes etcdctl's flags. Its advice about users
+    /// names these flags instead of the spec.
     pub(crate) fn to_person(&self) -> String {
         if self.advice != Advice::GiveUser {
             return self.to_string();
@@ -303,7 +310,8 @@ impl EtcdError {
         self.kind.class()
     }
 
-    /// Whether etcd rejected the request, so that the request had no effect.
+    /// Whether the error is of a class with which etcd refuses to add a member, so that the request
+    /// has certainly had no effect.
     pub(crate) const fn is_rejection(&self) -> bool {
         matches!(
             self.class(),

@@ -38,14 +38,15 @@ impl Versions {
         self.etcdcluster.parse().ok()
     }
 
-    /// Returns the minor that the member's data is for. Before 3.6, that is the minor that the
-    /// member runs.
+    /// Returns the version of the member's data format. Before 3.6, etcd reports no `storage`, and
+    /// the format is that of the running minor.
     pub(crate) fn storage_minor(&self) -> Option<Minor> {
         Minor::of_version(self.storage.as_ref().unwrap_or(&self.etcdserver))
     }
 }
 
-/// What a cluster shows of the v2 API, from the least telling answer.
+/// Whether a cluster has keys in etcd's v2 API. A later variant is more conclusive than an earlier
+/// one, so the greatest answer of several members counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum V2Keys {
     /// The port serves only gRPC.
@@ -83,11 +84,15 @@ impl Endpoint {
         self.gauge("etcd_debugging_mvcc_watcher_total").await?.try_into().ok()
     }
 
-    /// Reads a metric without labels. Large numbers have an exponent there.
+    /// Reads a metric without labels, as an integer.
     async fn gauge(&self, name: &str) -> Option<i64> {
         let metrics = self.fetch("/metrics").await?;
         let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
-        format!("{:.0}", value.parse::<f64>().ok()?).parse().ok()
+
+        // A large value looks like `8.589934592e+09`. Converting through text, unlike a cast, fails
+        // for a number that doesn't fit.
+        let number: f64 = value.parse().ok()?;
+        format!("{number:.0}").parse().ok()
     }
 
     /// Returns the ids of the peers that the member is connected to. `None` if the port serves no
@@ -98,7 +103,10 @@ impl Endpoint {
         let active = gauges.filter(|line| !line.ends_with(" 0"));
         let ids = active
             .filter_map(|line| line.split_once("Remote=\"")?.1.split('"').next()?.parse().ok());
-        metrics.contains("etcd_server_has_leader").then(|| ids.collect())
+
+        // Every member has this metric. Without it, an empty list wouldn't mean "no peers".
+        let are_member_metrics = metrics.contains("etcd_server_has_leader");
+        are_member_metrics.then(|| ids.collect())
     }
 
     /// Returns the member's arguments, which Go's `expvar` publishes. They may hold credentials.
@@ -120,13 +128,12 @@ impl Endpoint {
         /// The API's code for a request without a user.
         const UNAUTHORIZED: u64 = 110;
 
-        let answer = self.fetch("/v2/keys/").await;
-        let text = answer.unwrap_or_default();
+        let text = self.fetch("/v2/keys/").await.unwrap_or_default();
         let answer: serde_json::Value = serde_json::from_str(&text).unwrap_or_default();
 
-        if answer.pointer("/node/nodes/0").is_some()
-            || answer.get("errorCode").is_some_and(|code| code == UNAUTHORIZED)
-        {
+        let lists_a_key = answer.pointer("/node/nodes/0").is_some();
+        let demands_user = answer.get("errorCode").is_some_and(|code| code == UNAUTHORIZED);
+        if lists_a_key || demands_user {
             V2Keys::Present
         } else if answer.get("node").is_some() || text.starts_with("404 page not found") {
             V2Keys::NoneServed
@@ -141,7 +148,8 @@ impl Endpoint {
 
     async fn fetch_without_timeout(&self, path: &str) -> Option<String> {
         let request = Request::get(format!("{}{path}", self.url().trim_end_matches('/')));
-        // Without TLS, etcd takes every connection with HTTP/2 for gRPC.
+        // With TLS, reuse the gRPC connection. Without TLS, etcd treats all of HTTP/2 as gRPC, so
+        // the request needs HTTP/1.1.
         let body = if self.url().starts_with("https:") {
             let mut channel = self.channel.clone();
             poll_fn(|context| channel.poll_ready(context)).await.ok()?;

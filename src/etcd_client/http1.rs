@@ -38,8 +38,8 @@ impl Http1Client {
         Self::Plain(Client::builder(TokioExecutor::new()).build(connector))
     }
 
-    /// No protocol is offered in the handshake: etcd's listener negotiates only HTTP/2 there, and
-    /// serves peers HTTP/1.1.
+    /// Creates a client with TLS. It offers no protocol by ALPN: etcd's listener negotiates only
+    /// HTTP/2 that way, although it serves its peers HTTP/1.1.
     pub(crate) fn with_tls(tls: ClientConfig) -> Self {
         let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
         Self::Tls(Client::builder(TokioExecutor::new()).build(connector.enable_http1().build()))

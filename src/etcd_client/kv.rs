@@ -12,8 +12,11 @@ use crate::base::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
 
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
 const PAGE_KEYS: i64 = 128;
-/// A page may come through a slow tunnel.
+/// Timeout for requests about keys. It is long, since a page may come through a slow port-forward.
 pub(super) const KV_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// In a request, the revision that stands for the current one.
+const CURRENT_REVISION: i64 = 0;
 
 /// `mvccpb.KeyValue`, as both the API and the database encode a key.
 #[derive(Clone, Message)]
@@ -44,7 +47,7 @@ pub(crate) struct RangePage {
     pub(crate) count: i64,
 }
 
-/// `Compare`, for equality. A missing key has the revisions 0.
+/// etcd's `Compare`, for equality only. For a missing key, both revisions are 0.
 #[derive(Clone, Message)]
 pub(crate) struct TxnCondition {
     #[prost(int32, tag = "2")]
@@ -58,12 +61,26 @@ pub(crate) struct TxnCondition {
 }
 
 impl TxnCondition {
+    // The values of etcd's enum `CompareTarget`.
+    const CREATE: i32 = 1;
+    const MOD: i32 = 2;
+
     pub(crate) fn created_at(key: &[u8], revision: i64) -> Self {
-        Self { target: 1, key: key.to_vec(), create_revision: Some(revision), mod_revision: None }
+        Self {
+            target: Self::CREATE,
+            key: key.to_vec(),
+            create_revision: Some(revision),
+            mod_revision: None,
+        }
     }
 
     pub(crate) fn modified_at(key: &[u8], revision: i64) -> Self {
-        Self { target: 2, key: key.to_vec(), create_revision: None, mod_revision: Some(revision) }
+        Self {
+            target: Self::MOD,
+            key: key.to_vec(),
+            create_revision: None,
+            mod_revision: Some(revision),
+        }
     }
 }
 
@@ -102,8 +119,10 @@ struct TxnResponse {
     succeeded: bool,
 }
 
-/// Returns etcd's `key` and `range_end` for the keys with a prefix, from a key on.
+/// Returns etcd's `key` and `range_end` for the keys that have `prefix`, starting at `from`.
 pub(crate) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    // The end is the prefix plus one: drop the final 0xff bytes, and increment the last byte. If
+    // no byte is left, the end is `\0`, which means "no end" to etcd.
     let mut range_end = prefix.to_vec();
     while range_end.pop_if(|last| *last == u8::MAX).is_some() {}
     match range_end.last_mut() {
@@ -111,6 +130,7 @@ pub(crate) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
         None => range_end.push(0),
     }
 
+    // etcd rejects an empty key, and `\0` is the smallest one.
     let key = if from.is_empty() { vec![0] } else { from.to_vec() };
     (key, range_end)
 }
@@ -121,8 +141,8 @@ fn page_request(from: &[u8], prefix: &[u8], revision: i64) -> RangeRequest {
 }
 
 impl Endpoint {
-    /// Returns the id of the member's cluster, if the cluster has a quorum. The request needs no
-    /// permission for a key.
+    /// Returns the id of the member's cluster, and fails without a quorum. Sends an empty
+    /// transaction, which needs no permission for any key.
     pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, EtcdError> {
         let answer: TxnResponse =
             self.unary(Method::Txn, KV_TIMEOUT, TxnRequest::default()).await?;
@@ -131,7 +151,7 @@ impl Endpoint {
 
     /// Reads one key.
     pub(crate) async fn get(&self, key: &[u8]) -> Result<Option<KeyValue>, EtcdError> {
-        self.get_at(key, 0).await
+        self.get_at(key, CURRENT_REVISION).await
     }
 
     /// Reads a key at a revision. 0 is the current revision.
@@ -144,9 +164,9 @@ impl Endpoint {
         Ok(self.range(request).await?.pairs.pop())
     }
 
-    /// Reads the first keys with a prefix, from a key on.
+    /// Reads one page of the keys that have `prefix`, starting at `from`.
     pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<RangePage, EtcdError> {
-        self.range(page_request(from, prefix, 0)).await
+        self.range(page_request(from, prefix, CURRENT_REVISION)).await
     }
 
     /// Reads the first keys with a prefix at an earlier revision. `None` if that revision is
@@ -162,12 +182,14 @@ impl Endpoint {
         }
     }
 
-    /// Whether etcd says that a revision is compacted.
+    /// Whether etcd says that a revision is compacted. Any prefix would do for that question. Other
+    /// errors count as `false`.
     pub(crate) async fn is_compacted(&self, revision: i64) -> bool {
         matches!(self.page_at(b"\0", revision).await, Ok(None))
     }
 
-    /// Returns the revision of the write, or `None` if a condition isn't met.
+    /// Writes in a transaction if all conditions are met. Returns the revision of the write, or
+    /// `None` if a condition isn't met.
     pub(crate) async fn write_if(
         &self,
         compare: Vec<TxnCondition>,
@@ -179,7 +201,7 @@ impl Endpoint {
         Ok(answer.succeeded.then_some(answer.header.revision))
     }
 
-    /// Creates a lease without keys.
+    /// Creates a lease without keys. With the id 0, etcd chooses the id.
     pub(crate) async fn grant_lease(&self, seconds: i64) -> Result<(), EtcdError> {
         self.unary(Method::LeaseGrant, KV_TIMEOUT, LeaseGrant { ttl: seconds, id: 0 })
             .await

@@ -67,15 +67,17 @@ impl fmt::Debug for Login {
 #[derive(Clone, Debug)]
 pub(super) struct TokenKey {
     key: hmac::Key,
-    /// The revision of the users and roles that a token names.
+    /// The auth revision that signed tokens claim. etcd raises its own with each change of a user
+    /// or a role.
     pub(super) revision: u64,
 }
 
 impl TokenKey {
     pub(super) fn new(key: &[u8]) -> Self {
-        /// etcd rejects a token from before the last change of a user.
-        const LATEST_REVISION: u64 = 1 << 52;
-        Self { key: hmac::Key::new(hmac::HMAC_SHA256, key), revision: LATEST_REVISION }
+        /// etcd rejects a token with an older auth revision than its own. No cluster reaches this
+        /// one, and it is still exact as the `float64` that etcd parses the claim into.
+        const FAR_FUTURE_REVISION: u64 = 1 << 52;
+        Self { key: hmac::Key::new(hmac::HMAC_SHA256, key), revision: FAR_FUTURE_REVISION }
     }
 
     /// Returns a JSON Web Token for root, with the claims of etcd's own.

@@ -1,5 +1,5 @@
-//! Reads a page of one member's own keys, and keeps only the page's checksum. A learner answers,
-//! too.
+//! Reads a page of keys from one member's local copy, and keeps only a summary with a checksum, by
+//! which members are compared. The read is serializable, so a learner answers too.
 
 use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use super::{Endpoint, EtcdError};
 use crate::base::member::MemberId;
 use crate::base::pb::etcdserverpb::{RangeRequest, ResponseHeader};
 
-/// A longer page of several keys fails with `Kind::ResponseTooLarge`.
+/// Maximum size of a page with several keys. A larger one fails with `Kind::ResponseTooLarge`.
 const PAGE_BYTES_MAX: usize = 16 << 20;
 
 /// The first `limit` keys of a range.
@@ -25,7 +25,8 @@ pub(crate) struct PageRange {
 }
 
 impl PageRange {
-    /// Returns the span that needs the permission for all keys, and counts all keys.
+    /// Returns the first key of the whole key space, which etcd spells `\0` to `\0`. Reading it
+    /// needs the permission for all keys, and the answer has the number of all keys.
     pub(crate) fn first_key() -> Self {
         Self { key: vec![0], range_end: vec![0], limit: 1 }
     }
@@ -36,8 +37,11 @@ impl PageRange {
 pub(crate) struct PageSummary {
     /// Covers the keys, values, revisions, versions and leases.
     pub(crate) checksum: u32,
+    /// The page's first key. Empty for an empty page.
     pub(crate) first: Vec<u8>,
+    /// The page's last key. Empty for an empty page.
     pub(crate) last: Vec<u8>,
+    /// Number of keys in the page.
     pub(crate) keys: u64,
     pub(crate) bytes: usize,
     pub(crate) has_more: bool,
@@ -65,16 +69,17 @@ impl Endpoint {
     pub(crate) async fn summarize(
         &self,
         member: MemberId,
-        span: PageRange,
+        range: PageRange,
         revision: i64,
     ) -> Result<PageSummary, EtcdError> {
-        let PageRange { key, range_end, limit } = span;
+        let PageRange { key, range_end, limit } = range;
         let request =
             RangeRequest { key, range_end, limit, revision, serializable: true, keys_only: false };
-        let longest = if limit > 1 { PAGE_BYTES_MAX } else { usize::MAX };
+        // A page of one key can't be made smaller, so it has no limit.
+        let bytes_max = if limit > 1 { PAGE_BYTES_MAX } else { usize::MAX };
         let send = |client: Client, path, request| async move {
             client
-                .max_decoding_message_size(longest)
+                .max_decoding_message_size(bytes_max)
                 .unary(request, path, ProstCodec::default())
                 .await
         };
@@ -108,7 +113,7 @@ fn decode_key(pair: Option<&Bytes>) -> Vec<u8> {
     pair.and_then(|pair| KeyValue::decode(pair.clone()).ok()).unwrap_or_default().key
 }
 
-/// Returns a checksum that is as long as etcd's own hash.
+/// Returns the first 32 bits of the parts' SHA-256, so that it can stand in for etcd's own hash.
 pub(crate) fn checksum(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u32 {
     let mut context = Context::new(&SHA256);
     for part in parts {

@@ -13,7 +13,8 @@ use crate::etcd::settings::TXN_OPS_MAX;
 /// The default of `--max-txn-ops`.
 pub(crate) const DEFAULT_TXN_OPS: usize = 128;
 
-/// `TxnRequest` without conditions, so that etcd counts the reads of `failure`, and runs none.
+/// A `TxnRequest` with only a `failure` branch. Without conditions, that branch never runs, but
+/// etcd still counts its reads against `--max-txn-ops`.
 #[derive(Clone, Message)]
 struct UnusedReads {
     #[prost(message, repeated, tag = "3")]
@@ -80,14 +81,17 @@ impl Endpoint {
             return info.enabled.then_some(EnabledDowngrade { target: Some(info.target_version) });
         }
 
-        // etcd 3.5 shows it only by rejecting a validation.
+        // The status of etcd 3.5 has no such field. So validate a downgrade to the previous minor,
+        // which changes nothing, and fails with its own error if a downgrade is enabled already.
         let error = self.downgrade(DowngradeAction::Validate, "3.4").await.err()?;
         error.is(Kind::DowngradeEnabled).then_some(EnabledDowngrade { target: None })
     }
 
-    /// Returns how many operations a transaction is proved to take, and at least the default.
+    /// Finds the member's `--max-txn-ops`, by trying transactions of different sizes. Returns the
+    /// largest accepted number of operations, or the default if no larger one is accepted.
     ///
-    /// Before 3.6, any transaction raises `NOSPACE` in a member whose file has reached the quota.
+    /// Don't call this for a member before 3.6 whose database has reached the quota: there, any
+    /// transaction raises `NOSPACE`.
     pub(crate) async fn txn_ops(&self) -> Result<usize, EtcdError> {
         let mut accepted = DEFAULT_TXN_OPS;
         let mut rejected = TXN_OPS_MAX as usize + 1;
@@ -95,17 +99,21 @@ impl Endpoint {
         while accepted + 1 < rejected {
             match self.accepts_operations(next).await {
                 Ok(true) => accepted = next,
+                // The first, smallest transaction has failed for another reason than its size.
                 Err(error) if accepted == DEFAULT_TXN_OPS => return Err(error),
                 // A long transaction may exceed another limit first.
                 Ok(false) | Err(_) => rejected = next,
             }
+            // Double the size until one is rejected, and then bisect.
             next = (2 * accepted).min(accepted.midpoint(rejected));
         }
         Ok(accepted)
     }
 
     async fn accepts_operations(&self, count: usize) -> Result<bool, EtcdError> {
-        let request = UnusedReads { failure: vec![ReadOp { range: Some(read_one_key(0)) }; count] };
+        let current_revision = 0;
+        let read = ReadOp { range: Some(read_one_key(current_revision)) };
+        let request = UnusedReads { failure: vec![read; count] };
         match self.unary(Method::Txn, READ_TIMEOUT, request).await {
             Ok(()) => Ok(true),
             Err(error) if error.is(Kind::TooManyOperations) => Ok(false),

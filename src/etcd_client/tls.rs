@@ -1,4 +1,4 @@
-//! The TLS files of a client of etcd.
+//! The TLS files of a client of etcd, and how such a client verifies a server's certificate.
 
 use std::fmt;
 use std::sync::Arc;
@@ -53,30 +53,33 @@ impl Files {
             .map_err(|error| ClientTlsError(error.to_string()))
     }
 
-    /// Returns why other members would reject the certificate for a server at these hosts, or
-    /// `None` if the certificate is valid for at least one host.
+    /// Verifies the files' own certificate as other members would if a server presented it. Returns
+    /// why they would reject it, or `None` if it is valid for at least one of these hosts.
     pub(crate) fn rejected_as_server(&self, hosts: &[String]) -> Option<String> {
-        let errors: Result<Vec<String>, ClientTlsError> =
-            hosts.iter().filter_map(|host| self.checked_for(host).transpose()).collect();
-        match errors {
-            Ok(errors) if errors.len() < hosts.len() => None,
-            Ok(errors) => errors.into_iter().next(),
+        let rejections: Result<Vec<Option<String>>, ClientTlsError> =
+            hosts.iter().map(|host| self.rejection_for(host)).collect();
+        match rejections {
+            // At least one host has no rejection.
+            Ok(rejections) if rejections.iter().any(Option::is_none) => None,
+            Ok(rejections) => rejections.into_iter().flatten().next(),
             Err(unusable) => Some(unusable.to_string()),
         }
     }
 
-    fn checked_for(&self, host: &str) -> Result<Option<String>, ClientTlsError> {
+    /// Returns why the certificate isn't valid for a server at `host`, or `None` if it is. Fails if
+    /// the host or the files are unusable.
+    fn rejection_for(&self, host: &str) -> Result<Option<String>, ClientTlsError> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
         let name = name.map_err(|_| {
             ClientTlsError(format!("{host} is no name that a certificate can be for"))
         })?;
         let chain = self.chain()?;
-        let [own, rest @ ..] = chain.as_slice() else {
+        let [leaf, intermediates @ ..] = chain.as_slice() else {
             return Err(ClientTlsError("no certificate".to_owned()));
         };
 
-        let chains = chain_verifier(self.authorities()?)?;
-        let checked = chains.verify_server_cert(own, rest, &name, &[], UnixTime::now());
+        let verifier = chain_verifier(self.authorities()?)?;
+        let checked = verifier.verify_server_cert(leaf, intermediates, &name, &[], UnixTime::now());
         Ok(checked.err().map(|error| error.to_string()))
     }
 
@@ -106,34 +109,36 @@ impl Files {
 /// Which certificate a client accepts at an `https` URL.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ServerTrust<'a> {
-    /// No certificate.
+    /// No certificate: TLS isn't configured, as for an `http` URL.
     None,
     /// A certificate of these CAs. With a name, the certificate must be valid for that name instead
     /// of the URL's host.
     SignedBy(&'a Files, Option<&'a str>),
-    /// Any certificate: members with etcd's automatic TLS sign their own.
+    /// Any certificate, since members with etcd's automatic TLS sign their own. The client presents
+    /// none.
     Any,
-    /// Any certificate, and the client presents a client certificate.
+    /// Any certificate, as with `--insecure-skip-tls-verify`. The client presents the one in these
+    /// files.
     Unverified(&'a Files),
 }
 
 /// Checks a server's certificate, and that the server has the private key.
 #[derive(Debug)]
 pub(crate) enum Trusted {
-    /// What a CA has signed and, as Go does, a certificate that is itself among the CAs.
-    /// `openssl req -x509` writes such a certificate.
-    Signed { chains: Arc<WebPkiServerVerifier>, own: Vec<CertificateDer<'static>> },
-    /// Every certificate. etcd's automatic TLS allows no more.
+    /// Accepts a certificate that a CA has signed. Like Go, also accepts a server that presents one
+    /// of the `ca_certificates` itself, such as a self-signed one from `openssl req -x509`.
+    Signed { verifier: Arc<WebPkiServerVerifier>, ca_certificates: Vec<CertificateDer<'static>> },
+    /// Accepts every certificate. With etcd's automatic TLS, there is no CA to check against.
     Any,
 }
 
 impl Trusted {
-    /// Trusts what these CAs have signed, and the `own` certificates themselves.
+    /// Trusts what `roots` have signed, and the `ca_certificates` themselves.
     pub(crate) fn new(
         roots: RootCertStore,
-        own: Vec<CertificateDer<'static>>,
+        ca_certificates: Vec<CertificateDer<'static>>,
     ) -> Result<Self, ClientTlsError> {
-        Ok(Self::Signed { chains: chain_verifier(roots)?, own })
+        Ok(Self::Signed { verifier: chain_verifier(roots)?, ca_certificates })
     }
 
     /// Returns the TLS configuration of a client without a client certificate.
@@ -172,13 +177,17 @@ impl ServerCertVerifier for Trusted {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let Self::Signed { chains, own } = self else { return Ok(ServerCertVerified::assertion()) };
+        let Self::Signed { verifier, ca_certificates } = self else {
+            // `Self::Any` accepts every certificate.
+            return Ok(ServerCertVerified::assertion());
+        };
 
-        if own.iter().any(|own| own == certificate) && is_valid_for_servers(certificate) {
+        let is_itself_a_ca = ca_certificates.iter().any(|ca| ca == certificate);
+        if is_itself_a_ca && is_valid_for_servers(certificate) {
             return verify_server_name(&certificate.try_into()?, name)
                 .map(|()| ServerCertVerified::assertion());
         }
-        chains.verify_server_cert(certificate, intermediates, name, ocsp, now)
+        verifier.verify_server_cert(certificate, intermediates, name, ocsp, now)
     }
 
     fn verify_tls12_signature(

@@ -69,8 +69,9 @@ impl Endpoint {
         self.unary(Method::AuthDisable, CHANGE_TIMEOUT, AuthRequest {}).await
     }
 
-    /// Returns how often users and roles have changed, or `None` if authentication is disabled. A
-    /// cluster whose version is below 3.5 or unknown has [`UNKNOWN_AUTH_REVISION`].
+    /// Returns the auth revision, which counts the changes of users and roles, or `None` if
+    /// authentication is disabled. A cluster whose version is below 3.5 or unknown isn't sent
+    /// `AuthStatus` (`Kind::Withheld`), and has [`UNKNOWN_AUTH_REVISION`].
     pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, EtcdError> {
         match self.unary(Method::AuthStatus, READ_TIMEOUT, AuthRequest {}).await {
             Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
@@ -90,9 +91,10 @@ impl Endpoint {
             read => read?,
         }
 
-        // The client certificate may name a user. A failed login tells the two cases apart, but
-        // makes etcd log a warning.
-        tolerate(anonymous.try_login("", "").await, Kind::AuthenticationDisabled)
+        // The read has succeeded: either authentication is disabled, or the client certificate
+        // names a user. A login without a name tells the two apart by how it fails. It comes last,
+        // since it makes etcd log a warning.
+        false_if_error_is(anonymous.try_login("", "").await, Kind::AuthenticationDisabled)
     }
 
     /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on
@@ -135,7 +137,7 @@ impl Endpoint {
         let added: Result<(), _> = self
             .unary(Method::RoleAdd, CHANGE_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
-        tolerate(added, Kind::AlreadyExists).map(drop)
+        false_if_error_is(added, Kind::AlreadyExists).map(drop)
     }
 
     /// Lets a role use the keys with a prefix. The empty prefix means all keys.
@@ -162,16 +164,19 @@ impl Endpoint {
         name: &str,
         password: &str,
     ) -> Result<PutUserOutcome, EtcdError> {
+        // `UserAdd` and `UserChangePassword` encode name and password as this message does.
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
         let found: Result<(), _> = self
             .unary(Method::UserGet, READ_TIMEOUT, AuthNameRequest { name: name.to_owned() })
             .await;
-        if !tolerate(found, Kind::UnknownUser)? {
+        let exists = false_if_error_is(found, Kind::UnknownUser)?;
+        if !exists {
             let added = self.unary(Method::UserAdd, CHANGE_TIMEOUT, user()).await;
             return added.map(|()| PutUserOutcome::Created);
         }
 
-        // Every change of a user invalidates the tokens of all clients.
+        // Set the password only if it differs, since every change of a user invalidates the tokens
+        // of all clients. While authentication is disabled, no login can tell.
         match self.try_login(name, password).await {
             Ok(LoginResult::Accepted) => return Ok(PutUserOutcome::Unchanged),
             Ok(LoginResult::Passwordless) => return Ok(PutUserOutcome::Passwordless),
@@ -198,7 +203,7 @@ impl Endpoint {
     }
 
     /// Whether root was created without a password. Only a failed login shows that, at which etcd
-    /// logs a warning. A client that logs in as root needn't ask.
+    /// logs a warning. So a client that has a password for root assumes `false` without trying.
     pub(crate) async fn is_root_passwordless(&self) -> Result<bool, EtcdError> {
         if self.login.as_ref().is_some_and(|login| login.user.name == ROOT) {
             return Ok(false);
@@ -207,8 +212,8 @@ impl Endpoint {
     }
 }
 
-/// Returns whether a request has succeeded. An error of this kind counts as `false`.
-fn tolerate<T>(answer: Result<T, EtcdError>, kind: Kind) -> Result<bool, EtcdError> {
+/// Returns `true` for a success, and `false` for an error of this kind. Passes other errors on.
+fn false_if_error_is<T>(answer: Result<T, EtcdError>, kind: Kind) -> Result<bool, EtcdError> {
     match answer {
         Err(error) if error.is(kind) => Ok(false),
         answer => answer.map(|_| true),

@@ -13,6 +13,8 @@ use crate::etcd::{GROUP, KIND, VERSION, settings, switches};
 /// field.
 pub(crate) fn json_schema() -> Result<Value, SchemaPathError> {
     let mut root = schema(Strength::Full, Cel::Omitted)?;
+
+    // A CRD doesn't describe `metadata`. A volume's schema embeds that of `ObjectMeta`, so copy it.
     let mut volume = Volume::schema();
     let metadata = node::at(&mut volume, "ephemeral.volumeClaimTemplate.metadata")?.clone();
     *node::at(&mut root, "metadata")? = metadata;
@@ -45,6 +47,7 @@ enum Presence {
     Optional,
 }
 
+/// Rewrites the schema of the field at `path`, and all nested schemas, in place.
 fn convert_to_json_schema(schema: &mut Value, path: &str, presence: Presence) {
     let Value::Object(keywords) = schema else { return };
     if keywords.contains_key("x-kubernetes-int-or-string") {
@@ -57,21 +60,25 @@ fn convert_to_json_schema(schema: &mut Value, path: &str, presence: Presence) {
         !keyword.starts_with("x-") && !["format", "nullable"].contains(&keyword.as_str())
     });
 
+    // `switches` are the blocks that enable something by being present. They may not be `null`: a
+    // bare `tls:` looks enabled, but counts as absent.
     if presence == Presence::Optional && !switches().contains(&path) {
         allow_null(keywords);
     }
-    for (inner, presence) in
+
+    // A list's items can't be `null`, and a map's values can.
+    for (keyword, entry_presence) in
         [("items", Presence::Required), ("additionalProperties", Presence::Optional)]
     {
-        if let Some(schema) = keywords.get_mut(inner) {
-            convert_to_json_schema(schema, path, presence);
+        if let Some(entry_schema) = keywords.get_mut(keyword) {
+            convert_to_json_schema(entry_schema, path, entry_presence);
         }
     }
 
     let required = keywords.get("required").cloned().unwrap_or_default();
     if let Some(Value::Object(properties)) = keywords.get_mut("properties") {
         for (name, schema) in properties {
-            let is_required = items_of(&required).iter().any(|required| required == name);
+            let is_required = items_of(&required).iter().any(|listed| listed == name);
             let presence = if is_required { Presence::Required } else { Presence::Optional };
             convert_to_json_schema(
                 schema,

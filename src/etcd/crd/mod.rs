@@ -38,7 +38,7 @@ pub(crate) const METADATA: [&str; 15] = [
     "uid",
 ];
 
-/// How much of the catalogue the CRD enforces.
+/// The two variants of the CRD, which differ in how many of the webhook's rules they enforce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strength {
     /// Types, defaults and the rules about changes. For use with the webhook, which reports
@@ -58,7 +58,7 @@ pub enum Cel {
     Omitted,
 }
 
-/// The CRDs that contain an entry of the tables.
+/// Which variants of the CRD (see [`Strength`]) contain a constraint or a CEL rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum In {
     /// Both CRDs.
@@ -169,7 +169,8 @@ pub fn schema(strength: Strength, cel: Cel) -> Result<Value, SchemaPathError> {
     ]);
 
     node::describe(&mut schema, "", "An etcd cluster.")?;
-    // Helm and Flux take an object without a status for ready.
+    // Helm and Flux consider an object without a status ready. With this default they wait until
+    // the controller has observed the object's generation.
     node::set(&mut schema, "status", "default", json!({"observedGeneration": -1}))?;
     bounds::apply(&mut schema, strength)?;
 

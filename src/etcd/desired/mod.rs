@@ -64,7 +64,7 @@ impl<'a> Desired<'a> {
         Quantity::read(&self.spec.storage_capacity.as_ref()?.as_text())
     }
 
-    /// Returns the bytes that a member's WAL takes.
+    /// Returns the disk space of a member's WAL files, by the setting `max-wals`.
     pub(crate) fn wal_bytes(self) -> u64 {
         wal_bytes(read_number(&self.spec.etcd.settings, WALS))
     }
@@ -86,8 +86,8 @@ impl<'a> Desired<'a> {
             .unwrap_or(DEFAULT_COMPACTION_RETENTION)
     }
 
-    /// Returns etcd's further settings as text, without the settings that admission rejects. The
-    /// condition `Supported` names the rejected settings.
+    /// Returns `spec.etcd.settings` with each value as text, without the settings that admission
+    /// rejects. The condition `Supported` names the rejected settings.
     pub(crate) fn settings(self) -> Settings {
         let written = &self.spec.etcd.settings;
         let mut usable: Settings = written
@@ -95,9 +95,11 @@ impl<'a> Desired<'a> {
             .filter_map(|(name, value)| Some((name.clone(), settings::text(value)?.into())))
             .collect();
 
-        for (name, _) in settings::check_settings(written, None) {
-            let is_time = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
-            usable.retain(|other, _| other != name && !(is_time(name) && is_time(other)));
+        // The heartbeat interval and the election timeout must fit each other. So if one of them is
+        // rejected, both are dropped.
+        for (rejected, _) in settings::check_settings(written, None) {
+            let is_timing = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
+            usable.retain(|name, _| name != rejected && !(is_timing(rejected) && is_timing(name)));
         }
         usable
     }
@@ -111,14 +113,14 @@ impl<'a> Desired<'a> {
             .map_or(&[], |authentication| &authentication.users)
     }
 
-    /// Returns how long a login lasts.
+    /// Returns the lifetime of etcd's auth tokens.
     pub(crate) fn token_seconds(self) -> u64 {
         let written = self
             .spec
             .security
             .authentication
             .as_ref()
-            .and_then(|all| all.token_lifetime.as_deref());
+            .and_then(|authentication| authentication.token_lifetime.as_deref());
         written.and_then(token_seconds).unwrap_or(TOKEN_SECONDS)
     }
 }

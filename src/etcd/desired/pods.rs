@@ -1,4 +1,5 @@
-//! What the members' pods get of a spec, and which specs give the same pods.
+//! The parts of a spec that go into the members' pods, and a normal form in which two specs that
+//! give the same pods are equal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,14 +10,14 @@ use serde_json::{Map, Value};
 use super::Desired;
 use super::names::member_labels;
 use crate::etcd::checks::Quantity;
-use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
+use crate::etcd::extras::{explain_dropped_mount, explain_dropped_variable, malformed_volume};
 use crate::etcd::resource::object::{OwnedPullSecret, OwnedSpec};
 use crate::etcd::{IntOrText, Operator};
 
 /// Resources of a container that can be changed without a restart.
 pub(crate) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 
-/// The maps in a volume. In such a map, an empty value differs from an absent key.
+/// The fields of a volume that are maps. In such a map, an empty value differs from an absent key.
 const MAP_FIELDS: [&str; 5] =
     ["annotations", "labels", "matchLabels", "options", "volumeAttributes"];
 
@@ -31,8 +32,9 @@ pub(crate) enum Container {
     Backup,
 }
 
-/// What the init container takes over from etcd's container. A `ResourceQuota` demands a kind of
-/// limit of every container, and a pod is `Guaranteed` only if every container is.
+/// The facts about etcd's container from which the init container's resources follow. A
+/// `ResourceQuota` on a limit demands that limit in every container. And a pod has the class
+/// `Guaranteed` only if all its containers request as much as their limits.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct InitSizing<'a> {
     /// The resources that have a limit.
@@ -63,7 +65,7 @@ impl<'a> Desired<'a> {
             .collect()
     }
 
-    /// Returns the further volumes that the API server accepts.
+    /// Returns `spec.volumes`, without the entries that the API server would reject in a pod.
     pub(crate) fn volumes(self) -> impl Iterator<Item = Value> {
         self.spec
             .volumes
@@ -105,14 +107,15 @@ fn read_quantity(quantities: Option<&Quantities>, name: &str) -> Option<Quantity
     Quantity::read(&quantities?.get(name)?.0)
 }
 
-/// Replaces each field by its meaning for an operator. Two values that are equal afterwards give
-/// the same pods.
+/// Rewrites a spec to its normal form: fills in the operator's defaults, drops what pods don't get,
+/// and unifies spellings. Two specs that are equal afterwards give the same pods.
 pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
     // Nothing here depends on the name.
     const fn desired(spec: &OwnedSpec) -> Desired<'_> {
         Desired { name: "", spec }
     }
 
+    // The operator's own labels override the user's labels with the same key.
     spec.labels.retain(|key, _| member_labels("", operator).iter().all(|(own, _)| own != key));
     spec.service_account_name = desired(spec).account().map(str::to_owned);
     let pull_secrets = desired(spec).pull_secrets().into_iter().cloned();
@@ -122,11 +125,11 @@ pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
     spec.shared_config.auto_compaction_retention =
         Some(desired(spec).compaction_retention().to_owned());
 
-    let bytes = desired(spec)
+    let quota_bytes = desired(spec)
         .quota()
         .and_then(Quantity::rounded_up)
         .and_then(|bytes| bytes.try_into().ok());
-    spec.etcd.quota = bytes.map_or_default(IntOrText::Int);
+    spec.etcd.quota = quota_bytes.map_or_default(IntOrText::Int);
     spec.etcd.client_port = Some(desired(spec).client_port());
     spec.etcd.wrapper_port = Some(desired(spec).readiness_port());
     spec.etcd.settings = desired(spec).settings();
@@ -135,6 +138,7 @@ pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
 
     spec.backup.delta_snapshot_retention_period =
         Some(desired(spec).wal_retention(operator).to_owned());
+    // The length of this period makes no difference to the pods, only whether it is 0 ("never").
     spec.backup.garbage_collection_period =
         desired(spec).keeps_all_backups().then(|| "0s".to_owned());
     spec.backup.env = variables(&spec.backup.env);
@@ -158,7 +162,8 @@ pub(crate) enum Sizes {
     Fixed,
 }
 
-/// Reduces the `resources` of a container to these sizes.
+/// Keeps only the resizable, or only the fixed, requests and limits in a container's `resources`.
+/// Removes `requests` or `limits` if it becomes empty.
 pub(crate) fn keep_sizes(resources: &mut Value, kept: Sizes) {
     let keeps_resizable = kept == Sizes::Resizable;
     let Some(resources) = resources.as_object_mut() else { return };
@@ -168,27 +173,33 @@ pub(crate) fn keep_sizes(resources: &mut Value, kept: Sizes) {
     resources.retain(|_, sizes| sizes.as_object().is_none_or(|sizes| !sizes.is_empty()));
 }
 
-/// Returns the further variables that a container gets. Of two variables with one name, the last
-/// counts, as in Kubernetes.
+/// Returns the entries of `env` that a container gets: those that are neither reserved nor
+/// malformed. Of two variables with one name, the last counts, as in Kubernetes.
 pub(crate) fn variables<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Value> {
     last_of_each(
         "name",
-        wanted.into_iter().filter(|variable| reserved_variable(variable).is_none()),
+        wanted.into_iter().filter(|variable| explain_dropped_variable(variable).is_none()),
     )
 }
 
-/// Returns the further mounts that a container gets. Of two mounts at one path, the last counts.
+/// Returns the entries of `volumeMounts` that a container gets: those that are neither reserved nor
+/// malformed. Of two mounts at one path, the last counts.
 pub(crate) fn mounts<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Value> {
-    last_of_each("mountPath", wanted.into_iter().filter(|mount| reserved_mount(mount).is_none()))
+    last_of_each(
+        "mountPath",
+        wanted.into_iter().filter(|mount| explain_dropped_mount(mount).is_none()),
+    )
 }
 
+/// Keeps the last entry for each value of the field `key`, in the original order. The kept entries
+/// pass through [`without_unset`].
 fn last_of_each<'v>(key: &str, entries: impl Iterator<Item = &'v Value>) -> Vec<Value> {
     let entries: Vec<&Value> = entries.collect();
-    let mut later = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     let last = entries
         .into_iter()
         .rev()
-        .filter(|entry| later.insert(entry.get(key).and_then(Value::as_str)));
+        .filter(|entry| seen.insert(entry.get(key).and_then(Value::as_str)));
     let mut all: Vec<Value> = last.map(without_unset).collect();
     all.reverse();
     all

@@ -6,7 +6,8 @@ use super::Desired;
 use crate::etcd::resource::security::{DEFAULT_PASSWORD_KEY, OwnedIssuerRef};
 use crate::etcd::users::{OwnedUser, USERS_MAX, check_users};
 
-/// A Secret of an Etcd, apart from the Secrets with a certificate or with the CAs.
+/// A Secret that the controller writes under the name `<etcd>-<suffix>`. [`Issuer::secret`] names
+/// the Secrets of issued certificates, and [`Desired::ca_secret`] the Secret with the CAs.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
 pub(crate) enum OwnSecret {
     /// The generated password of root.
@@ -21,7 +22,7 @@ pub(crate) enum OwnSecret {
     /// The peers' certificate of cert-manager, with all CAs that the peers currently trust.
     #[strum(serialize = "peer-bundle")]
     PeerBundle,
-    /// The former and the new CA of the client port, during their overlap.
+    /// The former and the new CA of the client port, while a change of the CA needs both.
     #[strum(serialize = "client-bundle")]
     ClientBundle,
 }
@@ -32,7 +33,7 @@ impl OwnSecret {
     }
 }
 
-/// Who has an issued certificate. The holder's name is a part of the Secret's name.
+/// For whom a certificate is issued. The holder's name is a part of the Secret's name.
 #[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
 pub(crate) enum Holder {
     #[strum(serialize = "peer")]
@@ -56,8 +57,8 @@ pub(crate) enum Issuer<'a> {
 }
 
 impl Issuer<'_> {
-    /// Returns the name of the Secret with a holder's certificate. The two issuers never write the
-    /// same Secret.
+    /// Returns the name of the Secret with a holder's certificate. The suffix depends on the
+    /// issuer, so that the two issuers never write the same Secret.
     pub(crate) fn secret(self, etcd: &str, holder: impl AsRef<str>) -> String {
         format!(
             "{etcd}-{}-{}",
@@ -67,7 +68,7 @@ impl Issuer<'_> {
     }
 }
 
-/// A Secret for an application.
+/// A Secret with which an application connects to etcd, as in the Service Binding specification.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Binding<'a> {
     /// The declared user. `None` for the binding with access to all keys.
@@ -83,7 +84,7 @@ impl<'a> Binding<'a> {
         self.with_user(&OwnSecret::Binding.name(etcd))
     }
 
-    /// Names the holder of the binding's certificate.
+    /// Returns the holder of the binding's certificate: `app`, or `app-<user>`.
     pub(crate) fn holder(self) -> String {
         self.with_user(Holder::App.as_ref())
     }
@@ -100,7 +101,9 @@ impl<'a> Desired<'a> {
         named.unwrap_or_else(|| format!("{}-ca", self.name))
     }
 
-    /// Returns the Secret and the key with the password of root, if authentication is wanted.
+    /// Returns the name of the Secret with root's password, and the key in that Secret. Returns
+    /// `None` without authentication, which each of `spec.etcd.authSecretRef` and
+    /// `spec.security.authentication` enables.
     pub(crate) fn root_password(self) -> Option<(String, &'a str)> {
         let authentication = self.spec.security.authentication.as_ref();
         let named = self.spec.etcd.auth_secret_ref.as_ref().map(|secret| secret.name.clone());
@@ -119,11 +122,12 @@ impl<'a> Desired<'a> {
             .chain(valid.map(|(_, user)| Binding::from_user(user)))
     }
 
-    /// Lists all Secrets that the controller writes for this or a later spec with these users,
-    /// except the Secret with the CAs.
+    /// Lists the names of all Secrets that the Etcd can have with its declared users, under either
+    /// issuer, whether or not the present spec needs them. Omits the Secret with the CAs.
     pub(crate) fn own_secrets(self) -> Vec<String> {
-        let any = OwnedIssuerRef::default();
-        let cert_manager = Issuer::CertManager(&any);
+        // The names are the same for every issuer of cert-manager.
+        let any_issuer = OwnedIssuerRef::default();
+        let cert_manager = Issuer::CertManager(&any_issuer);
         let mut all: Vec<String> = OwnSecret::iter().map(|secret| secret.name(self.name)).collect();
         for holder in Holder::iter() {
             all.extend(

@@ -64,7 +64,7 @@ impl Port {
     }
 }
 
-/// The TLS of a port.
+/// The [`TlsSource`] that a spec chooses for a port, with that source's settings.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum PortTls<'a> {
     Own(&'a OwnedTls),
@@ -86,14 +86,16 @@ pub(crate) enum Certificates {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct SecretNames {
     pub(crate) ca: String,
+    /// The data key of the CA certificate in the Secret `ca`, such as `ca.crt`. Not a private key.
     pub(crate) ca_key: String,
     pub(crate) server: String,
+    /// The Secret with the pods' client certificate. The peer port has none.
     pub(crate) client: Option<String>,
     pub(crate) skips_san_verification: bool,
 }
 
 impl OwnedTls {
-    /// Returns the Secret and the key with the CA certificate.
+    /// Returns the name of the Secret with the CA certificate, and the data key in that Secret.
     pub(crate) fn ca(&self) -> (&str, &str) {
         (
             &self.tls_ca_secret_ref.secret.name,
@@ -138,12 +140,14 @@ impl<'a> Desired<'a> {
         }
     }
 
-    /// Whether the controller's own CA issues the certificates of a port.
+    /// Whether the controller's CA issues the certificates of a port. "Own" means the controller's
+    /// here, unlike in [`TlsSource::Own`].
     pub(crate) fn has_own_ca(self, port: Port) -> bool {
         matches!(self.issuer(port), Some((Issuer::Controller, _)))
     }
 
-    /// Whether the controller decides which CAs the members trust at a port.
+    /// Whether the controller decides which CAs the members trust at a port. For peers it does so
+    /// under cert-manager too, in [`OwnSecret::PeerBundle`].
     pub(crate) fn has_own_bundle(self, port: Port) -> bool {
         self.has_own_ca(port) || (port == Port::Peers && self.issuer(port).is_some())
     }
@@ -178,6 +182,7 @@ impl<'a> Desired<'a> {
                 let client =
                     (port == Port::Clients).then(|| issuer.secret(self.name, Holder::Agent));
                 SecretNames {
+                    // An issued Secret also holds the CA certificate.
                     ca: server.clone(),
                     ca_key: CA_KEY.to_owned(),
                     server,

@@ -1,7 +1,8 @@
 //! What only etcd-druid's CRDs demand of an Etcd, and the fields that they have replaced.
 //!
-//! No request shows which release runs, so a rule rejects only what every release with the field
-//! rejects. `tests/cluster/druid` compares this module with the CRDs.
+//! An admission request doesn't show which release of etcd-druid runs. So a rule rejects a field's
+//! value only if every release with that field does. `tests/cluster/druid` compares this module
+//! with the CRDs.
 
 use super::Release;
 use crate::etcd::conditions::Reason;
@@ -82,13 +83,14 @@ pub(crate) enum MembershipEdit {
     ScaleOut,
     ScaleIn,
     Hibernation,
-    /// The list of source members changes, or goes with its block.
+    /// The list of source members changes, or `bootstrapWithExistingCluster` is removed.
     SourceMembers,
 }
 
 impl MembershipEdit {
-    /// Returns the reasons of `ScaleOperationComplete: False` with which the CRD rejects the edit.
-    /// Condition and rules both came with 0.39.
+    /// Returns the operations during which etcd-druid's CRD rejects this edit, each as the reason
+    /// of the condition `ScaleOperationComplete: False`. The condition and these rules both exist
+    /// since 0.39.
     pub(crate) const fn conflicts(self) -> [Reason; 2] {
         match self {
             Self::ScaleOut | Self::Hibernation => {

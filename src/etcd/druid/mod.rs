@@ -1,7 +1,7 @@
-//! What etcd-druid does, each fact with the release that has it.
+//! etcd-druid's annotations, and the statements about its behaviour that our messages quote.
 //!
-//! The release that runs a cluster isn't known, so a message names the release if the supported
-//! ones differ. Messages take their statements from here.
+//! The release of etcd-druid that runs a cluster isn't known. So a statement that isn't true for
+//! all supported releases begins with the first release for which it is, as in "since 0.39, …".
 
 pub(crate) mod crd;
 pub(crate) mod defaults;
@@ -41,7 +41,8 @@ pub(crate) const WITHOUT_RUNTIME: &str =
 /// What etcd-druid puts before an Etcd's name in a label of its Role.
 pub(crate) const ROLE_LABEL_PREFIX: &str = "druid.gardener.cloud-etcd-";
 
-/// Something that etcd-druid does. Displays as a clause of a message.
+/// Something that etcd-druid does. Displays as a clause of a message. Some clauses are incomplete:
+/// the message adds the subject, or the value that follows.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fact {
     /// The first release that does it, or [`Release::OLDEST`].
@@ -74,20 +75,24 @@ impl From<Fact> for Phrase {
 
 // Members.
 
-/// Afterwards it prunes them from `status.bootstrapWithExistingCluster`. Earlier releases remove no
-/// member, and never change that record.
+/// etcd-druid then also prunes these members from the join's record,
+/// `status.bootstrapWithExistingCluster`. Earlier releases remove no member, and never change the
+/// record.
 pub(crate) const REMOVES_SOURCE_MEMBERS: Fact =
     since(39, "etcd-druid removes the source members that the spec no longer lists");
-/// Whenever it removes a member, it removes all that this Etcd's spec doesn't name.
+/// Whenever etcd-druid removes a member, it removes all members that this Etcd's spec doesn't name.
 pub(crate) const REMOVES_JOINED_MEMBERS: Fact =
     since(39, "etcd-druid also removes the members that have joined this Etcd");
-/// Once it has pruned the whole record, it copies the spec's list into a new one.
+/// Once etcd-druid has pruned the join's whole record, it writes a new record with the source
+/// members that the spec lists.
 pub(crate) const RECORDS_AGAIN: Fact =
     since(39, "etcd-druid would record a join that never happened");
-/// It does so at every reconciliation, for as long as the quorum holds.
+/// Concerns members that run outside of pods. etcd-druid removes them at every reconciliation, for
+/// as long as the quorum holds.
 pub(crate) const REMOVES_EXTERNAL_MEMBERS: Fact =
     since(39, "etcd-druid removes a member whose address isn't listed, even if it runs");
-/// The source's members are in the members' configuration, and its endpoints in the pods' flags.
+/// An edit of the source restarts the pods, since the source's members are in etcd's configuration,
+/// and its endpoints in the pods' flags.
 pub(crate) const RESTARTS_FOR_SOURCE: Fact = always("etcd-druid restarts the pods");
 
 // The status.
@@ -98,8 +103,9 @@ pub(crate) const WAITS_FOR_ANNOTATION: Fact =
 /// See [`SUSPEND`].
 pub(crate) const WAITS_WHILE_SUSPENDED: Fact =
     always("etcd-druid doesn't apply this while the Etcd is suspended");
-/// `status.members` has the Leases of the members that the spec names, whether or not the spec is
-/// applied. So it is empty at 0 replicas, and too short during a scale-in.
+/// The message continues with a number of members. etcd-druid fills `status.members` from the
+/// Leases of the members that the spec names, whether or not the spec is applied. So the list is
+/// empty at 0 replicas, and too short during a scale-in.
 pub(crate) const FORGETS_SIZE: Fact = always("etcd-druid forgets that the cluster has");
 
 // Manifests that break a cluster.
@@ -111,9 +117,12 @@ pub(crate) const NEEDS_BACKUP_TLS: Fact =
     always("under etcd-druid, pods with clientUrlTls never become ready without spec.backup.tls");
 pub(crate) const NEEDS_WRAPPER: Fact =
     always("under etcd-druid, an image of plain etcd doesn't start");
+/// What etcd-druid does instead of restoring the moment that an annotation requests.
 pub(crate) const RESTORES_NEWEST: Fact = always("it restores the newest backup, or begins empty");
+/// Happens if one store prefix begins with another. The message continues with the other Etcd.
 pub(crate) const CONFUSES_PREFIXES: Fact =
     always("under etcd-druid, a restore can pick a snapshot of");
+/// The subject is `spec.storageCapacity`.
 pub(crate) const KEEPS_CAPACITY: Fact =
     always("can't change in etcd-druid's StatefulSet, and blocks all later updates");
 pub(crate) const KEEPS_SERVICE_NAME: Fact = always(

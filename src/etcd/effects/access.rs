@@ -1,4 +1,6 @@
 //! What a change does to TLS and authentication: who is locked out, and what is less protected.
+//!
+//! Each `find…` function adds what it finds to `effects`. A pair from `Edit` is `[old, new]`.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +13,7 @@ use crate::etcd::settings::{CIPHERS, TLS_MINIMUM, TOKEN_LIFETIME};
 use crate::etcd::users::{self, USERS};
 
 const PLAIN_CLIENTS: &str = "spec.security.plainClients";
+/// Ends the sentence about a user who may no longer read keys: only a restart ends open watches.
 const ENDS_WATCHES: &str = ", and the members restart to end its watches";
 const SETTINGS: &str = "spec.etcd.settings";
 
@@ -29,6 +32,8 @@ impl<'a> TlsChange<'a> {
         use PortTls::{Automatic, Issued, Own};
 
         let tls = edit.both(|desired| desired.tls(port));
+        // The arms follow the precedence of the fields: the user's Secrets, automatic TLS, issued
+        // certificates. The change is attributed to the first of these that either side uses.
         let (field, keeps_ca) = match tls {
             [Some(Own(old)), Some(Own(new))] => (port.field(TlsSource::Own), old.ca() == new.ca()),
             [Some(Own(_)), _] | [_, Some(Own(_))] => (port.field(TlsSource::Own), false),
@@ -76,8 +81,9 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Ef
     find_for_users(edit, effects);
 }
 
-/// The controller takes charge of the users once the cluster is the Etcd's alone.
-pub(super) fn find_after_sources(edit: &Edit<'_>, effects: &mut Effects) {
+/// Finds the effect of an edit that removes the last source member. With `authSecretRef`, the
+/// controller then enables authentication, which it leaves alone in a shared cluster.
+pub(super) fn find_after_source_leaves(edit: &Edit<'_>, effects: &mut Effects) {
     if edit.both(|desired| desired.spec.etcd.auth_secret_ref.is_some()) == [true; 2] {
         let sentence = "authentication is enabled when the source has left, if it was off: clients \
                         without a user are then locked out";
@@ -85,8 +91,8 @@ pub(super) fn find_after_sources(edit: &Edit<'_>, effects: &mut Effects) {
     }
 }
 
-/// A port changes its TLS in steps, and a hibernated cluster takes the later steps when its members
-/// run again.
+/// Finds the restarts that follow if TLS is switched on or off for a hibernated cluster. A port
+/// changes its TLS in steps, and the cluster takes the later steps when its members run again.
 pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
     if let Some(port) =
         Port::ALL.into_iter().find(|port| edit.changes(|desired| desired.tls(*port).is_some()))
@@ -105,14 +111,15 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
         "for a period with both schemes, set spec.security.plainClients first";
 
     let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Clients);
-    let [was_plain, is_plain] = edit.both(|desired| desired.spec.security.plain_clients);
+    let [allowed_http, allows_http] = edit.both(|desired| desired.spec.security.plain_clients);
     if !keeps_ca || edit.changes(|desired| desired.certificates(Port::Clients)) {
         effects.add_restart(field);
     }
 
+    // If TLS is absent on either side, the comparisons after this `match` don't apply.
     match tls {
         [None, new] => {
-            if new.is_some() && !is_plain {
+            if new.is_some() && !allows_http {
                 effects.add_with_advice(
                     ClientAccess,
                     field,
@@ -123,7 +130,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
             return;
         }
         [_, None] => {
-            let remedy = if was_plain { "move them to http first" } else { BOTH_SCHEMES_ADVICE };
+            let remedy = if allowed_http { "move them to http first" } else { BOTH_SCHEMES_ADVICE };
             effects.add_with_advice(
                 ClientAccess,
                 field,
@@ -137,6 +144,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
                 "TLS for clients is switched off: their data is sent as plain text",
             );
         }
+        // From here on, both sides have TLS.
         _ if keeps_ca => {}
         [_, Some(PortTls::Automatic)] => {
             effects.add(
@@ -157,9 +165,9 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
         ),
     }
 
-    if was_plain != is_plain {
+    if allowed_http != allows_http {
         effects.add_restart(PLAIN_CLIENTS);
-        if is_plain {
+        if allows_http {
             effects.add(
                 ProtectionLowered,
                 PLAIN_CLIENTS,
@@ -190,6 +198,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
     find_for_handshakes(edit, effects);
 }
 
+/// Finds the effects of another minimum TLS version, or of fewer cipher suites.
 fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
     let settings = edit.both(|desired| &desired.spec.etcd.settings);
     let needs_1_3 = settings.map(|all| all.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3"));
@@ -200,6 +209,7 @@ fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
             effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out");
         }
         ([true, false], _) => effects.add(ProtectionLowered, SETTINGS, "TLS 1.2 is accepted again"),
+        // Without the setting, all default suites are allowed, so any list may drop some.
         (_, [old, Some(new)]) if old.as_ref().is_none_or(|old| !old.is_subset(&new)) => {
             effects.add(
                 ClientAccess,
@@ -213,8 +223,8 @@ fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
 
 fn find_for_peers(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {
     let TlsChange { tls, field, keeps_ca } = TlsChange::from_edit(edit, Port::Peers);
-    let [was_encrypted, has_tls] = tls.map(|tls| tls.is_some());
-    if cluster.has_members && cluster.is_shared && was_encrypted != has_tls {
+    let [was_encrypted, is_encrypted] = tls.map(|tls| tls.is_some());
+    if cluster.has_members && cluster.is_shared && was_encrypted != is_encrypted {
         let state = if was_encrypted { "encrypted" } else { "unencrypted" };
         return effects.add_ineffective(
             field,
@@ -230,7 +240,7 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Eff
         return;
     }
 
-    if !has_tls {
+    if !is_encrypted {
         let sentence = "TLS between members is switched off: any pod that reaches the peer port \
                         can act as a member";
         effects.add(ProtectionLowered, field, sentence);
@@ -258,8 +268,10 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Eff
 }
 
 fn find_for_users(edit: &Edit<'_>, effects: &mut Effects) {
+    // Each side is the Secret and the key of root's password, or `None` without authentication.
     let passwords = edit.both(Desired::root_password);
-    if passwords.iter().all(Option::is_some) {
+    let keeps_authentication = passwords.iter().all(Option::is_some);
+    if keeps_authentication {
         find_for_declared_users(edit, effects);
     }
 
@@ -273,8 +285,8 @@ fn find_for_users(edit: &Edit<'_>, effects: &mut Effects) {
         }
     };
 
-    let is_named = edit.changes(|desired| &desired.spec.etcd.auth_secret_ref);
-    let field = if is_named { "spec.etcd.authSecretRef" } else { "spec.security" };
+    let changes_secret_ref = edit.changes(|desired| &desired.spec.etcd.auth_secret_ref);
+    let field = if changes_secret_ref { "spec.etcd.authSecretRef" } else { "spec.security" };
     effects.add_restart(field);
     effects.add(ClientAccess, field, sentence);
 }
@@ -290,17 +302,13 @@ fn find_for_declared_users(edit: &Edit<'_>, effects: &mut Effects) {
     }
 
     for user in old {
-        let loss = match new
-            .iter()
-            .find(|next| next.name == user.name)
-            .map(|next| user.lost_access(next))
-        {
+        let loss = match new.iter().find(|updated| updated.name == user.name) {
             None => phrase!("is deleted: clients with its Secret are locked out{}", ENDS_WATCHES),
-            Some(Some((verb, prefix))) => {
+            Some(updated) => {
+                let Some((verb, prefix)) = user.lost_access(updated) else { continue };
                 let restart = if verb == "read" { ENDS_WATCHES } else { "" };
                 phrase!("may no longer {} all keys under {}{}", verb, quote(prefix), restart)
             }
-            Some(None) => continue,
         };
         effects.add(ClientAccess, USERS, phrase!("the user {} {}", bare(&user.name), loss));
     }

@@ -1,4 +1,6 @@
 //! What a change does to the backups: where backups go, and which backups are kept.
+//!
+//! A pair from `Edit` is `[old, new]`.
 
 use super::edit::{ClusterFacts, Edit};
 use super::result::{BackupEffect, Effects};
@@ -13,10 +15,11 @@ type UsedStore<'a> = (StoreType, &'a OwnedStore);
 
 pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {
     let [old, new] = edit.both(|desired| desired.store(cluster.operator));
-    if old.map(container_arguments) != new.map(container_arguments) {
+    if old.map(backup_container_arguments) != new.map(backup_container_arguments) {
         effects.add_restart("spec.backup.store");
     }
 
+    // Without an old store, there are no backups that the edit could stop, move or delete.
     let Some(old) = old else { return };
     let Some(new) = new else {
         effects.backups = BackupEffect::Stop;
@@ -36,7 +39,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Ef
     }
 }
 
-/// Whether a job of etcd-warden's controller verifies the backups.
+/// Whether a job of etcd-warden's controller verifies the backups. No job does for a local store.
 fn is_verified(desired: Desired<'_>) -> bool {
     desired.spec.backup.verification_schedule.is_some()
         && desired.store(Operator::Warden).is_some_and(|(kind, _)| kind != StoreType::Local)
@@ -59,7 +62,8 @@ fn moved_fields(old: UsedStore<'_>, new: UsedStore<'_>) -> Vec<&'static str> {
     moved
 }
 
-/// Returns the fields that say where in a type of store the backups are.
+/// Returns the name and the value of each field that locates the backups at their provider. Slashes
+/// that make no difference are trimmed. A local store has no endpoint.
 fn place_fields((kind, store): UsedStore<'_>) -> [(&'static str, &str); 3] {
     let endpoint = if kind == StoreType::Local { None } else { store.endpoint_override.as_deref() };
     [
@@ -69,8 +73,9 @@ fn place_fields((kind, store): UsedStore<'_>) -> [(&'static str, &str); 3] {
     ]
 }
 
-/// Returns the settings of the store that the backup container gets.
-fn container_arguments((kind, store): UsedStore<'_>) -> (StoreType, [Option<&str>; 4]) {
+/// Returns the store's settings as the pods' backup container gets them, only for a comparison: if
+/// they differ, the pods restart.
+fn backup_container_arguments((kind, store): UsedStore<'_>) -> (StoreType, [Option<&str>; 4]) {
     let prefix =
         if kind == StoreType::Local { store.prefix.trim_matches('/') } else { &store.prefix };
     let secret = store.secret_ref.as_ref().map(|secret| secret.name.as_str());
@@ -81,17 +86,18 @@ fn add_deletion(effects: &mut Effects, field: &'static str, what: &str) {
     effects.add(Effect::BackupsDeleted, field, phrase!("{} ({} changed)", plain(what), field));
 }
 
+/// Finds the changes of the retention that delete existing backups.
 fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
-    match edit.both(Desired::keeps_all_backups) {
-        [_, true] => return,
-        [true, false] => {
-            return add_deletion(
-                effects,
-                "spec.backup.garbageCollectionPeriod",
-                "all backups beyond the retention are deleted",
-            );
-        }
-        [false, false] => {}
+    let [kept_all, keeps_all] = edit.both(Desired::keeps_all_backups);
+    if keeps_all {
+        return;
+    }
+    if kept_all {
+        return add_deletion(
+            effects,
+            "spec.backup.garbageCollectionPeriod",
+            "all backups beyond the retention are deleted",
+        );
     }
 
     if edit.changes(|desired| &desired.spec.backup.garbage_collection_policy) {

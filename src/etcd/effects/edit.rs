@@ -7,18 +7,20 @@ use crate::etcd::{Operator, OwnedSpec, Spec};
 /// What is known of the cluster before a change.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterFacts<'a> {
-    /// Whether members are registered, with their peer URLs and volumes.
+    /// Whether the cluster has members already, whose peer URLs and volumes are thus fixed.
     pub(crate) has_members: bool,
-    /// The members that a complete join has recorded, unless all have left.
+    /// The names of the source members that a complete join has recorded. Empty once all have left.
     pub(crate) sources: Vec<&'a str>,
     /// Whether the cluster has voters that don't belong to this Etcd.
     pub(crate) is_shared: bool,
-    /// What etcd-druid restarts or ignores isn't known.
+    /// Who runs the cluster. For etcd-druid, restarts and ineffective changes aren't predicted.
     pub(crate) operator: Operator,
 }
 
-/// An edit of a spec. A list, a map or a value of Kubernetes' own types that the edit doesn't touch
-/// is absent on both sides.
+/// An edit of a spec: the old and the new version.
+///
+/// To save the cost of converting them, both versions omit each list, each map and each value of a
+/// Kubernetes type (such as `affinity`) that the edit leaves unchanged.
 pub(crate) struct Edit<'a> {
     name: &'a str,
     /// The old and the new spec, normalized.
@@ -37,25 +39,28 @@ impl<'a> Edit<'a> {
             return None;
         }
 
+        // `own` converts a spec to an `OwnedSpec`, and omits the collections that both specs share.
         let mut edit = Self { name, specs: [old.own(Some(new))?, new.own(Some(old))?] };
         for spec in &mut edit.specs {
             normalize(spec, operator);
         }
 
-        // The limit only matters if the policy is `LimitBased` both before and after the edit.
-        if edit.both(Desired::snapshot_limit).contains(&None) {
+        // A change of `maxBackupsLimitBasedGC` only matters if the policy is `LimitBased` both
+        // before and after the edit. Otherwise hide the change, by copying the old value.
+        let stays_limit_based = edit.both(Desired::snapshot_limit).iter().all(Option::is_some);
+        if !stays_limit_based {
             let [old, new] = &mut edit.specs;
             new.backup.max_backups_limit_based_gc = old.backup.max_backups_limit_based_gc;
         }
         Some(edit)
     }
 
-    /// Returns what `read` makes of the old and the new spec.
+    /// Applies `read` to both specs, and returns `[old, new]`.
     pub(super) fn both<'e, T>(&'e self, read: impl Fn(Desired<'e>) -> T) -> [T; 2] {
         self.specs.each_ref().map(|spec| read(Desired { name: self.name, spec }))
     }
 
-    /// Returns what `read` makes of the old and the new spec, if the two results differ.
+    /// Like [`Self::both`], but returns `None` if the two results are equal.
     pub(super) fn change<'e, T: PartialEq>(
         &'e self,
         read: impl Fn(Desired<'e>) -> T,

@@ -29,28 +29,30 @@ pub(crate) fn why_ignored(path: &str) -> Option<&'static str> {
 }
 
 /// Lists the fields that an Etcd sets and the controller ignores, each with the reason. The CRD's
-/// defaults don't count. `written` returns the value that some names lead to in the object, and
-/// `provider` is the provider of the backup store.
+/// defaults don't count. The backup store's `provider` is listed too, if it isn't supported.
+///
+/// `value_at` returns the Etcd's value at a path such as `["spec", "backup", "port"]`, or `null`.
 pub(crate) fn ignored_fields(
-    written: impl Fn(&[&str]) -> Value,
+    value_at: impl Fn(&[&str]) -> Value,
     provider: Option<&str>,
 ) -> Vec<(&'static str, Phrase)> {
     let set = IGNORED_FIELDS.iter().filter(|(field, _)| {
-        let value = written(&field.names);
+        let value = value_at(&field.names);
         !value.is_null() && !is_default(&value, spec_schema(&field.path))
     });
 
-    let provider = provider.filter(|provider| is_unsupported(provider));
-    let provider = provider.map(|provider| {
+    let unsupported = provider.filter(|provider| is_unsupported(provider)).map(|provider| {
         ("spec.backup.store.provider", phrase!("no backups are taken to {}", bare(provider)))
     });
-    set.map(|(field, why)| (field.path.as_str(), Phrase::from(*why))).chain(provider).collect()
+    set.map(|(field, why)| (field.path.as_str(), Phrase::from(*why))).chain(unsupported).collect()
 }
 
 fn is_unsupported(provider: &str) -> bool {
     !provider.is_empty() && !StoreType::of(provider).is_some_and(StoreType::is_supported)
 }
 
+/// Whether a value has nothing but the defaults of its schema, at any depth. `null` and an empty
+/// list count as defaults.
 fn is_default(value: &Value, schema: &Value) -> bool {
     match value {
         Value::Null => true,

@@ -1,4 +1,5 @@
-//! Which members of a source leave, and what registered members keep.
+//! What a change does to members: which source members leave, and which changes of URLs have no
+//! effect on the members that are already in the cluster.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -15,16 +16,20 @@ pub(super) fn find_leaving_sources(
     cluster: &ClusterFacts<'_>,
     effects: &mut Effects,
 ) -> bool {
-    let Some([old, new]) = edit.change(|desired| unlisted_sources(desired, cluster)) else {
-        return false;
-    };
+    let change = edit.change(|desired| unlisted_sources(desired, cluster));
+    let Some([unlisted_before, unlisted_after]) = change else { return false };
 
-    let left: HashSet<&str> = old.into_iter().collect();
-    effects.leaving_sources =
-        new.iter().copied().filter(|name| !left.contains(name)).map(str::to_owned).collect();
-    new.len() == cluster.sources.len()
+    let dropped_earlier: HashSet<&str> = unlisted_before.into_iter().collect();
+    effects.leaving_sources = unlisted_after
+        .iter()
+        .copied()
+        .filter(|name| !dropped_earlier.contains(name))
+        .map(str::to_owned)
+        .collect();
+    unlisted_after.len() == cluster.sources.len()
 }
 
+/// Returns the cluster's recorded source members that a spec doesn't list.
 fn unlisted_sources<'c>(desired: Desired<'_>, cluster: &ClusterFacts<'c>) -> Vec<&'c str> {
     let listed = desired.spec.source().into_iter().flat_map(|source| &source.members);
     leaving_sources(cluster.sources.iter().copied(), listed.map(|member| member.name.as_str()))
@@ -40,22 +45,25 @@ pub(crate) fn leaving_sources<'r, 'l>(
     recorded.filter(|name| !listed.contains(name)).collect()
 }
 
-/// Finds the changes of what members are registered with, and keep for good.
-pub(super) fn find_registered(edit: &Edit<'_>, effects: &mut Effects) {
+/// Finds the changes of the peer port and of advertised URLs, which existing members don't follow.
+pub(super) fn find_ineffective_urls(edit: &Edit<'_>, effects: &mut Effects) {
     const INEFFECTIVE_REASON: &str = "members keep the peer URLs that they are registered with";
 
     if edit.changes(Desired::peer_port) {
         effects.add_ineffective(SERVER_PORT, INEFFECTIVE_REASON);
     }
 
-    let [before, after] = edit.replicas();
+    let [old_replicas, new_replicas] = edit.replicas();
+    let staying_members = old_replicas.min(new_replicas);
     let changes_urls = |port| {
-        edit.changes(|desired| advertised_urls(desired, port, before.min(after)))
-            || edit.changes(|desired| overrides_for_same_members(desired, port))
+        edit.changes(|desired| advertised_urls(desired, port, staying_members))
+            || edit.changes(|desired| overrides_for_unchanged_members(desired, port))
     };
     if changes_urls(Port::Peers) {
-        let is_former = edit.changes(|desired| &desired.spec.etcd.additional_advertise_peer_urls);
-        let field = if is_former { FORMER_PEER_URLS } else { Port::Peers.urls_field() };
+        // Two fields have peer URLs: `additionalAdvertisePeerURLs`, and its successor.
+        let is_in_older_field =
+            edit.changes(|desired| &desired.spec.etcd.additional_advertise_peer_urls);
+        let field = if is_in_older_field { FORMER_PEER_URLS } else { Port::Peers.urls_field() };
         effects.add_ineffective(field, INEFFECTIVE_REASON);
     }
     if changes_urls(Port::Clients) {
@@ -64,8 +72,8 @@ pub(super) fn find_registered(edit: &Edit<'_>, effects: &mut Effects) {
     }
 }
 
-/// Returns the further URLs of the first members, by ordinal, all with one scheme, and whether they
-/// replace the pod's own.
+/// Returns `(ordinal, additional URLs, whether they replace the pod's own URL)` for the ordinals
+/// below `members`. Each scheme becomes `http`, so that a switch of TLS doesn't count as a change.
 fn advertised_urls(
     desired: Desired<'_>,
     port: Port,
@@ -79,9 +87,10 @@ fn advertised_urls(
     entries.collect()
 }
 
-/// Whether a block has `overrideDefaultURL`, and the same members on both sides. An [`Edit`] omits
-/// such a list.
-fn overrides_for_same_members(desired: Desired<'_>, port: Port) -> bool {
+/// Whether a port's block of `additionalAdvertisedURLs` has `overrideDefaultURL`, and a list of
+/// members that the edit leaves unchanged. An [`Edit`] omits an unchanged list, so the list looks
+/// empty, and [`advertised_urls`] misses a change of the flag.
+fn overrides_for_unchanged_members(desired: Desired<'_>, port: Port) -> bool {
     let block = desired.urls_block(port);
     block.is_some_and(|block| block.members.is_empty() && block.override_default_url)
 }

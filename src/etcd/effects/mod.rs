@@ -3,8 +3,8 @@
 //!
 //! Each field declares the possible effects of a change, and this module works out what an edit
 //! does, from two `Desired`. Admission and `lint` announce the result. The controller takes from
-//! here who leaves and which fields are ignored. `controller::tests::effects` holds declarations
-//! and announcements against the controller's writes.
+//! here who leaves and which fields are ignored. `controller::tests::effects` checks the declared
+//! and the announced effects against the controller's writes.
 
 mod access;
 mod backups;
@@ -26,41 +26,47 @@ pub(crate) use result::{BackupEffect, Effects};
 /// Returns the effects of a change.
 pub(crate) fn effects(edit: &Edit<'_>, cluster: &ClusterFacts<'_>) -> Effects {
     let mut effects = Effects::default();
-    let [before, after] = edit.replicas();
-    if cluster.has_members && 0 < after && after < before {
-        effects.leaving_members = after..before;
+    let [old_replicas, new_replicas] = edit.replicas();
+    if cluster.has_members && 0 < new_replicas && new_replicas < old_replicas {
+        effects.leaving_members = new_replicas..old_replicas;
     }
 
-    let ends_sharing = members::find_leaving_sources(edit, cluster, &mut effects);
+    let last_source_leaves = members::find_leaving_sources(edit, cluster, &mut effects);
+    // The remaining effects apply to the cluster as it is once these source members have left.
     let cluster =
-        &ClusterFacts { is_shared: cluster.is_shared && !ends_sharing, ..cluster.clone() };
+        &ClusterFacts { is_shared: cluster.is_shared && !last_source_leaves, ..cluster.clone() };
     if cluster.operator == Operator::Warden {
-        if ends_sharing {
-            access::find_after_sources(edit, &mut effects);
+        if last_source_leaves {
+            access::find_after_source_leaves(edit, &mut effects);
         }
 
         pods::find(edit, cluster, &mut effects);
-        members::find_registered(edit, &mut effects);
+        members::find_ineffective_urls(edit, &mut effects);
         access::find(edit, cluster, &mut effects);
         volumes::find(edit, &mut effects);
 
-        if before == 0 && cluster.has_members {
+        if old_replicas == 0 && cluster.has_members {
             access::find_after_waking(edit, &mut effects);
         }
         pods::find_downgrade(edit, &mut effects);
     }
 
     backups::find(edit, cluster, &mut effects);
-    if cluster.operator == Operator::Druid || before == 0 || after == 0 {
+
+    // At 0 replicas no pod runs, and what etcd-druid restarts isn't known.
+    if cluster.operator == Operator::Druid || old_replicas == 0 || new_replicas == 0 {
         effects.restart.clear();
         effects.resize.clear();
     }
 
-    // A hibernated Etcd in Git shows no members, and still has its volumes, backups and clients.
+    // Without members, a change harms nothing, and takes full effect. But a hibernated Etcd may
+    // only seem to have none, as in a manifest without a status. It still has its volumes, backups
+    // and clients, so the harmful consequences stay.
     if !cluster.has_members {
+        let was_hibernated = old_replicas == 0;
         effects
             .consequences
-            .retain(|consequence| before == 0 && consequence.effect != Effect::Ineffective);
+            .retain(|consequence| was_hibernated && consequence.effect != Effect::Ineffective);
     }
     effects
 }

@@ -14,23 +14,27 @@ use crate::etcd::{Minor, OwnedSpec};
 
 /// Finds the fields for which pods restart, and the fields for which pods are resized.
 pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Effects) {
-    let has_backups =
+    // If backups are switched on or off, `backups::find` adds the restart.
+    let keeps_backups =
         edit.both(|desired| desired.store(cluster.operator)).iter().all(Option::is_some);
     let mut changed = Vec::new();
     OwnedSpec::find_changes(edit.specs.each_ref(), &Path::Field(&Path::Root, "spec"), &mut changed);
     for field in changed {
+        // The field's declared effects tell which container gets it.
         let container = if field.effects.contains(&Effect::Restart) {
             Container::Etcd
-        } else if field.effects.contains(&Effect::RestartWithBackups) && has_backups {
+        } else if field.effects.contains(&Effect::RestartWithBackups) && keeps_backups {
             Container::Backup
         } else {
             continue;
         };
 
-        if !field.effects.contains(&Effect::Resize)
+        // Only a container's `resources` declare `Resize`. Pods are resized in place if just CPU or
+        // memory changes, and the init container, whose resources follow etcd's, stays the same.
+        let needs_restart = !field.effects.contains(&Effect::Resize)
             || edit.changes(|desired| container_sizes(desired, container, Sizes::Fixed))
-            || (container == Container::Etcd && edit.changes(Desired::init_sizing))
-        {
+            || (container == Container::Etcd && edit.changes(Desired::init_sizing));
+        if needs_restart {
             effects.add_restart(&field.path);
         } else if edit.changes(|desired| container_sizes(desired, container, Sizes::Resizable)) {
             effects.resize.push(field.path);
@@ -38,18 +42,21 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &ClusterFacts<'_>, effects: &mut Ef
     }
 
     find_autoscaling(edit, effects);
+
+    // Existing members keep their peer port, so pods restart for it only in a cluster without any.
     if !cluster.has_members && edit.changes(Desired::peer_port) {
         effects.add_restart(SERVER_PORT);
     }
 }
 
-/// Returns a part of the requests and limits of a container.
+/// Returns a container's requests and limits of CPU and memory (`Resizable`), or all the others.
 fn container_sizes(desired: Desired<'_>, container: Container, sizes: Sizes) -> Value {
     let mut resources = json!(desired.resources(container));
     keep_sizes(&mut resources, sizes);
     resources
 }
 
+/// Finds the changed bounds of autoscaling, unless the cluster is hibernated before or after.
 fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
     let bounds = [
         ("spec.autoscaling.compute", edit.changes(|desired| &desired.spec.autoscaling.compute)),
@@ -67,6 +74,8 @@ fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
     }
 }
 
+/// Finds a downgrade of etcd that `allowDowngrade` permits. A minor is `None` if the spec has no
+/// image, or its tag shows no version. The edit may then be a downgrade.
 pub(super) fn find_downgrade(edit: &Edit<'_>, effects: &mut Effects) {
     const BACKUPS_WARNING: &str = "this Etcd can't restore the backups from before";
 

@@ -48,8 +48,9 @@ pub(crate) enum ImageError {
     Digest { algorithm: &'static str, digits: usize },
 }
 
-/// Checks that the kubelet can parse an image. A reference has no place for a login.
+/// Checks that the kubelet can parse an image. It can't parse one with `user:password@` in front.
 pub(crate) fn check_image(image: &str) -> Result<(), ImageError> {
+    // An image's id would pass as a name, but the kubelet rejects it.
     if is_lower_hex(image, ID_DIGITS) {
         return Err(ImageError::Syntax);
     }
@@ -58,6 +59,7 @@ pub(crate) fn check_image(image: &str) -> Result<(), ImageError> {
         Some((tagged, digest)) => (tagged, Some(digest)),
         None => (image, None),
     };
+    // A colon before a slash separates the registry's port, and not a tag.
     let (repository, tag) = match tagged.rsplit_once(':') {
         Some((repository, tag)) if !tag.contains('/') => (repository, Some(tag)),
         _ => (tagged, None),
@@ -86,8 +88,8 @@ pub(crate) fn resembles_image(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-:/@[]".contains(&byte))
 }
 
-/// Returns what follows the login that a text has before its reference, from the `@` on. What
-/// stands before a digest is no login, even if that digest is cut.
+/// Cuts the credentials off an image: `user:password@host/etcd` gives `@host/etcd`. Returns `None`
+/// if there are none. The `@` of a digest doesn't count, even if the digest is incomplete.
 pub(crate) fn after_login(image: &str) -> Option<&str> {
     let name = match image.rsplit_once('@') {
         Some((name, digest)) if resembles_digest(digest) => name,

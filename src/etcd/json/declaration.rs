@@ -1,15 +1,15 @@
 //! What a field declares next to its type: the possible effects of a change, and the check that
 //! values must pass.
 
-/// What changing a field can do to a cluster of etcd-warden's controller. For a block, a change
-/// means adding or removing the block.
+/// What changing a field can do to a cluster of etcd-warden's controller. For a block (an object
+/// with declared fields of its own), a change means adding or removing the block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effect {
     /// The change is carried out without a disruption.
     Nothing,
     /// The block only groups its fields, which declare their own effects.
     PerField,
-    /// The field is a part of a value, and the field with that value declares the effects.
+    /// The enclosing field declares the effects, as a reference to a Secret does for its `name`.
     SameAsParent,
     /// Admission rejects the change.
     Immutable,
@@ -19,12 +19,12 @@ pub(crate) enum Effect {
     Ineffective,
     /// Autoscaling decides within other bounds.
     Autoscaling,
-    /// Members restart for each change of what the field means.
+    /// Members restart, unless only the spelling changes, as from `1Gi` to `1024Mi`.
     Restart,
     /// Members restart if the Etcd has backups: only the backup container gets the field.
     RestartWithBackups,
-    /// Members restart if what the field decides together with others changes: TLS, authentication
-    /// or the store.
+    /// The field is one of several that together decide TLS, authentication or the store. Members
+    /// restart if the combined result changes.
     RestartWithOthers,
     /// Members need no restart if only CPU or memory changes.
     Resize,
@@ -34,7 +34,7 @@ pub(crate) enum Effect {
     VolumesDeleted,
     /// Existing backups are deleted.
     BackupsDeleted,
-    /// Backups stop, or begin a new history.
+    /// Backups stop, or begin again at another place.
     BackupsInterrupted,
     /// etcd goes back by a minor version.
     Downgrade,
@@ -126,13 +126,14 @@ pub(crate) struct Declared {
 }
 
 impl Declared {
+    /// Prepends the name of the enclosing field to the path.
     pub(super) fn below(mut self, parent: &'static str) -> Self {
         self.names.insert(0, parent);
         Self { path: self.names.join("."), ..self }
     }
 }
 
-/// A field in which two owned structs differ.
+/// A field in which two versions of a spec differ, with its declared effects.
 #[derive(Debug)]
 pub(crate) struct Changed {
     pub(crate) path: String,

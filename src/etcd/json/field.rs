@@ -131,6 +131,9 @@ impl Json<'_> {
 }
 
 /// A type that is read from one JSON type. Any other JSON type is read as [`Field::Wrong`].
+///
+/// By default, `scalar`, `list` and `object` skip their value and report it as wrong. An
+/// implementation overrides the method for the JSON type that it accepts.
 pub trait Decode<'de>: Sized {
     /// The type's name with its article, for messages: "a string".
     const EXPECTED: &'static str;
@@ -140,7 +143,7 @@ pub trait Decode<'de>: Sized {
         deserializer.deserialize_any(FieldVisitor(PhantomData))
     }
 
-    /// Reads a scalar.
+    /// Reads a scalar. Also gets [`Json::List`] or [`Json::Object`] for a value that was skipped.
     fn scalar(json: Json<'de>) -> Field<Self> {
         Field::Wrong(Wrong::new(Self::EXPECTED, &json))
     }
@@ -213,8 +216,8 @@ impl<'de, T: Decode<'de>> Visitor<'de> for FieldVisitor<T> {
     }
 }
 
-/// Serializes the value for the parameters of a [`validator::ValidationError`], which ratcheting
-/// compares.
+/// Serializes the value for the parameters of a [`validator::ValidationError`]. An update compares
+/// these parameters for the old and the new object, to tolerate a stored mistake (ratcheting).
 impl<T: Serialize> Serialize for Field<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 /// Receives every value of the wrong JSON type, with its path.
 pub(crate) type Visit<'v> = dyn FnMut(&Path<'_>, &Wrong) + 'v;
 
-/// A value that may hold values of the wrong JSON type.
+/// Generic access to a parsed value: its parts of the wrong JSON type, its JSON, and its fields.
 pub(crate) trait Walk {
     /// Calls `visit` for each value of the wrong type in this value, in the order of declaration.
     fn walk(&self, _path: &Path<'_>, _visit: &mut Visit<'_>) {}
@@ -179,9 +179,11 @@ pub(crate) use read;
 /// [`super::declaration::Effect`]. The audit log records a field's strings only if `#[audit(…)]`
 /// names their [content](crate::etcd::json::audit::content).
 ///
-/// A list is written as `[Type]`. Rules don't read the fields in `unread`, so only the owned struct
-/// has these fields. The fields in `read` are only in the borrowed struct; on the owned side, a
-/// wrapper type adds such fields.
+/// A list is written as `[Type]`. Two optional sections follow the struct:
+///
+/// - `read { … }` has the fields that only the borrowed struct gets. Where the owned side needs
+///   one, a hand-written wrapper such as `PeerTls` adds it;
+/// - `unread { … }` has the fields that only the owned struct gets, since no rule reads them.
 macro_rules! resource {
     (
         impl $de:lifetime;
@@ -192,6 +194,8 @@ macro_rules! resource {
                 $(#[effect $effects:tt])?
                 $(#[audit($content:ident)])?
                 $(#[validate $check:tt])?
+                // A macro can only repeat an optional `?` if its group has a variable. `$none` is
+                // that variable, and never matches anything.
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
                     $(as $other:tt)? $(= $default:expr)?,
             )*
@@ -254,7 +258,7 @@ macro_rules! owned {
                 $(#[effect($($effect:ident $(($why:literal))?),+)])?
                 $(#[audit($content:ident)])?
                 $(#[validate $check:tt])?
-                // `?` can't be captured by itself. The lifetime after `?` never exists.
+                // `$none` only marks the `?`, as in `resource!`.
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
                     $(as $other:tt)? $(= $default:expr)?,
             )*
@@ -358,7 +362,8 @@ macro_rules! described {
 }
 pub(crate) use described;
 
-/// Expands to the type of a field's value in the owned struct.
+/// Expands to the type of a field's value in the owned struct. It equals the type of `described!`,
+/// except for `Time` and `Named`, which exist only for the CRD.
 ///
 /// It names each type directly. With an associated type such as `<Text<'static> as Trait>::Owned`
 /// in a struct, incremental builds crash rustc with "unstable fingerprints".
@@ -390,7 +395,7 @@ macro_rules! default {
 }
 pub(crate) use default;
 
-/// Expands to the check that `#[validate(…)]` names, if any.
+/// Expands to the check that `#[validate(…)]` names. `None` for `nested`, or without the attribute.
 macro_rules! check {
     ((custom(function = checks::$name:ident))) => {
         Some($crate::etcd::json::declaration::ValueCheck::$name)

@@ -1,4 +1,5 @@
-//! Converts what the rules read to the owned structs, which the controller reads.
+//! Converts the borrowed structs of the resource, which the rules read, to the owned structs, which
+//! the controller reads: `Spec<'a>` to `OwnedSpec`, for example.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +12,17 @@ use super::scalar::{Int, IntOrText, StringMap, Text};
 
 /// A value that has an owned form.
 pub(crate) trait Own<T> {
-    /// Returns the owned form. What the owned form can't hold, such as a value of the wrong type,
-    /// counts as absent.
+    /// Returns the owned form, or `None` if that can't hold the value, as with a wrong type.
     ///
-    /// The lists, maps and values of Kubernetes' own types that `other` has too count as absent as
-    /// well. Converting such values is most of the cost, and a comparison of `self` and `other`
-    /// doesn't need equal values.
-    fn own(&self, other: Option<&Self>) -> Option<T>;
+    /// A caller that only wants to compare two versions passes the other version as
+    /// `omit_if_equal`. Each list, map and [`Raw`] value that is equal in both is then omitted,
+    /// which saves most of the cost. Scalars are always converted.
+    fn own(&self, omit_if_equal: Option<&Self>) -> Option<T>;
 }
 
 impl<T, V: Own<T>> Own<T> for Field<V> {
-    fn own(&self, other: Option<&Self>) -> Option<T> {
-        self.get()?.own(other.and_then(Self::get))
+    fn own(&self, omit_if_equal: Option<&Self>) -> Option<T> {
+        self.get()?.own(omit_if_equal.and_then(Self::get))
     }
 }
 
@@ -51,22 +51,23 @@ impl Own<IntOrText<'static>> for IntOrText<'_> {
 }
 
 impl Own<BTreeMap<String, String>> for StringMap<'_> {
-    fn own(&self, other: Option<&Self>) -> Option<BTreeMap<String, String>> {
+    fn own(&self, omit_if_equal: Option<&Self>) -> Option<BTreeMap<String, String>> {
         let entries =
             self.0.iter().filter_map(|(key, value)| Some((key.to_string(), value.own(None)?)));
-        (other != Some(self)).then(|| entries.collect())
+        (omit_if_equal != Some(self)).then(|| entries.collect())
     }
 }
 
 impl<T, V: Own<T> + PartialEq> Own<Vec<T>> for Vec<V> {
-    fn own(&self, other: Option<&Self>) -> Option<Vec<T>> {
-        (other != Some(self)).then(|| self.iter().filter_map(|item| item.own(None)).collect())
+    fn own(&self, omit_if_equal: Option<&Self>) -> Option<Vec<T>> {
+        (omit_if_equal != Some(self))
+            .then(|| self.iter().filter_map(|item| item.own(None)).collect())
     }
 }
 
 impl<T: DeserializeOwned> Own<T> for Raw {
-    fn own(&self, other: Option<&Self>) -> Option<T> {
-        if other == Some(self) { None } else { read_owned(self.value()).ok() }
+    fn own(&self, omit_if_equal: Option<&Self>) -> Option<T> {
+        if omit_if_equal == Some(self) { None } else { read_owned(self.value()).ok() }
     }
 }
 

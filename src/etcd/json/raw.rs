@@ -32,8 +32,8 @@ impl<'de> Decode<'de> for Raw {
 }
 
 impl Raw {
-    /// Returns a copy of the parsed value, or `null` if the text has a number that no Go program
-    /// can read.
+    /// Returns a copy of the parsed value. Returns `null` if parsing fails, as for a number beyond
+    /// the range of `f64`, which Kubernetes can't read either.
     pub fn value(&self) -> Value {
         self.parsed().clone()
     }

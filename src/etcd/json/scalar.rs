@@ -43,7 +43,7 @@ pub type Int32 = Int<32>;
 /// An integer of the format `int64`. `3.0` is accepted too.
 pub type Int64 = Int<64>;
 
-/// A signed integer of at most `BITS` bits.
+/// A signed integer that fits `BITS` bits. `BITS` is 32 or 64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(transparent)]
 pub struct Int<const BITS: u32>(pub i64);

@@ -27,8 +27,8 @@ pub(crate) trait Schema {
     /// Returns the type's schema without a description, which belongs to the field.
     fn schema() -> Value;
 
-    /// Returns what the audit log records of such a value. `strings` is what the field declares for
-    /// its strings.
+    /// Returns which parts of such a value the audit log may record. `strings` comes from the
+    /// field's `#[audit(…)]`, and applies to the strings in the value.
     fn layout(strings: Content) -> Layout;
 
     /// Lists the fields of a struct, including nested fields, with the effects of a change.
@@ -36,7 +36,8 @@ pub(crate) trait Schema {
         Vec::new()
     }
 
-    /// Adds the fields in which two values of a struct differ, each before its nested fields.
+    /// Appends the fields in which the old and the new value of a struct differ to `found`, each
+    /// before its nested fields.
     fn find_changes(_values: [&Self; 2], _path: &Path<'_>, _found: &mut Vec<Changed>) {}
 }
 
@@ -168,7 +169,8 @@ impl Schema for Value {
 pub(crate) type Property = (&'static str, Value);
 
 /// Returns a property with a type's schema. `documentation` has the lines of the field's doc
-/// comment, and `default` the field's default, if any.
+/// comment. `default` has the field's default, or is empty: a macro builds a slice more easily than
+/// an `Option`.
 pub(crate) fn property(
     name: &'static str,
     schema: Value,
@@ -189,7 +191,8 @@ pub(crate) fn property(
     (name, schema)
 }
 
-/// Lists a field of type `T` with these names in Rust and in JSON, followed by its nested fields.
+/// Returns the declaration of a field of type `T`, followed by those of its nested fields. `name`
+/// is the field's name in JSON.
 pub(crate) fn declare<T: Schema>(
     [rust_name, name]: [&'static str; 2],
     effects: &'static [Effect],
@@ -207,7 +210,8 @@ fn with_nested(own: Declared, name: &'static str, nested: Vec<Declared>) -> Vec<
     std::iter::once(own).chain(within).collect()
 }
 
-/// Adds a field of type `T` if the two values differ, and then each nested field that differs.
+/// Appends the field at `path` to `found` if its old and new value differ, and then each nested
+/// field that differs. A value is `None` if the field is absent.
 pub(crate) fn compare<T: Schema + PartialEq>(
     [old, new]: [Option<&T>; 2],
     path: &Path<'_>,
@@ -256,7 +260,7 @@ fn with_description(mut schema: Value, description: &str) -> Value {
 
 /// Schemas of Kubernetes' own types, by name. A test generates the file from the types.
 static KUBERNETES_SCHEMAS: LazyLock<BTreeMap<&str, RawJson<&str>>> = LazyLock::new(|| {
-    // A test compares the file with the types.
+    // That test also ensures that the file parses.
     serde_json::from_str(include_str!("kubernetes.json")).unwrap_or_default()
 });
 

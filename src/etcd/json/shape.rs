@@ -16,7 +16,7 @@ pub(crate) enum Shape {
     Any,
     Quantity,
     Text,
-    Switch,
+    Bool,
     Int32,
     Int64,
     List(Box<Self>),
@@ -29,10 +29,10 @@ pub(crate) enum ShapeFinding<'m> {
     Type(Box<Wrong>),
     /// A required field is absent.
     Missing,
-    /// A required field is an empty string or list. A schema allows such a value, and a pod mostly
-    /// doesn't.
+    /// A required field is an empty string or list. The schema allows that, but the API server
+    /// rejects most such values in a pod.
     Empty,
-    /// An object has a field with this name, but the schema has only the listed fields.
+    /// An object has an unknown field: its name, and the fields that the schema knows.
     Unknown(&'m str, &'m [(&'static str, Shape)]),
 }
 
@@ -56,7 +56,7 @@ impl Shape {
             Some("object") => Self::Map(Self::from_schema(&schema["additionalProperties"]).into()),
             Some("array") => Self::List(Self::from_schema(&schema["items"]).into()),
             Some("string") => Self::Text,
-            Some("boolean") => Self::Switch,
+            Some("boolean") => Self::Bool,
             Some("integer") if schema["format"] == "int32" => Self::Int32,
             Some("integer") => Self::Int64,
             _ => Self::Any,
@@ -102,15 +102,15 @@ impl Shape {
                     }
                 }
             }
-            _ if let Some(expected) = self.expected(value) => {
+            _ if let Some(expected) = self.expected_if_mismatched(value) => {
                 visit(path, ShapeFinding::Type(Wrong::new(expected, &outline(value))));
             }
             _ => {}
         }
     }
 
-    /// Returns the expected type, or `None` if the value has that type.
-    fn expected(&self, value: &Value) -> Option<&'static str> {
+    /// Names the expected type if the value has another type. Returns `None` if the value fits.
+    fn expected_if_mismatched(&self, value: &Value) -> Option<&'static str> {
         let whole = value.as_f64().filter(|number| number.fract() == 0.0);
         let int32 = f64::from(i32::MIN)..=f64::from(i32::MAX);
         let (fits, expected) = match self {
@@ -119,7 +119,7 @@ impl Shape {
             Self::Map(_) | Self::Object { .. } => (value.is_object(), "an object"),
             Self::List(_) => (value.is_array(), "a list"),
             Self::Text => (value.is_string(), "a string"),
-            Self::Switch => (value.is_boolean(), "true or false"),
+            Self::Bool => (value.is_boolean(), "true or false"),
             Self::Int32 => (
                 whole.is_some_and(|number| int32.contains(&number)),
                 "a whole number that fits 32 bits",

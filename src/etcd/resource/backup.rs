@@ -1,6 +1,11 @@
 //! `spec.backup`: the store for backups, and the backup process.
 //!
-//! [`super`] explains how to read the declarations.
+//! A field is declared as `"jsonName" => rust_name: ParsedType as OwnedType = default`. `?` makes
+//! it an `Option`, `#[effect(…)]` says what a change can cause, and `#[audit(…)]` which strings the
+//! audit log may record. A field's doc comment is its text in the CRD. [`super`] explains the rest.
+//!
+//! The API is etcd-druid's. `Ignored("…")` marks a field that only etcd-druid acts on, and says why
+//! etcd-warden's controller doesn't.
 
 use super::config::{OwnedSecretRef, OwnedTls, SecretRef, Tls};
 use crate::etcd::checks;

@@ -1,6 +1,8 @@
 //! `spec.etcd`: how etcd runs, how clients and peers reach etcd, and the existing cluster to join.
 //!
-//! [`super`] explains how to read the declarations.
+//! A field is declared as `"jsonName" => rust_name: ParsedType as OwnedType = default`. `?` makes
+//! it an `Option`, `#[effect(…)]` says what a change can cause, and `#[audit(…)]` which strings the
+//! audit log may record. A field's doc comment is its text in the CRD. [`super`] explains the rest.
 
 use super::advertised::{AdditionalUrls, OwnedAdditionalUrls};
 use super::external::{ExternalMembers, OwnedExternalMembers};
@@ -186,13 +188,14 @@ resource! {
         #[effect(SameAsParent)]
         "clientTLSSecretRef" => client_tls_secret_ref: SecretRef<'a>? as OwnedSecretRef,
     }
+    // These fields are only in `Tls`, and not in `OwnedTls`. `PeerTls` adds them to the CRD.
     read {
         /// Only in peerUrlTls: whether a peer's certificate needn't have its address.
         "skipClientSANVerification" => skip_client_san_verification: bool,
     }
 }
 
-/// `spec.etcd.peerUrlTls`, with the fields of the CRD.
+/// The owned form of `spec.etcd.peerUrlTls`: `OwnedTls`, and the one field that only peers have.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PeerTls {
@@ -256,13 +259,15 @@ resource! {
         #[audit(OBJECT_NAME)]
         "namespace" => namespace: Text<'a>?,
     }
+    // These fields are only in `SecretRef`, and not in `OwnedSecretRef`. `CaSecretRef` adds them to
+    // the CRD.
     read {
         /// Only for a CA: the key of its certificate in the Secret.
         "dataKey" => data_key: Text<'a>,
     }
 }
 
-/// A reference to the Secret of a CA, with the fields of the CRD.
+/// The owned form of a reference to a CA's Secret: `OwnedSecretRef`, and the field `dataKey`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CaSecretRef {

@@ -1,6 +1,9 @@
 //! The Etcd object: metadata and spec.
 //!
-//! [`super`] explains how to read the declarations.
+//! A field is declared as `"jsonName" => rust_name: ParsedType as OwnedType = default`. `?` makes
+//! it an `Option`, `#[effect(…)]` says what a change can cause, and `#[audit(…)]` which strings the
+//! audit log may record. `read!` declares only the parsed struct, and `resource!` also the owned
+//! struct and its description in the CRD. [`super`] explains the rest.
 
 use super::backup::{Backup, OwnedBackup};
 use super::config::{EtcdConfig, OwnedBootstrap, OwnedEtcdConfig};
@@ -21,7 +24,7 @@ use validator::Validate;
 
 read! {
     impl 'a;
-    /// An `Etcd`. Also what a `Scale` is turned into: its `spec.replicas` and nothing else.
+    /// An `Etcd`. The webhook also converts a `Scale` to an `Etcd` with only `spec.replicas`.
     pub struct Etcd<'a> = "an Etcd object" {
         /// Group and version: druid.gardener.cloud/v1alpha1.
         "apiVersion" => api_version: Text<'a>,

@@ -1,6 +1,8 @@
 //! `status.operations`: the one-time requests to a cluster, with their progress and their results.
 //!
-//! [`super`] explains how to read the declarations.
+//! A field is declared as `"jsonName" => rust_name: Type`. `?` makes it an `Option`, and
+//! `#[audit(…)]` says which strings the audit log may record. A field's doc comment is its text in
+//! the CRD. [`super`] explains the rest.
 
 use crate::base::text::{escaped, shortened};
 use crate::etcd::json::fields::owned;
@@ -12,6 +14,7 @@ pub(crate) const MESSAGE_MAX: usize = 600;
 owned! {
     /// One of `status.operations`.
     pub struct Operation {
+        // "Occasion" is the id of a request that no EtcdOpsTask has made.
         /// Identifies the operation: the UID of its EtcdOpsTask, or its occasion.
         "id" => id: String,
         /// What is done, as in spec.config of an EtcdOpsTask.
@@ -40,6 +43,7 @@ owned! {
         /// UID of the PVC that the operation deletes once its member is out of the cluster.
         #[audit(OBJECT_NAME)]
         "claimUID" => claim_uid: String?,
+        // The next two fields are for `restore`, `recover` and `revert`, which replace the cluster.
         /// Id of the cluster that it prepares, which succeeds the present one.
         #[audit(OBJECT_NAME)]
         "clusterID" => cluster_id: String?,
@@ -232,13 +236,13 @@ impl Operation {
         self.source == source.name()
     }
 
-    /// Sets the operation's message.
+    /// Sets the operation's message, shortened and escaped.
     pub(crate) fn say(&mut self, message: &str) {
         self.message = escaped(&shortened(message, MESSAGE_MAX));
     }
 
-    /// Returns a string parameter of the operation. The controller adds there what a later stage
-    /// needs.
+    /// Returns a string from the JSON in `parameters`. The controller also stores values there that
+    /// a later stage needs.
     pub(crate) fn parameter(&self, name: &str) -> Option<String> {
         let parameters: serde_json::Value = serde_json::from_str(&self.parameters).ok()?;
         parameters.get(name)?.as_str().map(str::to_owned)
@@ -252,7 +256,8 @@ impl Operation {
         self.stage().is_some_and(|stage| stages.contains(&stage))
     }
 
-    /// Names the operation in requests to members, which do nothing twice for one id.
+    /// Returns the id of the operation's requests to members. A member carries out a request only
+    /// once for each id.
     pub(crate) fn request_id(&self) -> String {
         self.task
             .as_ref()

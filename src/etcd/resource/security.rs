@@ -1,6 +1,8 @@
 //! `spec.security`: issued certificates, etcd's automatic TLS, and authentication.
 //!
-//! [`super`] explains how to read the declarations.
+//! A field is declared as `"jsonName" => rust_name: ParsedType as OwnedType = default`. `?` makes
+//! it an `Option`, `#[effect(…)]` says what a change can cause, and `#[audit(…)]` which strings the
+//! audit log may record. A field's doc comment is its text in the CRD. [`super`] explains the rest.
 
 use crate::etcd::checks;
 use crate::etcd::json::fields::{owned, resource};

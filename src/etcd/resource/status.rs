@@ -1,6 +1,11 @@
-//! `status`: the fields that the rules about joins, hibernation and deletion read.
+//! `status`: its fields, and queries about its conditions and operations.
 //!
-//! [`super`] explains how to read the declarations.
+//! The rules read the borrowed `Status`, and the controller reads and writes `OwnedStatus`. Only
+//! the owned struct has the fields in `unread { … }`, which no rule reads.
+//!
+//! A field is declared as `"jsonName" => rust_name: ParsedType as OwnedType`. `?` makes it an
+//! `Option`, and `#[audit(…)]` says which strings the audit log may record. A field's doc comment
+//! is its text in the CRD. [`super`] explains the rest.
 
 use super::data_origin::DataOrigin;
 use super::operation::{FormerCluster, Operation};
@@ -157,7 +162,8 @@ resource! {
 
 resource! {
     impl 'a;
-    /// What the join was completed with.
+    /// `status.bootstrapWithExistingCluster`: the record of a completed join. Despite its name, it
+    /// is no snapshot of etcd's data.
     pub struct Snapshot<'a>, OwnedSnapshot = "an object" {
         /// When the join was complete.
         "joinedAt" => joined_at: Text<'a> as Time,
@@ -239,8 +245,8 @@ impl Status<'_> {
         self.conditions_of(kind.into()).any(|(_, condition)| condition.has(ConditionStatus::False))
     }
 
-    /// Whether something is wrong with a member's volume. The PVC may be terminating, and only kept
-    /// by the pod.
+    /// Whether `DataVolumesReady` is `False`. A member's PVC may then be terminating, and exist
+    /// only for as long as its pod does.
     pub(crate) fn has_unready_volume(&self) -> bool {
         self.is_false(ConditionType::DataVolumesReady)
     }
@@ -255,7 +261,8 @@ impl Status<'_> {
         self.is_true(SOURCES_LEFT)
     }
 
-    /// Whether a controller that can take members out of a running cluster has written the status.
+    /// Whether the Etcd's controller can remove members from a running cluster. Only such a
+    /// controller writes `ScaleOperationComplete`, so the condition's presence suffices.
     pub(crate) fn can_scale_in(&self) -> bool {
         self.conditions_of(SCALE_OPERATION_COMPLETE).next().is_some()
     }
@@ -311,18 +318,18 @@ impl OwnedStatus {
         self.condition(kind).is_some_and(|condition| condition.status == ConditionStatus::True)
     }
 
-    /// Returns one of the controller's conditions.
+    /// Like [`Self::condition`], for a [`ConditionType`].
     pub(crate) fn find(&self, kind: ConditionType) -> Option<&OwnedCondition> {
         self.condition(kind.into())
     }
 
-    /// Returns how the members differ, according to `MembersAgree`.
+    /// Returns the message of `MembersAgree: False`, which says how the members' keys differ.
     pub(crate) fn recorded_difference(&self) -> Option<&String> {
         let condition = self.find(ConditionType::MembersAgree)?;
         (condition.status == ConditionStatus::False).then_some(&condition.message)
     }
 
-    /// Whether a condition is `True`.
+    /// Like [`Self::is_true`], for a [`ConditionType`].
     pub(crate) fn holds(&self, kind: ConditionType) -> bool {
         self.is_true(kind.into())
     }
@@ -349,8 +356,8 @@ impl OwnedStatus {
         all().find(|operation| operation.is_active()).or_else(|| all().next_back())
     }
 
-    /// Whether every pod matches the spec. A pod may still wait for the agent of a later
-    /// etcd-warden.
+    /// Whether every pod matches the spec. That includes pods which only await the restart after an
+    /// upgrade of etcd-warden (`UpgradePending`).
     pub(crate) fn is_up_to_date(&self) -> bool {
         let kind = ConditionType::AllMembersUpdated;
         self.holds(kind) || self.has_reason(kind, Reason::UpgradePending)

@@ -1,4 +1,5 @@
-//! Parts that several CEL expressions share.
+//! Parts that several CEL expressions share. The functions build CEL source text, and a "condition"
+//! is a boolean expression. "Stored" refers to `oldSelf`, the value before the update.
 //!
 //! The API server limits the estimated cost of an expression. The estimate knows the size of a
 //! value only if a plain field path leads to the value. The expressions therefore use chains of
@@ -8,9 +9,9 @@ use super::{Validation, literal};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE};
 
-/// The path of the existing cluster.
+/// The path of the block that describes the source of a join.
 pub(super) const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
-/// The path of the further peer URLs of the Etcd's own members.
+/// The path of the additional peer URLs that the Etcd's own members advertise.
 pub(super) const ADVERTISED: &str = "spec.etcd.additionalAdvertisePeerURLs";
 
 /// Returns the condition that a field and all its parents are present:
@@ -32,8 +33,8 @@ pub(super) fn all_of(conditions: &[&str]) -> String {
     conditions.join(" && ")
 }
 
-/// Returns the condition that the join of the stored object is complete: the status has the
-/// condition, with the value `True`.
+/// Returns the condition that the join of the stored object is complete: `status.conditions` has
+/// the type [`BOOTSTRAPPED`], and every entry of that type is `True`.
 fn is_join_complete() -> String {
     let conditions = "oldSelf.status.conditions";
     let exists = format!("{conditions}.exists(c, c.type == '{BOOTSTRAPPED}')");
@@ -47,28 +48,29 @@ pub(super) fn not_joining() -> String {
     format!("!{} || {}", has("oldSelf", BOOTSTRAP), is_join_complete())
 }
 
-/// Returns the condition that a controller removes the members that the spec no longer has from the
-/// stored cluster. Only such a controller writes this condition.
+/// Returns the condition that the Etcd's controller can remove members from a running cluster. Only
+/// such a controller writes [`SCALE_OPERATION_COMPLETE`] to the status, so its presence suffices.
 pub(super) fn takes_members_out() -> String {
-    let is_scaling = format!("has(c.type) && c.type == '{SCALE_OPERATION_COMPLETE}'");
+    let is_scale_condition = format!("has(c.type) && c.type == '{SCALE_OPERATION_COMPLETE}'");
     let has_conditions = has("oldSelf", "status.conditions");
-    format!("{has_conditions} && oldSelf.status.conditions.exists(c, {is_scaling})")
+    format!("{has_conditions} && oldSelf.status.conditions.exists(c, {is_scale_condition})")
 }
 
-/// Returns the condition that the entries `o` and `m` both lack a list of URLs, or have the same.
+/// Returns the condition that two list entries both lack `field`, or have the same URLs in it. The
+/// enclosing expression must bind the old entry to the variable `o`, and the new entry to `m`.
 pub(super) fn same_optional_urls(field: &str) -> String {
     let same = same_urls(&format!("o.{field}"), &format!("m.{field}"));
     format!("has(o.{field}) == has(m.{field}) && (!has(m.{field}) || {same})")
 }
 
-/// Returns a URL in lower case and without a dot before the port, so that case and dot make no
-/// difference in comparisons.
+/// Returns a URL in lower case and without its host's final dot, for comparisons:
+/// `http://A.b.:2380` becomes `http://a.b:2380`.
 fn normalized_url(url: &str) -> String {
     format!("{url}.lowerAscii().replace('.:', ':')")
 }
 
-/// Returns a condition in which the variable `p` is the normalized URL. CEL then normalizes the URL
-/// only once, which reduces the cost.
+/// Binds the normalized URL to the variable `p` in `condition`, so that CEL computes it only once.
+/// `[x].all(p, …)` stands in for the `let` that CEL lacks.
 pub(super) fn with_normalized_url(url: &str, condition: &str) -> String {
     format!("[{}].all(p, {condition})", normalized_url(url))
 }
@@ -101,7 +103,8 @@ pub(super) fn matches(text: &str, pattern: &str) -> String {
     format!("{text}.matches({})", literal(pattern))
 }
 
-/// Returns the condition that a part of the spec equals the stored value.
+/// Returns the condition that a field has the same value as in the stored object. It is false on
+/// creation. The rule must set `optionalOldSelf`.
 pub(super) fn unchanged(path: &str) -> String {
     format!(
         "(oldSelf.hasValue() && {} && oldSelf.value().{path} == self.{path})",
@@ -109,12 +112,12 @@ pub(super) fn unchanged(path: &str) -> String {
     )
 }
 
-/// Like [`unchanged`], where the stored object and the field's parents are known to exist.
-pub(super) fn is_stored(path: &str) -> String {
+/// Like [`unchanged`], but doesn't check that the stored object and the field's parents exist.
+pub(super) fn unchanged_unguarded(path: &str) -> String {
     format!("has(oldSelf.value().{path}) && oldSelf.value().{path} == self.{path}")
 }
 
-/// Returns the path of a field that gives a port TLS, from the spec on.
+/// Returns the path of a port's TLS field relative to `spec`, such as `etcd.peerUrlTls`.
 pub(super) fn tls_field(port: Port, source: TlsSource) -> &'static str {
     port.field(source).trim_start_matches("spec.")
 }
@@ -126,7 +129,7 @@ pub(super) fn has_tls(spec: &str, port: Port) -> String {
     format!("({own}.hasValue() || {issued}.hasValue() || {automatic}.orValue(false))")
 }
 
-/// Returns a rule about a text. The error shows the text, followed by `message`.
+/// Creates a rule for a string field. The error quotes the field's value, followed by `message`.
 pub(super) fn text_rule(
     rule: &'static str,
     path: &'static str,

@@ -1,11 +1,12 @@
 //! The CEL rules of the CRD, which are about several fields or about changes.
 //!
-//! Each rule is at the deepest node that contains all fields which the rule reads. The API server
-//! evaluates a rule at the root on every write, even if only labels change. The API server's own
-//! ratcheting never tolerates a violation there. A rule about the object that needs the root or
-//! `spec.etcd` (for the name or the TLS settings) therefore reads the old object too
-//! (`optionalOldSelf`), and tolerates what was stored before. CEL can't read annotations,
-//! finalizers, the namespace or the deletion timestamp.
+//! Each rule is attached to the deepest node of the schema that contains all fields which it reads.
+//! The API server's ratcheting tolerates a stored violation only while that node is unchanged. The
+//! root changes with every write, even of a label, and `spec` or `spec.etcd` with many. So a rule
+//! that must be attached there, to read the name or the TLS settings, ratchets by itself: it also
+//! reads the old object (`optionalOldSelf`), and accepts values that haven't changed.
+//!
+//! CEL can't read annotations, finalizers, the namespace or the deletion timestamp.
 //!
 //! The rules need Kubernetes 1.31, for regular expressions, `quantity`, `isIP` and `ip`.
 
@@ -26,9 +27,9 @@ use serde_json::{Map, Value, json};
 pub struct Validation {
     /// The rule of the catalogue that the expression enforces, completely or partly.
     pub rule: &'static str,
-    /// The path of the rule's node in the schema, see `Bound::path`.
+    /// The path of the rule's node in the schema, such as `spec.etcd`. The root's path is empty.
     pub path: &'static str,
-    /// The CRDs that contain the rule.
+    /// Which variants of the CRD contain the rule: the full one, the structural one, or both.
     pub stands: In,
     /// The field below the node that the error names.
     pub field: Option<&'static str>,
@@ -68,6 +69,7 @@ impl Reason {
 }
 
 impl Validation {
+    /// Creates a rule about a value, for the full CRD only and with the reason [`Reason::Invalid`].
     fn new(
         rule: &'static str,
         path: &'static str,
@@ -145,6 +147,7 @@ pub fn validations() -> Vec<Validation> {
     .concat()
 }
 
+/// Adds the rules of one variant of the CRD to its schema, each at its node.
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), SchemaPathError> {
     for validation in
         validations().iter().filter(|validation| validation.stands.applies_to(strength))

@@ -1,12 +1,12 @@
 //! CEL rules about names, labels, and the presence of `spec`.
 
-use super::fragments::{any_of, has, is_stored, matches, quoted, text_rule};
+use super::fragments::{any_of, has, matches, quoted, text_rule, unchanged_unguarded};
 use super::{Reason, Validation, literal};
 
 const MEMBER_NAME: &str = "spec.etcd.bootstrapWithExistingCluster.members[].name";
 
 pub(super) fn validations() -> Vec<Validation> {
-    let mut all = vec![required(), name(), member_name_prefix(), member_name_length()];
+    let mut all = vec![spec_required(), etcd_name(), member_name_prefix(), member_name_length()];
     all.extend(labels());
     all.push(bootstrap_member_name());
     all
@@ -14,7 +14,7 @@ pub(super) fn validations() -> Vec<Validation> {
 
 /// Checks that `spec` is present. With the schema's `required` instead, an object without a spec
 /// couldn't even be deleted. Such an object can exist from a CRD without rules.
-fn required() -> Validation {
+fn spec_required() -> Validation {
     Validation::new(
         "required",
         "",
@@ -29,7 +29,7 @@ fn required() -> Validation {
 }
 
 /// Checks the Etcd's name, on creation only.
-fn name() -> Validation {
+fn etcd_name() -> Validation {
     Validation::new(
         "name",
         "",
@@ -60,19 +60,23 @@ fn member_name_prefix() -> Validation {
     )
 }
 
-/// Checks that `<prefix>-<name>-<ordinal>` fits a label, with an ordinal of at least one digit.
+/// Checks that the longest member name, `<prefix>-<name>-<ordinal>`, has at most 63 characters.
 fn member_name_length() -> Validation {
     let n = "self.spec.replicas";
+    // The digits of the highest ordinal, `replicas - 1`. No `int32` has more than 10.
     let digits = format!("({n} <= 10 ? 1 : {n} <= 100 ? 2 : {n} <= 1000 ? 3 : 10)");
-    let [same_prefix, same_size] = ["spec.memberNamePrefix", "spec.replicas"].map(is_stored);
+    let [same_prefix, same_replicas] =
+        ["spec.memberNamePrefix", "spec.replicas"].map(unchanged_unguarded);
 
     Validation::new(
         "member-name-prefix",
         "",
         any_of(&[
             &format!("!{}", has("self", "spec.memberNamePrefix")),
+            // `etcd_name` reports a name of more than 52 characters.
             "!has(self.spec.replicas) || size(self.metadata.name) > 52",
-            &format!("(oldSelf.hasValue() && {same_prefix} && {same_size})"),
+            &format!("(oldSelf.hasValue() && {same_prefix} && {same_replicas})"),
+            // The 2 counts the hyphens.
             &format!(
                 "size(self.spec.memberNamePrefix) + size(self.metadata.name) + {digits} + 2 <= 63"
             ),
@@ -86,6 +90,8 @@ fn member_name_length() -> Validation {
     .with_optional_old_self()
 }
 
+/// Checks the keys of a map of labels or annotations. The prefix before `/` is a DNS subdomain, and
+/// so has at most 253 characters.
 fn label_keys(path: &'static str) -> Validation {
     const KEY_PATTERN: &str = "^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
 

@@ -2,8 +2,8 @@
 //! advertised URLs must name one of them. Most are at the root, where the Etcd's name is available.
 
 use super::fragments::{
-    ADVERTISED, BOOTSTRAP, any_of, equals_normalized_url, has, is_stored, matches, unchanged,
-    with_normalized_url,
+    ADVERTISED, BOOTSTRAP, any_of, equals_normalized_url, has, matches, unchanged,
+    unchanged_unguarded, with_normalized_url,
 };
 use super::{Validation, literal};
 
@@ -24,13 +24,14 @@ const STEM: &str = concat!(
     " + self.metadata.name + '-')"
 );
 
-/// Returns a condition in which the variable `stem` is [`STEM`]. CEL then evaluates the stem only
-/// once, which reduces the cost.
+/// Binds [`STEM`] to the variable `stem` in `condition`, so that CEL computes it only once.
+/// `[x].all(stem, …)` stands in for the `let` that CEL lacks.
 fn with_stem(condition: &str) -> String {
     format!("[{STEM}].all(stem, {condition})")
 }
 
-/// Returns the condition that a name is one of the Etcd's member names.
+/// Returns the condition that a name is `stem` followed by an ordinal, as the Etcd's member names
+/// are. Only valid inside [`with_stem`].
 fn is_member_name(name: &str) -> String {
     format!(
         "(has({name}) && {name}.startsWith(stem) && {})",
@@ -38,6 +39,8 @@ fn is_member_name(name: &str) -> String {
     )
 }
 
+/// Checks that no source member has the name of one of the Etcd's own members. As in the rules
+/// below, an absent or unchanged list passes.
 fn bootstrap_member_name_collision() -> Validation {
     let members = format!("{BOOTSTRAP}.members");
     Validation::new(
@@ -59,22 +62,26 @@ fn bootstrap_member_name_collision() -> Validation {
     .with_optional_old_self()
 }
 
-/// Returns a condition in which the variable `own` lists the beginnings and ends of the Etcd's own
-/// host names. These are the names of the Etcd's Services without a namespace, which CEL doesn't
-/// know. CEL evaluates the list only once. This matters because the cost estimate assumes that a
-/// name is as long as the longest request.
+/// Binds the list of the Etcd's own hosts to the variable `own` in `condition`. For the Etcd
+/// `main`, `://main-client` stands for a Service, and `.main-peer` for any pod below the peer
+/// Service. Hosts with a namespace are missing, since CEL can't read the Etcd's namespace.
+///
+/// CEL builds the list only once. This matters because the cost estimate assumes that
+/// `metadata.name` is as long as the longest request.
 fn with_own_hosts(condition: &str) -> String {
-    let names = [
+    // The closing quote is added below, once with and once without the host's final dot.
+    let unclosed = [
         "'://' + self.metadata.name + '-client",
         "'://' + self.metadata.name + '-peer",
         "'.' + self.metadata.name + '-peer",
         "'://' + self.metadata.name + '-members",
     ];
-    let names = names.map(|name| format!("{name}', {name}.'")).join(", ");
+    let names = unclosed.map(|name| format!("{name}', {name}.'")).join(", ");
     format!("[[{names}]].all(own, {condition})")
 }
 
-/// Returns the condition that the host of a URL, or its last label, is in `own`.
+/// Returns the condition that `own` lists a URL's host (`://main-client`), or the host's last label
+/// (`.main-peer`). Only valid inside [`with_own_hosts`].
 fn has_own_host(url: &str) -> String {
     let host = format!("{url}.find({}).lowerAscii()", literal("://[^:]+"));
     format!("[{host}].exists(h, own.exists(o, o == h || o == h.find({})))", literal(r"\.[^.]+\.?$"))
@@ -83,6 +90,7 @@ fn has_own_host(url: &str) -> String {
 const OWN_ADDRESS_MESSAGE: &str =
     "one of them is an address of this Etcd itself; write an address of the existing cluster";
 
+/// Checks that no peer URL of a source member points at the Etcd itself.
 fn peer_url_own() -> Validation {
     let members = format!("{BOOTSTRAP}.members");
     Validation::new(
@@ -103,6 +111,7 @@ fn peer_url_own() -> Validation {
     .with_optional_old_self()
 }
 
+/// Checks that no client endpoint of the source points at the Etcd itself.
 fn client_endpoint_own() -> Validation {
     let endpoints = format!("{BOOTSTRAP}.clientEndpoints");
     Validation::new(
@@ -122,19 +131,21 @@ fn client_endpoint_own() -> Validation {
 
 /// Checks that the Etcd advertises no peer URL of a source member for its own members.
 fn peer_url_advertised() -> Validation {
-    const PEERS: &str = "bootstrapWithExistingCluster.members";
+    const MEMBERS: &str = "bootstrapWithExistingCluster.members";
     const OWN_URLS: &str = "additionalAdvertisePeerURLs";
 
     let same = equals_normalized_url("v");
-    let is_foreign = format!("!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {same}))");
-    let is_foreign = with_normalized_url("u", &is_foreign);
+    let none_equal = format!("!self.{OWN_URLS}.exists(a, has(a.urls) && a.urls.exists(v, {same}))");
+    let not_advertised = with_normalized_url("u", &none_equal);
     Validation::new(
         "bootstrap-peer-url-own",
         "spec.etcd",
         any_of(&[
-            &format!("!{} || !has(self.{OWN_URLS})", has("self", PEERS)),
-            &format!("({} && {})", unchanged(PEERS), unchanged(OWN_URLS)),
-            &format!("self.{PEERS}.all(m, !has(m.peerUrls) || m.peerUrls.all(u, {is_foreign}))"),
+            &format!("!{} || !has(self.{OWN_URLS})", has("self", MEMBERS)),
+            &format!("({} && {})", unchanged(MEMBERS), unchanged(OWN_URLS)),
+            &format!(
+                "self.{MEMBERS}.all(m, !has(m.peerUrls) || m.peerUrls.all(u, {not_advertised}))"
+            ),
         ]),
         literal(
             "one of them is an address that additionalAdvertisePeerURLs advertises for a member of \
@@ -145,6 +156,7 @@ fn peer_url_advertised() -> Validation {
     .with_optional_old_self()
 }
 
+/// Checks that each entry of [`ADVERTISED`] names one of the Etcd's own members.
 fn advertised_member() -> Validation {
     Validation::new(
         "advertise-peer-urls",
@@ -172,6 +184,7 @@ fn advertised_member() -> Validation {
 /// stored entries as long as the number of replicas doesn't change.
 fn advertised_ordinal() -> Validation {
     let ordinal = "m.memberName.substring(size(stem))";
+    // With fewer than 10 digits, `int` can't overflow.
     let within = format!(
         "!{} || (size({ordinal}) < 10 && int({ordinal}) < self.spec.replicas)",
         is_member_name("m.memberName")
@@ -182,7 +195,7 @@ fn advertised_ordinal() -> Validation {
         any_of(&[
             &format!("!{}", has("self", ADVERTISED)),
             "!has(self.spec.replicas) || self.spec.replicas <= 0",
-            &format!("({} && {})", unchanged(ADVERTISED), is_stored("spec.replicas")),
+            &format!("({} && {})", unchanged(ADVERTISED), unchanged_unguarded("spec.replicas")),
             &with_stem(&format!("self.{ADVERTISED}.all(m, {within})")),
         ]),
         literal("a memberName is beyond the last member; write ordinals from 0 to replicas - 1"),

@@ -1,4 +1,4 @@
-//! CEL rules about URLs: the existing cluster's URLs, and the further peer URLs of the Etcd's own
+//! CEL rules about URLs: those of the source, and the additional peer URLs of the Etcd's own
 //! members.
 
 use super::fragments::{
@@ -14,8 +14,8 @@ const MEMBERS: &str = "spec.etcd.bootstrapWithExistingCluster.members";
 struct CelUrlList {
     /// The path of one URL.
     path: &'static str,
-    syntax: &'static str,
-    host: &'static str,
+    syntax_rule: &'static str,
+    host_rule: &'static str,
     port_is_optional: bool,
     /// The pattern of one label of a host name.
     label: &'static str,
@@ -24,22 +24,22 @@ struct CelUrlList {
 const URL_LISTS: [CelUrlList; 3] = [
     CelUrlList {
         path: "spec.etcd.bootstrapWithExistingCluster.members[].peerUrls[]",
-        syntax: "bootstrap-peer-url-syntax",
-        host: "bootstrap-peer-url-host",
+        syntax_rule: "bootstrap-peer-url-syntax",
+        host_rule: "bootstrap-peer-url-host",
         label: SOURCE_LABEL,
         port_is_optional: false,
     },
     CelUrlList {
         path: "spec.etcd.bootstrapWithExistingCluster.clientEndpoints[]",
-        syntax: "bootstrap-client-endpoint-syntax",
-        host: "bootstrap-client-endpoint-host",
+        syntax_rule: "bootstrap-client-endpoint-syntax",
+        host_rule: "bootstrap-client-endpoint-host",
         label: SOURCE_LABEL,
         port_is_optional: true,
     },
     CelUrlList {
         path: "spec.etcd.additionalAdvertisePeerURLs[].urls[]",
-        syntax: "advertise-peer-urls",
-        host: "advertise-peer-urls",
+        syntax_rule: "advertise-peer-urls",
+        host_rule: "advertise-peer-urls",
         label: LABEL,
         port_is_optional: false,
     },
@@ -61,6 +61,7 @@ const LABEL: &str = "[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?";
 /// A label of a source's host name, which may have underscores.
 const SOURCE_LABEL: &str = r"\w([-\w]{0,61}\w)?";
 
+/// Matches the numbers from 1 to 65535.
 const PORT: &str =
     "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 
@@ -71,17 +72,18 @@ fn syntax(urls: &CelUrlList) -> Validation {
     let port = if urls.port_is_optional { format!("(:{PORT})?") } else { format!(":{PORT}") };
     let label = urls.label;
     let shape = format!(r"^(?i:https?)://({label}(\.{label})*\.?|\[[0-9A-Fa-f:.]+\]){port}$");
+    // Resolvers read a host whose last label is a number, such as `10.1` or `0x7f`, as an address.
     let numeric = r"^[^:]+://([^:]*\.)?([0-9]+|0[xX][^.:]*)\.?(:|$)";
-    let mapped = r"\[[0:]+:(?i:ffff):[^]]+\]";
+    let ipv4_mapped = r"\[[0:]+:(?i:ffff):[^]]+\]";
     let is_ipv6 = format!("isIP({BRACKETED}) && ip({BRACKETED}).family() == 6");
 
     text_rule(
-        urls.syntax,
+        urls.syntax_rule,
         urls.path,
         format!(
             "{} && (self.contains('[') ? {is_ipv6} || {} : !{} || isIP({HOST}))",
             matches("self", &shape),
-            matches("self", mapped),
+            matches("self", ipv4_mapped),
             matches("self", numeric)
         ),
         if urls.port_is_optional {
@@ -94,21 +96,24 @@ fn syntax(urls: &CelUrlList) -> Validation {
     )
 }
 
+/// Checks that other pods can reach a URL's host: it is no name of the loopback, and an IP address
+/// is a global unicast address. A text without `://` is left to [`syntax`].
 fn host(urls: &CelUrlList) -> Validation {
     let local = r"^(?i)https?://(([^:]*\.)?localhost|localhost\.localdomain|ip6-localhost|ip6-loopback)\.?(:|$)";
     let bracketed = r"^[^:]+://\[[0-9A-Fa-f:.]+\]";
-    let mapped =
+    // `isIP` rejects IPv4-mapped addresses, so a pattern finds the unreachable ones.
+    let unreachable_ipv4_mapped =
         r"\[[0:]+:(?i:ffff):(127\.|0\.0\.0\.0|169\.254\.|22[4-9]\.|23[0-9]\.|255\.255\.255\.255)";
     let reachable = |ip: &str| format!("(!isIP({ip}) || ip({ip}).isGlobalUnicast())");
 
     text_rule(
-        urls.host,
+        urls.host_rule,
         urls.path,
         format!(
             "!self.contains('://') || ({} ? {} && !{} : {} && !{})",
             matches("self", bracketed),
             reachable(BRACKETED),
-            matches("self", mapped),
+            matches("self", unreachable_ipv4_mapped),
             reachable(HOST),
             matches("self", local)
         ),
@@ -144,8 +149,9 @@ fn schemes() -> [Validation; 3] {
     ]
 }
 
-/// Checks the scheme of every URL in a list. `every` returns the condition that a test is true for
-/// every URL `u` of a list.
+/// Checks that every URL in a list uses `https` exactly when the port has TLS. `list` is the list's
+/// path below `spec`, and `field` the path that the error names. `every(list, test)` returns the
+/// condition that `test` is true for every URL `u` in the list.
 fn scheme(
     rule: &'static str,
     port: Port,
@@ -154,18 +160,19 @@ fn scheme(
     every: fn(&str, &str) -> String,
 ) -> Validation {
     let stored_has_tls = has_tls("oldSelf.value()", port);
-    let has_tls = has_tls("self", port);
-    let own = tls_field(port, TlsSource::Own);
+    let wants_tls = has_tls("self", port);
+    let secrets_field = tls_field(port, TlsSource::Own);
 
     // Another rule reports URLs that can't be parsed.
     let fits = format!(
-        "!{} || {} == {has_tls}",
+        "!{} || {} == {wants_tls}",
         matches("u", "^(?i)https?://"),
         matches("u", "^(?i)https://")
     );
-    let stored = format!("({stored_has_tls} == {has_tls} && {})", unchanged(list));
-    let either = if port == Port::Clients {
-        format!("({has_tls} && self.?security.?plainClients.orValue(false)) || ")
+    let is_unchanged = format!("({stored_has_tls} == {wants_tls} && {})", unchanged(list));
+    // With TLS and `plainClients`, the client port serves both schemes, so any URL fits.
+    let serves_both_or = if port == Port::Clients {
+        format!("({wants_tls} && self.?security.?plainClients.orValue(false)) || ")
     } else {
         String::new()
     };
@@ -174,16 +181,16 @@ fn scheme(
         rule,
         "spec",
         format!(
-            "!{} || {either}(oldSelf.hasValue() && {stored}) || {}",
+            "!{} || {serves_both_or}(oldSelf.hasValue() && {is_unchanged}) || {}",
             has("self", list),
             every(&format!("self.{list}"), &fits)
         ),
         format!(
-            "({} ? {} : {has_tls} ? {} : {})",
-            has("self", own),
-            scheme_message(own, TlsField::Set),
+            "({} ? {} : {wants_tls} ? {} : {})",
+            has("self", secrets_field),
+            scheme_message(secrets_field, TlsField::Set),
             literal("spec.security asks for TLS: write \"https://\" in every URL"),
-            scheme_message(own, TlsField::Absent)
+            scheme_message(secrets_field, TlsField::Absent)
         ),
     )
     .with_field_path(field)

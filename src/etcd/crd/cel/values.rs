@@ -1,6 +1,6 @@
 //! CEL rules about the values of single fields, and about fields that depend on each other.
 
-use super::fragments::{all_of, any_of, has, is_stored, matches, quoted, text_rule};
+use super::fragments::{all_of, any_of, has, matches, quoted, text_rule, unchanged_unguarded};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{Zero, own_schedule_pattern, schedule_pattern};
 use crate::etcd::json::declaration::ValueCheck;
@@ -10,7 +10,8 @@ use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_P
 pub(super) fn validations() -> Vec<Validation> {
     let mut all = tls_secret_refs();
     all.extend(
-        ["spec.etcd.serverPort", "spec.etcd.clientPort", "spec.etcd.wrapperPort"].map(free_port),
+        ["spec.etcd.serverPort", "spec.etcd.clientPort", "spec.etcd.wrapperPort"]
+            .map(not_metrics_port),
     );
     for field in declared() {
         all.extend(field.check.map_or_default(|check| field_validations(check, &field.path)));
@@ -27,7 +28,7 @@ pub(super) fn validations() -> Vec<Validation> {
     all
 }
 
-/// Returns the rules that do what the declared check of a field does.
+/// Returns the CEL rules that mirror the check in a field's `#[validate(…)]`.
 fn field_validations(check: ValueCheck, path: &'static str) -> Vec<Validation> {
     match check {
         ValueCheck::ports => vec![port(path)],
@@ -98,7 +99,7 @@ fn port(path: &'static str) -> Validation {
     Validation::new("ports", path, "self >= 1 && self <= 65535", message)
 }
 
-fn free_port(path: &'static str) -> Validation {
+fn not_metrics_port(path: &'static str) -> Validation {
     let message = format!("etcd's metrics have port {METRICS_PORT}; write another");
     Validation::new("ports", path, format!("self != {METRICS_PORT}"), literal(&message))
 }
@@ -107,6 +108,7 @@ fn free_port(path: &'static str) -> Validation {
 fn different_ports() -> Validation {
     let new = list_ports("self");
     let old = list_ports("oldSelf.value()");
+    // `l` is the list of the new ports, and `p` one of them.
     let once = "p < 1 || p > 65535 || l.exists_one(q, q == p)";
     Validation::new(
         "ports",
@@ -134,6 +136,8 @@ fn list_ports(spec: &str) -> String {
     .join(", ")
 }
 
+/// Checks that a field is a quantity above 0 and below 8Ei, which is 2^63. A text with an exponent
+/// of three or more digits is rejected without being parsed.
 fn quantity(path: &'static str) -> Validation {
     let is_valid_text = all_of(&[
         "!string(self).matches('[eE][+-]?[0-9]{3}') && isQuantity(string(self))",
@@ -151,10 +155,10 @@ fn quantity(path: &'static str) -> Validation {
     )
 }
 
-/// Checks a bound of the database or its volume, if the size is a number. For texts, which have no
-/// maximum length, the check would exceed the API server's cost limit. Another rule reports what
-/// isn't above 0.
-fn size(path: &'static str, is_outside: &str, message: &str) -> Validation {
+/// Rejects a quota or a volume size for which `is_outside` is true, but only if it is written as an
+/// integer. For a string such as `8Gi`, which has no maximum length, the check would exceed the API
+/// server's cost limit.
+fn size_limit(path: &'static str, is_outside: &str, message: &str) -> Validation {
     Validation::new(
         "quantities",
         path,
@@ -166,13 +170,14 @@ fn size(path: &'static str, is_outside: &str, message: &str) -> Validation {
 fn too_small(path: &'static str) -> Validation {
     let message = "is less than a megabyte, too little for etcd: write more, with a unit, such as \
                    8Gi or 512Mi";
-    size(path, "int(self) > 0 && int(self) < 1000000", message)
+    // `quantity` reports a size that isn't above 0.
+    size_limit(path, "int(self) > 0 && int(self) < 1000000", message)
 }
 
 fn too_large(path: &'static str) -> Validation {
     let message =
         "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi";
-    size(path, &format!("int(self) > {}", 16_u64 << 40), message)
+    size_limit(path, &format!("int(self) > {}", 16_u64 << 40), message)
 }
 
 fn number(path: &'static str) -> Validation {
@@ -184,13 +189,14 @@ fn number(path: &'static str) -> Validation {
     )
 }
 
-/// Matches durations of more than a century.
+/// Matches a duration with a part of decades or more: from `1000000h`, `100000000m` or
+/// `1000000000s` on. The smaller units have the same limit as seconds.
 const TOO_LONG: &str = r"(^|[a-zµ])0*[1-9]([0-9]{6,}(\.[0-9]+)?h|[0-9]{8,}(\.[0-9]+)?m([^s]|$)|[0-9]{9,}(\.[0-9]+)?s|[0-9]{12,}(\.[0-9]+)?ms|[0-9]{15,}(\.[0-9]+)?[uµ]s|[0-9]{18,}(\.[0-9]+)?ns)";
 const DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
 
 fn duration(path: &'static str, zero: Zero) -> Validation {
-    // CEL can't convert longer durations, and the error would block every change of an object that
-    // is already stored.
+    // CEL's `duration()` overflows at 292 years. If such a value were stored, the error would block
+    // every later change of the object.
     let shape =
         format!("self.matches({}) && !self.matches({})", literal(DURATION), literal(TOO_LONG));
 
@@ -220,19 +226,21 @@ fn duration_with_days(path: &'static str) -> Validation {
     )
 }
 
+/// Checks a schedule that etcd-druid reads too, by the narrower cron syntax of etcd-druid's CRD.
 fn schedule(path: &'static str) -> Validation {
     let message = " is no schedule: write minute, hour, day of month, month and day of week (1-7), \
                  each as *, a number, a-b, a/step or */step, such as \"0 */24 * * *\"";
     text_rule("schedules", path, matches("self", &schedule_pattern()), message)
 }
 
+/// Checks a schedule that only etcd-warden reads, by the cron syntax of a `CronJob`.
 fn own_schedule(path: &'static str) -> Validation {
     let message = " is no schedule: write minute, hour, day of month, month and day of week, such \
                    as \"0 3 * * 1-5\"";
     text_rule("schedules", path, matches("self", &own_schedule_pattern()), message)
 }
 
-/// The condition that the mode is `revision`.
+/// The condition that the mode of auto-compaction is `revision`.
 const BY_REVISION: &str = "has(self.autoCompactionMode) && self.autoCompactionMode == 'revision'";
 
 fn auto_compaction_required() -> Validation {
@@ -249,6 +257,7 @@ fn auto_compaction_required() -> Validation {
     .with_reason(Reason::Required)
 }
 
+/// Checks that the retention is a whole number or, in mode `periodic`, a duration.
 fn auto_compaction() -> Validation {
     const RETENTION: &str = "self.autoCompactionRetention";
 
@@ -277,11 +286,14 @@ fn auto_compaction() -> Validation {
     .with_field_path(".autoCompactionRetention")
 }
 
-/// Checks a period that is longer than a century, or shorter than a second but not 0.
+/// Rejects a periodic retention that is decades long, or shorter than a second but not 0.
 fn auto_compaction_range() -> Validation {
     const RETENTION: &str = "self.autoCompactionRetention";
 
-    let outside = [TOO_LONG, "^0*[1-9][0-9]{6,}$", r"^0*[1-9][0-9]{0,2}(ns|us|µs|ms)$"];
+    // A number without a unit counts hours.
+    let too_many_hours = "^0*[1-9][0-9]{6,}$";
+    let below_a_second = r"^0*[1-9][0-9]{0,2}(ns|us|µs|ms)$";
+    let outside = [TOO_LONG, too_many_hours, below_a_second];
     Validation::new(
         "auto-compaction",
         "spec.sharedConfig",
@@ -297,7 +309,8 @@ fn auto_compaction_range() -> Validation {
     .with_field_path(".autoCompactionRetention")
 }
 
-/// Compares the periods only if both are durations that CEL can represent.
+/// Checks that `deltaSnapshotPeriod` is shorter than `garbageCollectionPeriod`. Skips the check if
+/// a period is absent, 0 or no duration that CEL can represent, or if both are unchanged.
 fn backup_periods() -> Validation {
     let delta = "self.deltaSnapshotPeriod";
     let garbage = "self.garbageCollectionPeriod";
@@ -314,7 +327,9 @@ fn backup_periods() -> Validation {
             &format!("duration({delta}) < duration({garbage})"),
             &format!(
                 "(oldSelf.hasValue() && {})",
-                ["deltaSnapshotPeriod", "garbageCollectionPeriod"].map(is_stored).join(" && ")
+                ["deltaSnapshotPeriod", "garbageCollectionPeriod"]
+                    .map(unchanged_unguarded)
+                    .join(" && ")
             ),
         ]),
         format!(
@@ -331,6 +346,7 @@ fn backup_periods() -> Validation {
     .with_optional_old_self()
 }
 
+/// Checks that a store other than a local one names its bucket, and that the prefix has no `..`.
 fn backup_store() -> [Validation; 2] {
     let local = providers(|kind| kind == StoreType::Local);
     [
@@ -363,6 +379,7 @@ fn provider(path: &'static str) -> Validation {
     text_rule("backup-store", path, format!("self in {}", providers(|_| true)), &message)
 }
 
+/// Checks the name of a store's bucket, which the spec calls `container`.
 fn container(path: &'static str) -> Validation {
     let message = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, \
                    beginning and ending with a letter or a digit";

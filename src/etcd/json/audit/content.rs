@@ -1,4 +1,7 @@
-//! The contents that a field can declare for messages and the audit log.
+//! The kinds of content that a field can declare with `#[audit(…)]`.
+//!
+//! A user may paste a credential into any field. So messages and the audit log show a string only
+//! if it looks like what its field is meant to hold.
 
 use jiff::Timestamp;
 
@@ -9,8 +12,8 @@ use crate::etcd::{
     StoreType, is_host, is_key, is_label_value, is_qualified_name, is_rfc1123_subdomain,
 };
 
-/// Length of the longest word that an enum keeps although it is invalid. The longest values of the
-/// spec's enums have 14 letters.
+/// Maximum length of a word that is recorded for an enum field, whether or not it is a valid value.
+/// The longest values of the spec's enums have 14 letters.
 const WORD_MAX: usize = 16;
 /// Length of the longest kind, condition type or reason.
 const IDENTIFIER_MAX: usize = 63;
@@ -24,13 +27,14 @@ pub(crate) enum Content {
     Any,
     /// Like `Any`, for a field that takes nothing but a URL.
     Url,
-    /// Like `Any`, for an image. It loses a login before its registry.
+    /// Like `Any`, for an image. It loses a `user:password@` before its registry.
     Image,
-    /// A string that passes this check is recorded, and so is an ordinary mistake.
+    /// A string that passes this check is recorded. So is an invalid string that is evidently
+    /// harmless, mostly since it has only words and small numbers, such as `Fast_SSD`.
     IfValid(fn(&str) -> bool),
     /// Only a string that passes this check is recorded.
     OnlyIfValid(fn(&str) -> bool),
-    /// The value of a label. It is recorded only if its key is known, and is a well-known one.
+    /// The value of a label. It is recorded only next to a well-known key.
     Label,
     /// The field is a map of annotations.
     Annotations,
@@ -60,8 +64,8 @@ pub(crate) const KEY: Content = IfValid(is_key);
 pub(crate) const PASSWORD_KEY: Content =
     OnlyIfValid(|key| is_key(key) && reads_like_password_key(key));
 pub(crate) const BUCKET: Content = IfValid(is_container);
-/// A path in a store, in a container, or among etcd's keys. These fields accept nearly any text.
-/// Without upper case, a path is no key in Base64.
+/// A path in a store, in a container, or among etcd's keys. These fields accept nearly any text, so
+/// this check is narrower: it excludes upper case, so that a secret in Base64 doesn't pass.
 pub(crate) const PATH: Content = IfValid(|path| {
     path.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'/'))
 });
@@ -73,7 +77,8 @@ pub(crate) const LABEL_KEY: Content = IfValid(is_qualified_name);
 pub(crate) const LABEL_VALUE: Content = Content::Label;
 /// The value of a well-known label.
 pub(crate) const KNOWN_LABEL_VALUE: Content = IfValid(is_label_value);
-/// Plain words and small numbers, whether or not they are valid.
+/// Plain words and small numbers. No string passes the check, so only what `IfValid` records of
+/// invalid strings remains.
 pub(crate) const PLAIN_WORDS: Content = IfValid(|_| false);
 pub(crate) const ENUM: Content = IfValid(is_word);
 pub(crate) const PROVIDER: Content = IfValid(|name| is_word(name) || StoreType::of(name).is_some());
@@ -96,7 +101,8 @@ fn has_only_letters(text: &str, length_max: usize) -> bool {
     text.len() <= length_max && text.bytes().all(|byte| byte.is_ascii_alphabetic())
 }
 
-/// Whether a text is a time of RFC 3339. The parser also accepts any text in brackets after it.
+/// Whether a text is a time of RFC 3339. Brackets are excluded, since the parser would accept any
+/// text in them after the time.
 pub(crate) fn is_time(text: &str) -> bool {
     !text.contains('[') && text.parse::<Timestamp>().is_ok()
 }

@@ -1,4 +1,7 @@
-//! The layouts of Kubernetes' own types, whose fields have no declaration in this crate.
+//! Decides what the audit log may record of Kubernetes' own types, such as `Volume`.
+//!
+//! Their fields have no `#[audit(…)]` in this crate. So the [`Layout`], a type's tree of fields
+//! with the [`Content`] of each, is derived from the type's schema and the names of its fields.
 
 use serde_json::Value;
 
@@ -9,26 +12,34 @@ use super::content::{
 use crate::etcd::shape::Shape;
 
 /// A field of the pod, as in `status.podIP` or `metadata.labels['app']`.
-const FIELD_PATH: Content = Content::IfValid(|path| {
-    let Some((map, key)) = path.strip_suffix("']").and_then(|path| path.split_once("['")) else {
-        return ["metadata.", "spec.", "status."]
-            .iter()
-            .any(|part| path.strip_prefix(part).is_some_and(|name| ENUM.accepts(name)))
-            || path == "spec.serviceAccountName";
-    };
-    ["metadata.labels", "metadata.annotations"].contains(&map) && LABEL_KEY.accepts(key)
-});
+const FIELD_PATH: Content =
+    Content::IfValid(|path| match path.strip_suffix("']").and_then(|path| path.split_once("['")) {
+        Some((map, key)) => {
+            ["metadata.labels", "metadata.annotations"].contains(&map) && LABEL_KEY.accepts(key)
+        }
+        None => is_plain_pod_field(path),
+    });
+
+/// Whether a path is a section of the pod and one short word, as in `status.podIP`. Also accepts
+/// `spec.serviceAccountName`, which is too long for such a word.
+fn is_plain_pod_field(path: &str) -> bool {
+    ["metadata.", "spec.", "status."]
+        .iter()
+        .any(|section| path.strip_prefix(section).is_some_and(|name| ENUM.accepts(name)))
+        || path == "spec.serviceAccountName"
+}
 
 /// Derives the layout of the type `kind` from its schema.
 pub(crate) fn layout(kind: &str, schema: &Value) -> Layout {
     from_shape(&Shape::from_schema(schema), kind, "")
 }
 
-/// `parent` and `name` are the last two names in the path of the value.
+/// Derives the layout of the field `name` in the object `parent`, such as `server` in `nfs`. At the
+/// root, `name` is empty, and `parent` is the type's name, such as `EnvVar`.
 fn from_shape(shape: &Shape, parent: &str, name: &str) -> Layout {
     match shape {
         Shape::Any => Layout::Scalar(Content::Unknown),
-        Shape::Quantity | Shape::Switch | Shape::Int32 | Shape::Int64 => Layout::Scalar(ANY),
+        Shape::Quantity | Shape::Bool | Shape::Int32 | Shape::Int64 => Layout::Scalar(ANY),
         Shape::Text => Layout::Scalar(string_content(parent, name)),
         Shape::List(item) => Layout::list(from_shape(item, parent, name)),
         Shape::Map(_) if name == "annotations" => Layout::Annotations,
