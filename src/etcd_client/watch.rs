@@ -32,7 +32,8 @@ struct CreateRequest {
 /// `WatchResponse`. A response has all events of each revision that it covers.
 #[derive(Message)]
 pub(crate) struct WatchEvents {
-    /// Whether the revision is compacted, or the user may not read all keys.
+    /// Whether etcd has ended the watch, as it does if the start revision is compacted, or if the
+    /// user may not read all keys.
     #[prost(bool, tag = "4")]
     pub(crate) canceled: bool,
     #[prost(int64, tag = "5")]
@@ -68,10 +69,12 @@ impl Endpoint {
         start_revision: i64,
         prev_kv: bool,
     ) -> Result<Watch<'_>, EtcdError> {
+        // The empty prefix matches every key.
         let (key, range_end) = prefix_range(&[], &[]);
         let first = WatchRequest {
             create_request: CreateRequest { key, range_end, start_revision, prev_kv },
         };
+        // A watch streams in both directions. `pending` keeps our side open after the one request.
         let request = || Request::new(stream::iter([first.clone()]).chain(stream::pending()));
         let send = |mut client: Client, path, request| async move {
             client.streaming(request, path, ProstCodec::default()).await
@@ -85,6 +88,7 @@ impl Endpoint {
 }
 
 impl Watch<'_> {
+    /// Waits for the next response. Silence is an error, since only past changes are read.
     pub(crate) async fn next(&mut self) -> Result<WatchEvents, EtcdError> {
         let url = self.endpoint.url();
         let time = self.endpoint.patience.max(KV_TIMEOUT);

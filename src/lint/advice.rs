@@ -10,16 +10,19 @@ use std::collections::{HashMap, HashSet};
 /// Reports a mistyped required field once, at the typo. Otherwise there would be an error about the
 /// missing field, and one about the unknown one. Adds the other unknown fields to the findings.
 pub(super) fn merge_mistyped(findings: &mut Vec<Finding>, unknown: Vec<UnknownField>) {
-    let missing = findings
+    let about_missing = findings
         .iter()
         .enumerate()
         .filter(|(_, finding)| finding.place.is_some_and(|place| place.missing));
-    let mut missing: HashMap<String, usize> =
-        missing.rev().filter_map(|(at, finding)| Some((finding.field.clone()?, at))).collect();
+    // Reversed, so that the map keeps the first finding about each field.
+    let mut index_by_missing_field: HashMap<String, usize> = about_missing
+        .rev()
+        .filter_map(|(index, finding)| Some((finding.field.clone()?, index)))
+        .collect();
 
     for UnknownField { finding, typo } in unknown {
         if let Some(typo) = typo
-            && let Some(index) = missing.remove(&typo.meant)
+            && let Some(index) = index_by_missing_field.remove(&typo.meant)
             && let Some(required) = findings.get_mut(index)
         {
             required.message = format!("{}: {} is no field", required.message, quoted(&typo.name));
@@ -31,7 +34,7 @@ pub(super) fn merge_mistyped(findings: &mut Vec<Finding>, unknown: Vec<UnknownFi
     }
 }
 
-/// Keeps one warning for each unknown value, however many rules read the value.
+/// Keeps one warning for each value with a placeholder, however many rules read the value.
 pub(super) fn merge_variables(findings: &mut Vec<Finding>) {
     let mut seen = HashSet::new();
     findings.retain(|finding| {
@@ -54,28 +57,29 @@ pub(super) const ONLY_FOR_DRUID: &str = "for etcd-warden's controller, lint with
 pub(super) const ONLY_IF_REMOVED: &str = "this holds if your tool removes the stored fields that the \
      manifest lacks: no last-applied annotation shows whose they are";
 
-/// Adds a help to the findings that rest on an assumption: those in `assumed` that `otherwise`
-/// lacks.
-pub(super) fn qualify(
+/// Adds `help` to each finding that rests on an assumption, such as that etcd-druid runs the Etcd.
+/// `assumed` is what the rules found with the assumption, and `otherwise` what they found without.
+pub(super) fn note_assumption(
     findings: &mut [Finding],
     assumed: &Findings,
     otherwise: &Findings,
     help: &str,
 ) {
-    fn places(found: &Findings) -> HashSet<(&str, &str)> {
+    fn rules_and_fields(found: &Findings) -> HashSet<(&str, &str)> {
         found.all.iter().map(|finding| (finding.id, finding.field.as_str())).collect()
     }
 
-    let only_assumed = &places(assumed) - &places(otherwise);
+    let only_assumed = &rules_and_fields(assumed) - &rules_and_fields(otherwise);
     for finding in findings {
-        let place = (finding.rule.as_str(), finding.field.as_deref().unwrap_or_default());
-        if only_assumed.contains(&place) {
+        let field = finding.field.as_deref().unwrap_or_default();
+        if only_assumed.contains(&(finding.rule.as_str(), field)) {
             finding.add_help(help);
         }
     }
 }
 
-/// Adds to each finding of a lowered rule who may still reject the manifest.
+/// Says in the help what else may still reject the manifest, such as a CRD, for each violation
+/// whose rule is lowered to a warning.
 pub(super) fn name_enforcers(violations: &mut [Finding], settings: &Settings) {
     for finding in violations.iter_mut().filter(|finding| finding.level == Level::Warning) {
         let Some(by) = list_enforcers(&finding.rule, settings).next() else { continue };

@@ -12,7 +12,7 @@ use std::collections::HashSet;
 
 const PROGRAM_NAME: &str = "etcd-warden";
 const KEYWORD: &str = "allow";
-/// Errors that a comment can allow, since the cluster may have a newer CRD.
+/// Errors that a comment can allow like warnings, since the cluster may have a newer CRD.
 const ALLOWED_ERRORS: [&str; 2] = [UNKNOWN_FIELD, FOREIGN_ETCD];
 
 /// A comment that allows warnings.
@@ -59,18 +59,19 @@ fn is_allowed(
     levels: &Levels,
 ) -> bool {
     let rule = finding.rule.as_str();
-    let can_be_allowed = finding.level == Level::Warning || ALLOWED_ERRORS.contains(&rule);
-    if allowed.is_empty() || !can_be_allowed {
+    let counts_as_warning = finding.level == Level::Warning || ALLOWED_ERRORS.contains(&rule);
+    if allowed.is_empty() || !counts_as_warning {
         return false;
     }
 
     let has_comment = |span: Span| allowed.contains(&(source.position(span.start).line, rule));
     finding.place.is_some_and(|place| has_comment(place.span) || place.key.is_some_and(has_comment))
-        && find(rule).is_ok_and(|entry| !is_error(&entry, levels))
+        && find(rule).is_ok_and(|entry| !is_always_error(&entry, levels))
 }
 
-/// Whether a comment, even a malformed one, is meant for this program. Prose that begins with the
-/// program's name is no directive, nor is a key of that name without a value.
+/// Whether a comment, even a malformed one, is meant for this program: `etcd-warden: …` or
+/// `etcd-warden allow…`. Prose such as `etcd-warden needs this` isn't, nor is a bare
+/// `etcd-warden:`, which may be a key that is commented out.
 fn is_directive(comment: &str) -> bool {
     let Some((name, rest)) = comment.trim_start().split_at_checked(PROGRAM_NAME.len()) else {
         return false;
@@ -104,11 +105,15 @@ impl<'c> AllowComment<'c> {
         }
 
         let text = source.text();
-        let own = source.position(comment.span.start).line;
-        let is_alone =
-            Span::new(source.line(own - 1).start, comment.span.start).of(text).trim().is_empty();
-        let line =
-            if is_alone { source.position(next_content(text, comment.span.end)).line } else { own };
+        // `position` counts lines from 1, and `line` from 0.
+        let comment_line = source.position(comment.span.start).line;
+        let before_comment = Span::new(source.line(comment_line - 1).start, comment.span.start);
+        let stands_alone = before_comment.of(text).trim().is_empty();
+        let line = if stands_alone {
+            source.position(next_content(text, comment.span.end)).line
+        } else {
+            comment_line
+        };
         Some(Self { span: comment.span, ids, line })
     }
 
@@ -119,7 +124,7 @@ impl<'c> AllowComment<'c> {
                 Err(unknown) => Some(
                     self.warning(unknown.to_string(), "write the id in the warning's brackets"),
                 ),
-                Ok(entry) if is_error(&entry, levels) => {
+                Ok(entry) if is_always_error(&entry, levels) => {
                     let message = format!("{id} is an error, and only warnings can be allowed");
                     Some(self.warning(
                         message,
@@ -136,9 +141,11 @@ impl<'c> AllowComment<'c> {
     }
 }
 
-/// Whether an id is an error for `lint`. Only the server warns that an object isn't validated;
-/// `lint` reports an error.
-fn is_error(entry: &Entry, levels: &Levels) -> bool {
+/// Whether the findings with an id are errors everywhere, so that no comment can allow them. That
+/// isn't so for a rule that is lowered to a warning, even in only one namespace.
+fn is_always_error(entry: &Entry, levels: &Levels) -> bool {
+    // This comes first, since `ALWAYS` includes `not-judged`: a warning in the server's catalogue,
+    // but an error in `lint`.
     if ALWAYS.contains(&entry.id) {
         return true;
     }
@@ -154,7 +161,8 @@ fn next_content(text: &str, from: usize) -> usize {
     let mut at = from;
     for line in text.get(from..).unwrap_or_default().split_inclusive('\n') {
         let content = line.trim_start();
-        if at != from && !content.is_empty() && !content.starts_with('#') {
+        let is_later_line = at != from;
+        if is_later_line && !content.is_empty() && !content.starts_with('#') {
             return at;
         }
         at += line.len();

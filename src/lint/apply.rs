@@ -1,4 +1,8 @@
 //! Predicts the object that the API server gets when `kubectl apply` sends a manifest.
+//!
+//! kubectl compares three versions: the manifest, the stored object, and the manifest that was last
+//! applied, which it keeps in an annotation. A stored field that neither manifest has belongs to
+//! another client, and stays.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +31,8 @@ pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
         if let Some(applied) = last_applied(old) {
             keep_fields_of_others(&mut manifest, old, &applied);
         } else {
-            // Nothing shows whose they are, and manifests seldom list finalizers.
+            // Without the annotation, the stored fields that the manifest lacks count as removed.
+            // Only finalizers stay, since manifests seldom list them.
             keep_metadata(&mut manifest, old, &["finalizers"]);
         }
         keep_metadata(&mut manifest, old, &SERVER_METADATA);
@@ -37,15 +42,18 @@ pub(super) fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
     manifest
 }
 
-/// Returns the manifest with every stored field, if the stored object doesn't show which of them an
-/// apply removes. Returns `None` if it does, or if that makes no difference.
+/// Returns the manifest as if an apply kept all stored fields that the manifest lacks. That may
+/// happen if `old` is from a cluster and has no last-applied annotation. Returns `None` for any
+/// other `old`, and if [`as_sent`] would give the same object either way.
 pub(super) fn with_unattributed_fields(manifest: &Value, old: &Value) -> Option<Value> {
-    if at(old, "metadata.uid").is_null() || last_applied(old).is_some() {
+    let is_from_cluster = !at(old, "metadata.uid").is_null();
+    if !is_from_cluster || last_applied(old).is_some() {
         return None;
     }
 
     let mut kept = manifest.clone();
-    keep_fields_of_others(&mut kept, old, &Value::Null);
+    let nothing_applied = Value::Null;
+    keep_fields_of_others(&mut kept, old, &nothing_applied);
     let sent = |manifest: &Value| as_sent(manifest.clone(), Some(old));
     (sent(&kept) != sent(manifest)).then_some(kept)
 }
@@ -110,7 +118,8 @@ fn merge_field(
     stored: Option<&Value>,
     applied: Option<&Value>,
 ) {
-    // kubectl sends a removal once: when a key disappears from the manifest, or becomes null.
+    // kubectl sends a removal once: when a key disappears from the manifest, or becomes null. If
+    // the key was already absent or null at the last apply, the stored value stays.
     let written = fields.get(name);
     let is_unsent = written == applied && written.is_none_or(has_only_nulls);
     if is_unsent {

@@ -41,7 +41,8 @@ impl From<Finding> for UnknownField {
 
 /// The fields of the resource, as the CRD has them.
 static ETCD_FIELDS: LazyLock<KnownFields> = LazyLock::new(|| {
-    // Tests find a table with a wrong path. Here the error only means that no field is unknown.
+    // Only a bug keeps the schema from being built, which tests catch. The schema is then empty,
+    // and `find_unknown` reports nothing.
     KnownFields::from_schema(&crd::schema(Strength::Structural, Cel::Omitted).unwrap_or_default())
 });
 
@@ -73,6 +74,7 @@ fn check_metadata(part: Part<'_>, found: &mut Vec<UnknownField>) {
 }
 
 fn check_value(part: Part<'_>, known: &KnownFields, path: &str, found: &mut Vec<UnknownField>) {
+    // The schema lists no fields for a scalar, or for a map with free keys.
     if known.fields.is_empty() {
         return;
     }
@@ -102,10 +104,12 @@ fn explain_unknown(part: Part<'_>, name: &str, path: &str, siblings: &KnownField
     {
         return unknown_field(part, name, path, Some((*help).to_owned())).into();
     }
+    // `switches` are the blocks that are on if they are present, such as `tls: {}`.
     if matches!(name, "enabled" | "enable" | "disabled") && switches().contains(&path) {
         return unknown_field(part, name, path, Some(explain_switch(path))).into();
     }
 
+    // The field may be misplaced, unless a sibling differs from its name only in case.
     let is_miscased = siblings.names().any(|known| known.eq_ignore_ascii_case(name));
     if !is_miscased && let Some(other) = find_only_path(name) {
         return unknown_field(
@@ -142,8 +146,9 @@ fn suggest_nearest<'k>(
     let meant = nearest(name, known);
     let finding = unknown_field(part, name, path, meant.map(|known| format!("write \"{known}\"")));
 
-    // A name with a dot stands for nested fields, and is no typo.
-    if finding.rule != UNKNOWN_FIELD || name.contains('.') {
+    // Neither a placeholder is a typo, nor a name such as `etcd.image`, which means nested fields.
+    let has_placeholder = finding.rule != UNKNOWN_FIELD;
+    if has_placeholder || name.contains('.') {
         return finding.into();
     }
 
@@ -176,6 +181,7 @@ fn find_only_path(name: &str) -> Option<String> {
     Some(join_path(&path, name))
 }
 
+/// Reports an unknown field. A name with a placeholder only gets the warning `variable`.
 fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -> Finding {
     let span = part.location().at_key().span;
     if let Some(placeholder) = placeholder::find(name) {

@@ -80,15 +80,15 @@ use std::collections::{BTreeMap, HashSet};
 
 /// Number of findings in a text after which further objects aren't validated.
 const FINDINGS_MAX: usize = 50_000;
-/// Most stored objects that a manifest with an unknown name is compared with. Each comparison takes
-/// a validation.
+/// Most stored objects that a manifest is compared with if a placeholder such as `${NAME}` hides
+/// which one it replaces. Each comparison takes a validation.
 const CANDIDATES_MAX: usize = 8;
-/// The name under which the texts are counted that [`is_bulk`] skips.
-const BULK_LABEL: &str = "large file without an Etcd";
+/// The name under which the texts are counted that [`is_large_without_etcd`] skips.
+const SKIPPED_LARGE_FILE: &str = "large file without an Etcd";
 
 /// Whether a text is larger than any request to an API server, and names neither the kind nor the
-/// group.
-fn is_bulk(text: &str) -> bool {
+/// API group of an Etcd. Such a text isn't parsed.
+fn is_large_without_etcd(text: &str) -> bool {
     text.len() > 3 * 1024 * 1024
         && !text.contains(crate::etcd::KIND)
         && !text.contains(crate::etcd::GROUP)
@@ -177,18 +177,23 @@ impl Lint {
 
     /// Validates like [`Self::text`], and also returns the keys of the text's Etcds.
     pub(crate) fn text_with_keys(&self, source: Source, stored: &Stored) -> (Linted, Vec<EtcdKey>) {
-        if is_bulk(source.text()) {
-            let counts =
-                Counts { passed_over: [(BULK_LABEL.to_owned(), 1)].into(), ..Counts::default() };
+        if is_large_without_etcd(source.text()) {
+            let counts = Counts {
+                passed_over: [(SKIPPED_LARGE_FILE.to_owned(), 1)].into(),
+                ..Counts::default()
+            };
             let report = Report { source, findings: Vec::new() };
             return (Linted { report, counts, unreadable: false }, Vec::new());
         }
 
         let file = reader::read(source.text());
-        let none = BackupPlaces::default();
+        // Whether two Etcds share a backup store shows only once all of them have been read. So the
+        // first pass collects the places of the backups, and a second one runs if any overlap.
+        let no_backups = BackupPlaces::default();
         let TextValidation { mut findings, mut counts, mut found_backups, keys, .. } =
-            TextValidation::validate_text(self, &file, &source, stored, &none);
-        if found_backups.compare() {
+            TextValidation::validate_text(self, &file, &source, stored, &no_backups);
+        let do_backups_overlap = found_backups.compare();
+        if do_backups_overlap {
             TextValidation { findings, counts, .. } =
                 TextValidation::validate_text(self, &file, &source, stored, &found_backups);
         }
@@ -238,16 +243,17 @@ impl Lint {
 struct TextValidation<'l> {
     lint: &'l Lint,
     stored: &'l Stored,
-    /// The places of all backups in the text, if a first pass found that two Etcds share a place.
-    /// Manifests in different files may be for different clusters, where equal names of Secrets
-    /// mean nothing.
+    /// The places of all backups in the text, as the first pass has found them. Empty during that
+    /// pass. Other files don't count: they may be for other Kubernetes clusters, in which a Secret
+    /// of the same name leads to another store.
     backups: &'l BackupPlaces,
+    /// The places of the backups that this pass has seen so far.
     found_backups: BackupPlaces,
     keys: Vec<EtcdKey>,
     findings: Vec<Finding>,
     counts: Counts,
-    /// Whether the finding about too many findings was reported.
-    is_full: bool,
+    /// Whether it was reported that the text has more than [`FINDINGS_MAX`] findings.
+    has_reported_limit: bool,
 }
 
 /// The findings in one object, and the number of violations that were left out.
@@ -260,9 +266,9 @@ struct Validated {
 }
 
 impl Validated {
-    /// Keeps only the errors at fields that are also wrong in an update, which tolerates old
-    /// mistakes.
-    fn keep_errors_of(&mut self, update: &Self) {
+    /// Drops the errors of a creation at fields where `update` has none. `update` is the result for
+    /// the same manifest as an update, which tolerates the mistakes that are already stored.
+    fn drop_errors_tolerated_by(&mut self, update: &Self) {
         let errors = update.findings.iter().filter(|finding| finding.level == Level::Error);
         let wrong: Vec<&str> = errors.filter_map(|error| error.field.as_deref()).collect();
         let is_wrong = |field: &str| wrong.iter().any(|above| is_within(field, above));
@@ -271,13 +277,15 @@ impl Validated {
         });
     }
 
-    /// Adds a warning for each error that the object has only if the join isn't complete.
-    fn or_while_joining(mut self, joining: Self) -> Self {
-        let place = |finding: &Finding| (finding.rule.clone(), finding.field.clone());
-        let known: HashSet<_> = self.findings.iter().map(place).collect();
+    /// Adds a warning for each error that only `joining` has. `self` is the result for a complete
+    /// join, and `joining` the result for an unfinished one.
+    fn with_warnings_from(mut self, joining: Self) -> Self {
+        let identity = |finding: &Finding| (finding.rule.clone(), finding.field.clone());
+        let known: HashSet<_> = self.findings.iter().map(identity).collect();
         let errors = joining.findings.into_iter().filter(|finding| finding.level == Level::Error);
-        self.findings
-            .extend(errors.filter(|error| !known.contains(&place(error))).map(own::join_unknown));
+        self.findings.extend(
+            errors.filter(|error| !known.contains(&identity(error))).map(own::join_unknown),
+        );
         self
     }
 }
@@ -299,13 +307,14 @@ impl<'l> TextValidation<'l> {
             keys: Vec::new(),
             findings: Vec::new(),
             counts: Counts::default(),
-            is_full: false,
+            has_reported_limit: false,
         };
 
         for document in &file.documents {
             run.validate_document(document, source);
         }
 
+        // Comments outside of any document allow nothing, but mistakes in them are still reported.
         run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.policy.levels));
         run
     }
@@ -322,8 +331,8 @@ impl<'l> TextValidation<'l> {
                     if self.findings.len() + found.len() > FINDINGS_MAX =>
                 {
                     self.counts.not_validated += 1;
-                    if !self.is_full {
-                        self.is_full = true;
+                    if !self.has_reported_limit {
+                        self.has_reported_limit = true;
                         found.push(own::too_many_findings(part, FINDINGS_MAX));
                     }
                 }
@@ -337,6 +346,7 @@ impl<'l> TextValidation<'l> {
                     found.extend(self.count_object(validated, part));
                     found.extend(own::replaced_bytes(document, part));
                 }
+                // In a chart's values, `bootstrapWithExistingCluster` outside an Etcd is normal.
                 Subject::Foreign { why: select::Foreign::Join(_), .. }
                     if is_helm_values(&source.name) =>
                 {
@@ -373,14 +383,15 @@ impl<'l> TextValidation<'l> {
     ) -> Vec<Finding> {
         let part = etcd.part;
         let mut found = self.apply_rules(etcd);
-        let of_rules = found.len();
+        let rule_findings = found.len();
         advice::merge_mistyped(&mut found, fields::find_unknown(part));
         found.extend(own::duplicate_keys(document, part, source));
         found.extend(own::replaced_bytes(document, part));
 
         let object = select::describe_etcd(part, self.lint.namespace.as_deref());
-        for own in found.iter_mut().skip(of_rules) {
-            own.object = Some(object.clone());
+        // The findings of the rules already name their object.
+        for finding in found.iter_mut().skip(rule_findings) {
+            finding.object = Some(object.clone());
         }
 
         advice::merge_variables(&mut found);
@@ -405,9 +416,11 @@ impl<'l> TextValidation<'l> {
         self.counts.creations += usize::from(old.is_none());
         let mut validate =
             |old| self.lint.validate_manifest(part, old, self.backups, &mut self.found_backups);
+        // A former manifest has no status that shows whether its join is complete. Assume that it
+        // is, and only warn of what would be rejected during the join.
         let joined = if self.stored.lacks_status { old.and_then(stored::as_joined) } else { None };
         let mut validated = match &joined {
-            Some(joined) => validate(Some(joined)).or_while_joining(validate(old)),
+            Some(joined) => validate(Some(joined)).with_warnings_from(validate(old)),
             None => validate(old),
         };
 
@@ -430,7 +443,7 @@ impl<'l> TextValidation<'l> {
                 self.backups,
                 &mut BackupPlaces::default(),
             );
-            validated.keep_errors_of(&update);
+            validated.drop_errors_tolerated_by(&update);
         }
 
         if let Some((placeholder, _)) = candidates.first() {

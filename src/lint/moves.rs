@@ -1,8 +1,8 @@
 //! Finds the Etcds that have moved from one file to another.
 //!
 //! An Etcd has moved if one file has lost the Etcd, and another file has a new Etcd with the same
-//! name. Environments often use the same names, so the file paths decide which is which. Content
-//! decides only if none of the Etcds has changed.
+//! name. Environments such as `prod` and `test` often use the same names, so the file paths decide
+//! which former Etcd belongs to which new one. Content decides only if none of them has changed.
 //!
 //! Paths are paired by their ending, such as `prod/etcd.yaml`, then by folder, then by file name.
 
@@ -33,7 +33,7 @@ struct EtcdInFile {
 struct SameName {
     gone: Vec<EtcdInFile>,
     new: Vec<EtcdInFile>,
-    /// Each former Etcd with the present version.
+    /// The moves found so far: an Etcd taken from `gone`, and its present version from `new`.
     pairs: Vec<(EtcdInFile, EtcdInFile)>,
 }
 
@@ -94,7 +94,7 @@ impl Moves {
 
     /// Works out which Etcds have moved, and which are gone.
     pub(crate) fn finish(self) -> Moved {
-        let mut found: HashMap<PathBuf, Stored> = HashMap::new();
+        let mut origins: HashMap<PathBuf, Stored> = HashMap::new();
         let mut removed: BTreeMap<PathBuf, Removed> = BTreeMap::new();
         let mut moves = Vec::new();
         for mut same_name in self.0.into_values() {
@@ -102,9 +102,10 @@ impl Moves {
             let SameName { mut gone, new, pairs } = same_name;
             for (former, present) in pairs {
                 moves.push(Move { key: former.key, from: former.file, to: present.file.clone() });
-                found.entry(present.file).or_default().objects.insert(present.key, former.object);
+                origins.entry(present.file).or_default().objects.insert(present.key, former.object);
             }
 
+            // An unpaired former Etcd counts as removed only if no new one may be its successor.
             gone.sort_by(|one, other| one.file.cmp(&other.file));
             for former in gone
                 .iter()
@@ -113,24 +114,26 @@ impl Moves {
                 removed.entry(former.file.clone()).or_default().gone.insert(former.key.clone());
             }
 
+            // An unpaired new Etcd was added, or else it is unclear which file it is from.
             for EtcdInFile { file, key, .. } in new {
-                let origins = gone
+                let candidates = gone
                     .iter()
                     .filter(|former| may_be_same(&former.key, &key))
                     .take(NAMED_FILES_MAX);
-                let origins: Vec<String> =
-                    origins.map(|former| former.file.display().to_string()).collect();
-                if origins.is_empty() {
+                let candidates: Vec<String> =
+                    candidates.map(|former| former.file.display().to_string()).collect();
+                if candidates.is_empty() {
                     removed.entry(file).or_default().added.push(key);
                 } else {
-                    found.entry(file).or_default().unclear.insert(key, origins);
+                    origins.entry(file).or_default().unclear.insert(key, candidates);
                 }
             }
         }
 
+        // An added Etcd matters only as the possible new name of one that its file has lost.
         removed.retain(|_, removed| !removed.gone.is_empty());
         moves.sort();
-        Moved { origins: found, removed, moves }
+        Moved { origins, removed, moves }
     }
 }
 
@@ -149,8 +152,11 @@ impl SameName {
             self.pair_by(|etcd| etcd.file.file_name().map(OsStr::to_owned));
         }
 
+        // If only one former and one new Etcd remain, they are a pair whatever their paths.
         self.pair_by(|_| ());
-        // One equal content proves nothing: a cluster may have shrunk to the size of another.
+
+        // Pair by content only if all remaining Etcds are unchanged. A single match proves nothing:
+        // an edit may have made one Etcd equal to the former version of another.
         for etcds in [&mut self.gone, &mut self.new] {
             etcds.sort_by_cached_key(|etcd| etcd.object.to_string());
         }
@@ -159,12 +165,14 @@ impl SameName {
         }
     }
 
-    /// Pairs a former and a new Etcd if no other has the same mark: first within namespaces, then
-    /// across namespaces.
-    fn pair_by<M: Eq + Hash>(&mut self, mark: impl Fn(&EtcdInFile) -> M) {
+    /// Groups the unpaired Etcds by `feature`, and pairs each group of exactly one former and one
+    /// new Etcd. The first round also groups by namespace. The second doesn't, since a manifest can
+    /// omit its namespace.
+    fn pair_by<M: Eq + Hash>(&mut self, feature: impl Fn(&EtcdInFile) -> M) {
         for by_namespace in [true, false] {
             let mut groups: HashMap<(M, Option<String>), Self> = HashMap::new();
-            let group = |etcd: &EtcdInFile| (mark(etcd), by_namespace.then(|| etcd.key.0.clone()));
+            let group =
+                |etcd: &EtcdInFile| (feature(etcd), by_namespace.then(|| etcd.key.0.clone()));
             for etcd in self.gone.drain(..) {
                 groups.entry(group(&etcd)).or_default().gone.push(etcd);
             }
@@ -173,8 +181,11 @@ impl SameName {
             }
 
             for Self { gone, new, .. } in groups.into_values() {
-                if matches!((&*gone, &*new), ([former], [present]) if may_be_same(&former.key, &present.key))
-                {
+                let is_pair = match (gone.as_slice(), new.as_slice()) {
+                    ([former], [present]) => may_be_same(&former.key, &present.key),
+                    _ => false,
+                };
+                if is_pair {
                     self.pairs.extend(gone.into_iter().zip(new));
                 } else {
                     self.gone.extend(gone);

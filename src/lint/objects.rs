@@ -1,4 +1,8 @@
-//! Reads files as the objects of a cluster, after admitting the manifest of one Etcd.
+//! Reads files as the objects of a Kubernetes cluster, which `etcd-warden render` reconciles.
+//!
+//! One Etcd is chosen. The files may have it as a *stored* object, as `kubectl get` prints it, as a
+//! *manifest* that is yet to be applied, or as both. A manifest is linted, and then turned into the
+//! object that the API server would store.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,7 +77,7 @@ pub(crate) enum ObjectsError {
     )]
     NoEtcd,
     #[error("exactly one Etcd must match --name and --namespace: {0}")]
-    Unchosen(String),
+    Ambiguous(String),
     #[error("the files have no Etcd {wanted}, only {all}: give --namespace NAMESPACE --name NAME")]
     NotFound { wanted: String, all: String },
 }
@@ -106,9 +110,9 @@ impl FileObject<'_> {
         let value = &self.value;
         if ObjectMeta::deserialize(at(value, "metadata")).is_err() {
             return Err(self.fail(
-        "this object's metadata has a wrong type: put labels and annotations in quotes, but no \
-         other numbers",
-    ));
+                "this object's metadata has a wrong type: put labels and annotations in quotes, \
+                 but no other numbers",
+            ));
         }
         if let Some((span, message)) = &self.mistyped_status {
             return Err(fail_at(self.source, *span, message));
@@ -131,9 +135,9 @@ impl FileObject<'_> {
             }
             ("v1", "Secret") if Secret::deserialize(value).is_err() => {
                 return Err(self.fail(
-"this Secret has a value of a wrong type: write base64 in data, and put numbers in stringData in \
- quotes",
-));
+                    "this Secret has a value of a wrong type: write base64 in data, and put \
+                     numbers in stringData in quotes",
+                ));
             }
             _ => None,
         };
@@ -156,6 +160,7 @@ fn fail_at(source: &Source, span: Span, message: &str) -> NoEtcdError {
 }
 
 impl Objects {
+    /// Reads all sources. `name` and `lint.namespace` choose the Etcd, if there are several.
     pub(crate) fn read(
         sources: &[Source],
         name: Option<&str>,
@@ -178,14 +183,15 @@ impl Objects {
             .iter()
             .position(|object| object.is_etcd() && object.key == etcd && !object.is_stored);
         let manifest = manifest.map(|index| objects.remove(index));
+        // The chosen manifest isn't among these: the rules report its wrong types below.
         for object in &objects {
             object.check_types()?;
         }
 
         let mut notes = Vec::new();
-        let other = objects.iter().find(|object| object.is_etcd() && !object.is_stored);
+        let other_manifest = objects.iter().find(|object| object.is_etcd() && !object.is_stored);
         if manifest.is_none()
-            && let Some(other) = other
+            && let Some(other) = other_manifest
         {
             notes.push(InputNote::OtherManifest(escaped(&format_key(&other.key))));
         }
@@ -239,7 +245,8 @@ fn note_assumptions(manifest: Option<&FileObject<'_>>, stored: &Value) -> Vec<In
 #[derive(Default)]
 struct ObjectCollector<'s> {
     objects: Vec<FileObject<'s>>,
-    /// The names of the Secrets in an output of `render`.
+    /// The names of the Secrets in an input that `render` has written. It hides their values, so
+    /// they are left out.
     hidden_secrets: Vec<String>,
     recorded_at: Option<Timestamp>,
 }
@@ -248,7 +255,7 @@ impl<'s> ObjectCollector<'s> {
     fn add(&mut self, source: &'s Source) -> Result<(), NoEtcdError> {
         let file = manifest::read(source.text());
         if let Some(error) = file.errors.first() {
-            // The parser's message could quote a password.
+            // In a file that may have a Secret, omit the parser's message: it may quote a password.
             if source.text().split(|c: char| !c.is_alphabetic()).any(|word| word == "Secret") {
                 return Err(fail_at(
                     source,
@@ -352,6 +359,8 @@ fn locate_mistyped_status(part: Part<'_>) -> Option<(Span, String)> {
     Some((part.at_field(&field).span, message))
 }
 
+/// Returns the key of the only Etcd that matches `--namespace` and `--name`. An Etcd without a
+/// namespace matches any namespace, and is in `default` if nothing names one.
 fn choose_etcd(
     objects: &[FileObject<'_>],
     namespace: Option<&str>,
@@ -370,18 +379,19 @@ fn choose_etcd(
         }
     }
     namespaces.remove("");
-    let is_ambiguous = !names.is_empty();
+    let has_match = !names.is_empty();
+    let is_unique = names.len() == 1 && namespaces.len() <= 1;
 
     match names.pop_first() {
-        Some(name) if names.is_empty() && namespaces.len() <= 1 => {
+        Some(name) if is_unique => {
             Ok((namespaces.pop_first().unwrap_or("default").to_owned(), name.clone()))
         }
         _ if keys.is_empty() => Err(ObjectsError::NoEtcd),
         _ => {
             let all: Vec<String> = keys.into_iter().map(format_key).collect();
             let all = escaped(&shortened(&all.join(", "), 300));
-            if is_ambiguous {
-                return Err(ObjectsError::Unchosen(all));
+            if has_match {
+                return Err(ObjectsError::Ambiguous(all));
             }
 
             let called = name.map(|name| format!("named {name}"));
@@ -394,19 +404,19 @@ fn choose_etcd(
 
 fn fill_in_namespace(objects: &mut [FileObject<'_>], namespace: &str) {
     for object in objects {
-        let is_of_cluster = matches!(
+        let is_cluster_scoped = matches!(
             at(&object.value, "kind").as_str(),
             Some("Namespace" | "CustomResourceDefinition")
         );
-        if object.key.0.is_empty() && !is_of_cluster {
+        if object.key.0.is_empty() && !is_cluster_scoped {
             namespace.clone_into(&mut object.key.0);
             json_patch::merge(&mut object.value, &json!({"metadata": {"namespace": namespace}}));
         }
     }
 }
 
-/// Counts an Etcd with a status as stored, since a new one has none. Next to a version with a UID,
-/// it is an edited copy instead.
+/// Counts an Etcd with a status as stored, since a new one has none. But if the files also have
+/// that Etcd with a UID, the version without one is an edited copy, and stays a manifest.
 fn mark_stored_by_status(objects: &mut [FileObject<'_>]) {
     let with_uid = objects.iter().filter(|object| object.is_etcd() && object.is_stored);
     let with_uid: BTreeSet<EtcdKey> = with_uid.map(|etcd| etcd.key.clone()).collect();
@@ -420,9 +430,10 @@ fn deduplicate(objects: Vec<FileObject<'_>>) -> Result<Vec<FileObject<'_>>, NoEt
     let mut unique: BTreeMap<_, FileObject<'_>> = BTreeMap::new();
     for object in objects {
         let kind = ["apiVersion", "kind"].map(|field| at(&object.value, field).to_string());
-        let identity = (kind, object.key.clone(), object.is_etcd() && object.is_stored);
+        let is_stored_etcd = object.is_etcd() && object.is_stored;
+        let identity = (kind, object.key.clone(), is_stored_etcd);
         if unique.get(&identity).is_some_and(|earlier| earlier.value != object.value) {
-            let message = if object.is_etcd() && object.is_stored {
+            let message = if is_stored_etcd {
                 "the files have two versions of this Etcd: remove metadata.uid and status from the \
                  edited one"
             } else {
@@ -443,6 +454,7 @@ fn validate(lint: &Lint, manifest: &FileObject<'_>, stored: Option<&Value>) -> R
     let source = Source::new(manifest.source.name.clone(), manifest.source.text());
     let described = format!("{KIND} {}", format_key(&manifest.key));
 
+    // The whole file is linted, so drop the findings about its other objects.
     let mut report = lint.text(source, &before).report;
     report.findings.retain(|finding| {
         let is_within = finding.place.is_none_or(|place| {
@@ -450,7 +462,8 @@ fn validate(lint: &Lint, manifest: &FileObject<'_>, stored: Option<&Value>) -> R
         });
         is_within || finding.object.as_ref() == Some(&described)
     });
-    // No API server would get a manifest with a variable.
+    // A placeholder such as `${NAME}` is only a warning for `lint`. Here it is an error, since the
+    // manifest counts as the one that the API server gets.
     for finding in report.findings.iter_mut().filter(|finding| finding.rule == own::VARIABLE) {
         finding.level = Level::Error;
     }
@@ -472,6 +485,7 @@ fn validate_stored(lint: &Lint, stored: &FileObject<'_>) -> Report {
 
 /// Returns a manifest in the form that the API server stores, after the mutating webhook.
 fn admit(mut manifest: Value, stored: Option<&Value>, levels: &EffectiveLevels) -> Value {
+    // Remove the UID, which only the API server sets. In a merge patch, `null` removes a field.
     json_patch::merge(&mut manifest, &json!({"metadata": {"uid": null}}));
     let mut new = without_nulls(as_sent(manifest, stored));
     let text = new.to_string();
@@ -485,6 +499,7 @@ fn admit(mut manifest: Value, stored: Option<&Value>, levels: &EffectiveLevels) 
 
     let Some(mut stored) = stored.cloned() else { return new };
     crd::fill_in(&mut stored);
+    // The API server raises the generation by one if the spec changes.
     let is_changed = at(&stored, "spec") != at(&new, "spec");
     let generation =
         at(&stored, "metadata.generation").as_u64().unwrap_or(1).saturating_add(is_changed.into());

@@ -205,7 +205,8 @@ pub(super) fn was_not_replaced(placeholder: &str) -> InputFinding {
     )
 }
 
-/// Returns the message about an Etcd that can't be told from another one.
+/// Returns the message about an Etcd that is gone from the files, if a placeholder hides whether an
+/// added Etcd is the same one.
 pub(super) fn may_be_renamed(placeholder: &str) -> InputFinding {
     explain_placeholder(
         placeholder,
@@ -217,6 +218,7 @@ fn explain_placeholder(placeholder: &str, what: &'static str) -> InputFinding {
     if placeholder::is_encrypted(placeholder) {
         return encrypted();
     }
+    // Don't quote a mere `$word`, which may be the end of a password.
     let shown = if placeholder::is_evident(placeholder) {
         escaped(&shortened(&ANY.show(placeholder), PLACEHOLDER_MAX))
     } else {
@@ -235,7 +237,8 @@ pub(super) fn variable_at(field: &str, why: InputFinding) -> rules::Finding {
     rules::warning(field, "").explain(why).with_id(VARIABLE)
 }
 
-/// Reports a manifest that a placeholder keeps from being paired with a stored object.
+/// Reports a manifest that may update a stored Etcd: a placeholder in a name or a namespace hides
+/// whether the two are the same.
 pub(super) fn may_be_update(part: Part<'_>, placeholder: &str) -> Finding {
     let is_in_namespace =
         part.written(part.at_field("metadata.namespace").span).contains(placeholder);
@@ -267,7 +270,8 @@ pub(super) fn wrapped_etcd(part: Part<'_>, within: &str) -> Finding {
 /// Reports an object that looks like an Etcd but isn't validated. Without this finding, the object
 /// would seem to be valid.
 pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
-    let (message, help, places) = match why {
+    // The finding underlines the first of `fields` that the object has.
+    let (message, help, fields) = match why {
         Foreign::Version("") => {
             let help = format!("write \"apiVersion: {GROUP}/{VERSION}\", if that is meant");
             (describe_non_string(part, "apiVersion", "this Etcd"), help, ["apiVersion", "kind"])
@@ -315,7 +319,7 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
         }
     };
 
-    let place = places.iter().find_map(|name| part.field(name)).unwrap_or(part).location();
+    let place = fields.iter().find_map(|name| part.field(name)).unwrap_or(part).location();
     let level = if matches!(why, Foreign::Version(version) if is_other_operator(version)) {
         Level::Warning
     } else {
@@ -331,11 +335,13 @@ fn is_other_operator(version: &str) -> bool {
 
     let version = to_half_width(version);
     let group = version.split_once('/').map_or("", |(group, _)| group);
+    // The group of a CRD always has a dot.
     if !group.contains('.') {
         return false;
     }
 
-    group.len() > 2 * GROUP.len() || similarity(&group.to_lowercase(), GROUP) < SIMILARITY_MIN
+    let is_too_long_for_typo = group.len() > 2 * GROUP.len();
+    is_too_long_for_typo || similarity(&group.to_lowercase(), GROUP) < SIMILARITY_MIN
 }
 
 /// Reports an Etcd with more values than the server reads.
@@ -416,8 +422,8 @@ pub(super) fn join_unknown(violation: Finding) -> Finding {
     }
 }
 
-/// Reports the first character of an object that replaces invalid bytes. Invalid bytes in comments
-/// do no harm.
+/// Reports the first place in an object that isn't UTF-8, where decoding has left U+FFFD. Invalid
+/// bytes in comments do no harm.
 pub(super) fn replaced_bytes(document: &Document, part: Part<'_>) -> Option<Finding> {
     let found = part.source().match_indices(char::REPLACEMENT_CHARACTER);
     let start = found
@@ -449,9 +455,10 @@ pub(super) fn replaced_etcd(
     let mut repeated =
         document.duplicates.iter().filter(|duplicate| column(duplicate.second) == own_column);
 
-    let is_another =
+    // One Etcd that merely has `kind: Etcd` twice replaces nothing.
+    let has_second_object =
         kind.text() != Some(KIND) || repeated.clone().any(|duplicate| duplicate.name == "metadata");
-    if !is_another {
+    if !has_second_object {
         return None;
     }
 

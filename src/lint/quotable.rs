@@ -1,5 +1,8 @@
 //! Decides what the excerpts of a text may show: only its Etcds, and of those only what the audit
 //! log would record.
+//!
+//! A finding is printed with the lines around it, and a file may contain credentials. A *mask*
+//! replaces such a value in these lines.
 
 use serde_json::Value;
 
@@ -33,7 +36,8 @@ fn list_etcd_spans(file: &reader::File, text: &str, masks: &mut Masks) -> Vec<Sp
     let mut spans = file.broken_lines.clone();
     let mut comments: Vec<&reader::Comment> = file.loose.iter().collect();
     for document in &file.documents {
-        // Without its `---`, another object is a part of the Etcd.
+        // Show nothing of a document with two kinds: a `---` is missing, so the fields of another
+        // object, perhaps a Secret, are mixed with the Etcd's.
         if document.duplicates.iter().any(|duplicate| duplicate.name == "kind") {
             continue;
         }
@@ -64,6 +68,7 @@ fn list_etcd_spans(file: &reader::File, text: &str, masks: &mut Masks) -> Vec<Sp
         }
     }
 
+    // Outside of Etcds, only comments for `lint` are shown, and only if they have their own line.
     spans.sort();
     let is_within_etcd = |comment: Span| {
         let before = spans.get(..spans.partition_point(|span| span.start <= comment.start));
@@ -92,12 +97,14 @@ fn reviews_only_etcds(review: Part<'_>) -> bool {
     })
 }
 
-/// Masks what the filter removes from an Etcd.
+/// Masks the keys and values of an Etcd that the audit log's filter would change or remove.
 fn mask_etcd(etcd: Part<'_>, masks: &mut Masks) {
     let filtered = Redacted::new(Tree::from_value(etcd.value()), None).manifest;
     mask_differences(etcd, filtered.as_ref(), masks);
 }
 
+/// Masks each key and scalar in `part` that the filter changes. `filtered` is the same value after
+/// the filter, or `None` if the filter has dropped it.
 fn mask_differences(part: Part<'_>, filtered: Option<&Tree<'_>>, masks: &mut Masks) {
     for (name, field) in part.fields() {
         let clean = filter_key(name);
@@ -113,8 +120,10 @@ fn mask_differences(part: Part<'_>, filtered: Option<&Tree<'_>>, masks: &mut Mas
     }
 
     let clean = match (part.scalar(), filtered) {
+        // A list or an object was handled above. A scalar that is no text has passed the filter.
         (None, _) | (_, Some(Tree::Scalar(_))) => return,
         (Some(Value::String(text)), _) if is_only_variable(text) => return,
+        // A text needs a mask only if the filter has changed it.
         (Some(value), Some(Tree::Text(clean))) if value.as_str() == Some(&**clean) => return,
         (_, Some(Tree::Text(clean))) => &**clean,
         _ => REMOVED,
@@ -154,12 +163,14 @@ fn mask_comment(comment: &reader::Comment) -> Option<(Span, String)> {
 fn mask_tags_and_anchors(text: &str) -> impl Iterator<Item = (Span, String)> {
     text.match_indices(['!', '&']).filter_map(move |(at, _)| {
         let (before, rest) = text.split_at(at);
-        if !before.strip_suffix(' ')?.trim_end_matches(' ').ends_with([':', '-']) {
+        let begins_value = before.strip_suffix(' ')?.trim_end_matches(' ').ends_with([':', '-']);
+        if !begins_value {
             return None;
         }
 
         let word = rest.split(|it: char| it.is_whitespace() || ",[]{}".contains(it)).next()?;
-        // It begins where the mask of a broken line does, so that the longer one counts.
+        // Begin at the first letter or digit, as `mask_line` does. Of two masks with the same
+        // start, `Source::mask` keeps the one that hides more.
         let name = word.trim_start_matches(|it: char| !it.is_alphanumeric());
         let end = at + word.len();
         (!has_only_words(name)).then(|| (Span::new(end - name.len(), end), REMOVED.to_owned()))

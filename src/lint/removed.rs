@@ -60,6 +60,8 @@ impl Removed {
         let (namespace, name) = gone;
         let same_name: Vec<&EtcdKey> =
             self.added.iter().filter(|(_, added)| added == name).collect();
+        // The Etcd was probably renamed if one added Etcd has its name, in another namespace, or if
+        // just one Etcd is gone and one was added.
         let successor = match (same_name.as_slice(), self.added.as_slice()) {
             ([only], _) => *only,
             (_, [only]) if self.gone.len() == 1 => only,
@@ -97,6 +99,7 @@ impl Lint {
     /// Returns a finding for each removed Etcd, located in the former text of the file.
     pub(crate) fn removed(&self, former: Source, removed: &Removed) -> Linted {
         let namespace = self.namespace.as_deref();
+        // Skip the parsing if nothing is gone.
         let file = reader::read(if removed.gone.is_empty() { "" } else { former.text() });
         let subjects = file
             .documents
@@ -108,6 +111,7 @@ impl Lint {
             let gone = removed.gone.get(&key(manifest, namespace))?;
             let object = describe_etcd(manifest.part, namespace);
 
+            // With a placeholder in a name or a namespace, an added Etcd may be the same one.
             let placeholder =
                 removed.added.iter().find_map(|added| hiding_placeholder(added, gone));
             let finding = if let Some(placeholder) = placeholder {
@@ -121,6 +125,7 @@ impl Lint {
             Some(locate(&finding, manifest.part).about(&object))
         });
         let findings = findings.collect();
+        // An empty `File` keeps the syntax errors of the former text out of this report.
         self.report(former, findings, Counts::default(), &reader::File::default())
     }
 }

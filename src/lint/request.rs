@@ -17,7 +17,7 @@ use crate::webhook::admission::{EtcdRequest, VALUES_MAX};
 /// Maximum length of a list of Etcds in a message, in characters.
 const LIST_LENGTH_MAX: usize = 300;
 
-/// What is done with a manifest. An update has the text with the stored objects.
+/// What is done with a manifest. The `Source` of an update contains the stored objects.
 #[derive(Clone, Copy)]
 pub(crate) enum ReviewedAction<'s> {
     Create,
@@ -69,6 +69,7 @@ impl ReviewRequest<'_> {
     /// Returns the review for the manifest in a text.
     pub(crate) fn to_review(&self, source: &Source) -> Result<Review, NoEtcdError> {
         let KeyedEtcd { mut key, object: manifest } = find_etcd(source, &self.key)?;
+        // As in a real review, `oldObject` is null for a creation, and `object` for a deletion.
         let mut old = Value::Null;
         if let ReviewedAction::Update(stored) | ReviewedAction::UpdateStatus(stored) = self.action {
             KeyedEtcd { key, object: old } = find_etcd(stored, &key)?;
@@ -178,7 +179,8 @@ fn read_etcds(source: &Source, namespace: &str) -> Result<Vec<KeyedEtcd>, NoEtcd
     });
     for (document, subject) in subjects {
         match subject {
-            // Mostly two manifests without a `---` in between. JSON could only show the later one.
+            // Reject a repeated key, since the review could only contain its later value. Mostly
+            // the `---` between two manifests is missing.
             Subject::Etcd(etcd)
                 if let Some(twice) =
                     own::duplicate_keys(document, etcd.part, source).into_iter().next() =>

@@ -23,14 +23,15 @@ pub(super) fn validate_review(policy: &Policy, part: Part<'_>) -> Validated {
     let object = reviewed_object(part).unwrap_or(part);
     let namespace = part.field("request").and_then(|request| request.text_of("namespace"));
     let name = describe_etcd(object, namespace);
+    // The field paths of these two warnings begin at the review, and all others at the Etcd.
     let root = |id| if [REVIEW_INCOMPLETE, REVIEW_TYPO].contains(&id) { part } else { object };
     let findings =
         found.all.iter().map(|finding| locate(finding, root(finding.id)).about(&name)).collect();
     Validated { findings, left_out: found.left_out, is_rejected: false }
 }
 
-/// Returns the body of the request. Keeps the text of a JSON file, which may contain more than the
-/// parsed value.
+/// Returns the review as JSON. A text that is JSON already stays as it is, since parsing would lose
+/// details such as a repeated key.
 fn request_body(part: Part<'_>) -> String {
     let text = part.source();
     match serde_json::from_str::<IgnoredAny>(text) {

@@ -34,7 +34,8 @@ pub(super) enum Subject<'d> {
         /// The kind of the other object.
         within: &'d str,
     },
-    /// An object that may be an Etcd, but whose `kind` or `apiVersion` isn't known yet.
+    /// An object that may be an Etcd, but has a placeholder such as `${KIND}` in `kind` or
+    /// `apiVersion`.
     Unknown {
         /// The object.
         part: Part<'d>,
@@ -111,6 +112,7 @@ fn collect_subjects<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Ve
             found.push(Subject::Other(format!("answered {REVIEW_KIND}")));
         }
         (Some(REVIEW_KIND), _) => found.push(Subject::Review(part)),
+        // Probably an Etcd whose kind is missing or mistyped.
         (kind, _)
             if is_druid_group(api_version)
                 && (kind.is_none_or(is_nearly_etcd) || find_join(part).is_some()) =>
@@ -127,13 +129,14 @@ fn unknown_type(part: Part<'_>) -> Option<Subject<'_>> {
     let kind = part.text_of("kind")?;
     let api_version = part.text_of("apiVersion")?;
 
-    // By default, SOPS encrypts the values of `kind` and `apiVersion`, but no keys.
+    // By default, SOPS encrypts the values of `kind` and `apiVersion`, but no keys. So the keys may
+    // be the only hint: an Etcd has `replicas`, but unlike a Deployment no `template`.
     let has = |name| part.field("spec").is_some_and(|spec| spec.field(name).is_some());
-    let is_alike =
+    let looks_like_etcd =
         kind == KIND || is_druid_group(api_version) || (has("replicas") && !has("template"));
-    let may_be = placeholder::may_equal(kind, KIND)
+    let may_become_etcd = placeholder::may_equal(kind, KIND)
         && placeholder::may_equal(api_version, &format!("{GROUP}/{VERSION}"));
-    if !is_alike || !may_be {
+    if !looks_like_etcd || !may_become_etcd {
         return None;
     }
 
@@ -177,7 +180,9 @@ fn is_nearly_etcd(kind: &str) -> bool {
     is_similar(&to_half_width(kind).to_lowercase(), &KIND.to_lowercase())
 }
 
-/// Skips an object, unless the object contains Etcds that would be overlooked.
+/// Skips an object, unless the object contains Etcds that would be overlooked. The first search
+/// that finds something counts: items of a list, whole manifests in a known wrapper, Etcds at any
+/// depth, and `bootstrapWithExistingCluster` outside an Etcd.
 fn classify_other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
     let mut hidden: Vec<Subject<'d>> = find_list_items(part, kind)
         .into_iter()
@@ -204,10 +209,12 @@ fn classify_other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>>
     if hidden.is_empty() { vec![Subject::Other(kind.to_owned())] } else { hidden }
 }
 
-/// Finds `bootstrapWithExistingCluster`, at most as deep as in a template. In a CRD's schema, the
-/// name is deeper.
+/// Finds `bootstrapWithExistingCluster` in an object.
 fn find_join(object: Part<'_>) -> Option<Part<'_>> {
-    search_join(object, 4)
+    /// Reaches `spec.template.spec.etcd`, but not the field's definition in a CRD's schema.
+    const DEPTH_MAX: usize = 4;
+
+    search_join(object, DEPTH_MAX)
 }
 
 fn search_join(part: Part<'_>, depth: usize) -> Option<Part<'_>> {
@@ -215,6 +222,7 @@ fn search_join(part: Part<'_>, depth: usize) -> Option<Part<'_>> {
         return (!join.is_null()).then_some(join);
     }
     let depth = depth.checked_sub(1)?;
+    // Skip the values for a Helm chart, as in a `HelmRelease`: a template may put them in an Etcd.
     let fields =
         part.fields().filter(|(name, _)| !name.starts_with("values")).map(|(_, field)| field);
     fields.chain(part.items()).find_map(|child| search_join(child, depth))

@@ -14,10 +14,12 @@ pub(super) struct StatusFinding {
     pub(super) fix: String,
 }
 
-/// Puts a value at its place in a status that has nothing else.
+/// Wraps a value in a status that has nothing else. For the field `status.a.b`, it turns `value`
+/// into `{"a": {"b": value}}`.
 type Embed<'e> = &'e dyn Fn(Value) -> Value;
 
-/// Returns the first such value. The parser names no field, so this gives it one value at a time.
+/// Returns the first value that makes a status unreadable. The parser's error names no field, so
+/// the search parses statuses with a single value each.
 pub(super) fn find_mistyped_field(status: &Value) -> Option<StatusFinding> {
     if status.is_null() {
         return None;
@@ -25,10 +27,12 @@ pub(super) fn find_mistyped_field(status: &Value) -> Option<StatusFinding> {
     search(status, "status", &|status| status)
 }
 
+/// Returns the innermost field that can't be parsed, at or below `field`, whose value is `value`.
 fn search(value: &Value, field: &str, embed: Embed<'_>) -> Option<StatusFinding> {
     let parse = |value: Value| read_owned::<OwnedStatus>(embed(value));
     let error = parse(value.clone()).err()?;
 
+    // If an empty object or list can be parsed here, the type is right, and the mistake is within.
     let nested = match value {
         Value::Object(fields) if parse(json!({})).is_ok() => {
             fields.iter().find_map(|(name, value)| {
@@ -46,7 +50,8 @@ fn search(value: &Value, field: &str, embed: Embed<'_>) -> Option<StatusFinding>
         return nested;
     }
 
-    // An object comes before a list, since serde also reads a struct from a list.
+    // Find the expected type by trying a sample of each. An object comes before a list, since serde
+    // also reads a struct from a list.
     let samples = [
         (json!({}), "an object"),
         (json!([]), "a list"),

@@ -11,22 +11,24 @@ use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
-/// Namespace and name of an object. The name of a wrapped Etcd includes the wrapper, since each
-/// wrapper may be for another cluster.
+/// Namespace and name of an object. The namespace is empty if it isn't known.
+///
+/// A *wrapper* is an object that contains an Etcd's manifest, such as a `ManifestWork`. The name of
+/// a wrapped Etcd includes the wrapper, since each wrapper may be for another cluster.
 pub(crate) type EtcdKey = (String, String);
 
 /// The stored objects that manifests replace. [`Lint::stored`] reads them.
 #[derive(Debug, Default)]
 pub struct Stored {
     pub(super) objects: HashMap<EtcdKey, Value>,
-    /// Objects that may have moved here, each with the files that the object may be from.
+    /// The Etcds that may have moved here from another file, each with the files in question.
     pub(super) unclear: HashMap<EtcdKey, Vec<String>>,
     /// Whether the objects are former manifests, whose status says nothing about the cluster.
     pub(super) lacks_status: bool,
-    /// The sorted namespaces of the objects with each name, from the first lookup on.
+    /// A cache of the sorted namespaces of the objects with each name.
     namespaces: OnceLock<HashMap<String, Vec<String>>>,
-    /// The keys with a placeholder, from the first lookup on.
-    unknown: OnceLock<Vec<EtcdKey>>,
+    /// A cache of the keys that have a placeholder such as `${NAME}`.
+    keys_with_placeholder: OnceLock<Vec<EtcdKey>>,
 }
 
 impl Stored {
@@ -35,15 +37,16 @@ impl Stored {
         self.objects.is_empty()
     }
 
-    /// Adds the objects of `others` whose names aren't known here.
-    pub(crate) fn or(mut self, others: &Self) -> Self {
-        for (key, object) in &others.objects {
+    /// Adds the former versions of Etcds that have moved here. An object that is here already wins.
+    pub(crate) fn with_moved(mut self, moved: &Self) -> Self {
+        for (key, object) in &moved.objects {
             self.objects.entry(key.clone()).or_insert_with(|| object.clone());
         }
 
-        self.unclear.extend(others.unclear.clone());
+        self.unclear.extend(moved.unclear.clone());
+        // The caches are out of date.
         self.namespaces.take();
-        self.unknown.take();
+        self.keys_with_placeholder.take();
         self
     }
 
@@ -52,7 +55,7 @@ impl Stored {
         self.objects.keys()
     }
 
-    /// Whether an object has been in a cluster, and so isn't only a former manifest.
+    /// Whether any of the objects was read from a cluster, and so isn't only a former manifest.
     pub(crate) fn is_from_cluster(&self) -> bool {
         self.objects.values().any(|object| {
             object.pointer("/metadata/uid").is_some()
@@ -102,7 +105,7 @@ impl Stored {
         let mut keys: Vec<&EtcdKey> = if has_placeholder(key) {
             self.keys().collect()
         } else {
-            self.unknown
+            self.keys_with_placeholder
                 .get_or_init(|| self.keys().filter(|key| has_placeholder(key)).cloned().collect())
                 .iter()
                 .collect()
@@ -114,8 +117,9 @@ impl Stored {
             .collect()
     }
 
-    /// Returns the namespaces of the objects that a key may mean. Either side can omit the
-    /// namespace.
+    /// Returns the namespaces of the objects that a key may mean: the key's own if the name is
+    /// stored there, otherwise the empty one if the name is stored without a namespace. Failing
+    /// both, a key without a namespace may mean any object with its name.
     pub(super) fn namespaces_that_fit(&self, (own, name): &EtcdKey) -> &[String] {
         let by_name = self.namespaces.get_or_init(|| self.index_namespaces());
 
@@ -145,7 +149,8 @@ impl Lint {
     /// name, the later one counts. Also returns findings about the text, because an update of an
     /// Etcd that can't be read would look like a creation.
     pub fn stored(&self, source: Source) -> (Stored, Linted) {
-        let file = reader::read(if super::is_bulk(source.text()) { "" } else { source.text() });
+        let is_skipped = super::is_large_without_etcd(source.text());
+        let file = reader::read(if is_skipped { "" } else { source.text() });
         let mut objects = HashMap::new();
         let mut findings = Vec::new();
 
@@ -206,6 +211,7 @@ pub(super) fn as_joined(manifest: &Value) -> Option<Value> {
     Some(joined)
 }
 
+/// Returns the key of a manifest, with its wrapper. `namespace` is the default namespace.
 pub(super) fn key(manifest: Manifest<'_>, namespace: Option<&str>) -> EtcdKey {
     let (namespace, name) = own_key(manifest.part, namespace);
     let Some(wrapper) = manifest.wrapper else { return (namespace, name) };
@@ -236,11 +242,12 @@ pub(super) fn format_key((namespace, name): &EtcdKey) -> String {
     if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") }
 }
 
+/// Returns the key in an object's own metadata, without any wrapper.
 pub(super) fn own_key(object: Part<'_>, namespace: Option<&str>) -> EtcdKey {
     let metadata = object.field("metadata");
     let text = |name: &str| metadata?.text_of(name).filter(|text| !text.is_empty());
     let namespace = text("namespace").or(namespace).unwrap_or_default();
-    // One placeholder may stand for all metadata.
+    // In `metadata: ${METADATA}`, the placeholder serves as the name.
     let name = text("name").or_else(|| metadata?.text());
     (namespace.to_owned(), name.unwrap_or_default().to_owned())
 }

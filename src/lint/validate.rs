@@ -18,6 +18,9 @@ use crate::lint::manifest::Part;
 use crate::rules::{self, Findings, NAMESPACE, View, bare_keys, overlapping_prefix};
 use crate::webhook::admission::{Policy, find_mistyped_status, rewrite, validate_write};
 
+/// The user of a request, which a manifest doesn't name.
+const NO_USER: &str = "";
+
 impl Lint {
     /// Returns the findings in an Etcd. `old` is the stored object that the Etcd replaces, if there
     /// is one. `backups` has the places of other Etcds' backups, and `found_backups` gets the place
@@ -49,6 +52,7 @@ impl Lint {
 
         let mut found = validate_with(&self.policy, manifest);
         if namespace.is_empty() {
+            // Drop the violations that rest on a comparison with the unknown namespace.
             found
                 .all
                 .retain(|finding| !finding.is_violation() || finding.related != Some(NAMESPACE));
@@ -66,24 +70,28 @@ impl Lint {
         }
         findings.extend(found.warnings().map(locate));
 
+        // Without `--with-controller`, etcd-druid is assumed. Validate again to see which findings
+        // hold only then. Any `controller_user` selects etcd-warden's controller.
         if self.policy.rules.operator() == Operator::Druid && !findings.is_empty() {
-            let mut ours = self.policy.clone();
-            ours.rules.controller_user = Some(String::new());
-            let mut for_controller = validate_with(&ours, part.value());
+            let mut with_controller = self.policy.clone();
+            with_controller.rules.controller_user = Some(String::new());
+            let mut for_controller = validate_with(&with_controller, part.value());
             for_controller.all.extend(check_metadata(part));
-            advice::qualify(&mut findings, &found, &for_controller, advice::ONLY_FOR_DRUID);
+            advice::note_assumption(&mut findings, &found, &for_controller, advice::ONLY_FOR_DRUID);
         }
+        // Likewise, see which findings hold only if the apply removes the stored fields that the
+        // manifest lacks.
         if !findings.is_empty()
             && let Some(kept) =
                 old.as_ref().and_then(|old| with_unattributed_fields(&part.value(), old))
         {
             let mut if_kept = validate_with(&self.policy, kept);
             if_kept.all.extend(check_metadata(part));
-            advice::qualify(&mut findings, &found, &if_kept, advice::ONLY_IF_REMOVED);
+            advice::note_assumption(&mut findings, &found, &if_kept, advice::ONLY_IF_REMOVED);
         }
         if self.policy.rules.operator() == Operator::Druid {
-            let replaced = find_replaced(part, old.as_ref());
-            findings.extend(replaced.into_iter().map(|finding| finding.about(&object)));
+            let deprecated_fields = find_replaced(part, old.as_ref());
+            findings.extend(deprecated_fields.into_iter().map(|finding| finding.about(&object)));
         }
 
         Validated { findings, left_out: found.left_out, is_rejected: false }
@@ -117,6 +125,7 @@ impl Lint {
 
 /// Returns where an Etcd stores backups, with the Etcd's qualified name.
 fn find_backup_place(manifest: &Value, namespace: &str) -> Option<(BackupPlace, String)> {
+    // Skip the parsing for an Etcd without a store.
     manifest.pointer("/spec/backup/store")?;
 
     let text = manifest.to_string();
@@ -146,6 +155,7 @@ fn validate_as_sent(
     let old_view = old_etcd.as_ref().map(|old| View::new(old, namespace));
     let mut more_warnings = Vec::new();
     if let Some(place) = view.new_backup_place(old_view.as_ref()) {
+        // Name another Etcd that backs up to the same place, for the rule `backup-store-shared`.
         let own = qualified_name(&view);
         view.backup_place_of =
             backups.names_at(&place).find(|other| !placeholder::may_equal(other, &own)).cloned();
@@ -158,14 +168,16 @@ fn validate_as_sent(
         more_warnings.extend(find_mistyped_status(stored, "oldObject.status"));
     }
 
-    let mut found = validate_write(&view, old_view.as_ref(), "", policy, more_warnings);
-    if old.is_some_and(|old| old.get("spec") == new.get("spec")) {
+    let mut found = validate_write(&view, old_view.as_ref(), NO_USER, policy, more_warnings);
+    let is_spec_unchanged = old.is_some_and(|old| old.get("spec") == new.get("spec"));
+    if is_spec_unchanged {
+        // A violation that is already stored gets a warning only if the spec is edited.
         found.remove_ratcheted();
     }
     found.all.splice(..0, mutation.warnings);
 
     Unknowns::new(&new, old).replace_dependent_findings(&mut found, || {
-        validate_write(&view, None, "", policy, Vec::new())
+        validate_write(&view, None, NO_USER, policy, Vec::new())
     });
     found.enforce();
     found
@@ -192,17 +204,20 @@ fn qualified_name(view: &View<'_>) -> String {
     }
 }
 
-/// Advises quotes for values that YAML reads as another type than a string. If the value would also
-/// be invalid in quotes, explains why. Validates all such values at once.
+/// Advises quotes for values that must be strings, but that YAML reads as another type, such as
+/// `true`. Validates the manifest once more with all of them in quotes, and explains it if a value
+/// is still invalid then.
 fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) -> Findings) {
-    let mut whole = None;
+    // The manifest as JSON, built on first use.
+    let mut manifest_json = None;
     let mut unquoted = Vec::new();
     for finding in
         found.all.iter_mut().filter(|finding| finding.needs_string && finding.is_violation())
     {
         let written = part.written(part.at_field(finding.written_field()).span);
-        // The filter has seen only a scalar. Anything else can't simply be put in quotes.
-        let is_scalar = whole
+        // The fix will show `written`, so that must be a scalar in which the filter for credentials
+        // has hidden nothing.
+        let is_scalar = manifest_json
             .get_or_insert_with(|| part.value())
             .pointer(part.pointer(finding.written_field()).as_str())
             .is_some_and(|value| !value.is_array() && !value.is_object());
@@ -211,7 +226,7 @@ fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) 
         }
     }
 
-    let Some(mut quoted) = whole else { return };
+    let Some(mut quoted) = manifest_json else { return };
     if unquoted.is_empty() {
         return;
     }

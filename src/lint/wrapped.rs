@@ -24,17 +24,18 @@ const WRAPPERS: [Wrapper; 5] = [
         path: &["spec", "manifestWorkTemplate", "workload", "manifests"],
     },
     Wrapper { group: "template.openshift.io", kind: TEMPLATE_KIND, path: &["objects"] },
+    // OpenShift's older templates have `apiVersion: v1`, which `find_wrapper` reads as the group.
     Wrapper { group: "v1", kind: TEMPLATE_KIND, path: &["objects"] },
 ];
 
 /// The fields of any object in which an Etcd is a copy or a patch, and not a manifest.
 const IGNORED_FIELDS: [&str; 4] = ["metadata", "status", "patches", "patchesStrategicMerge"];
 
-/// Returns the whole manifests in an object of a known kind. Returns none if the manifests may be
-/// completed from elsewhere.
+/// Returns the manifests in one of the [`WRAPPERS`]. Returns none if they may be incomplete, so
+/// that the rules would report missing fields by mistake.
 pub(super) fn manifests(object: Part<'_>) -> Vec<Part<'_>> {
     let Some(wrapper) = find_wrapper(object) else { return Vec::new() };
-    if is_partial(object) {
+    if may_be_incomplete(object) {
         return Vec::new();
     }
 
@@ -43,7 +44,7 @@ pub(super) fn manifests(object: Part<'_>) -> Vec<Part<'_>> {
         return found.items().collect();
     }
 
-    // Crossplane names a manifest without a name after the enclosing Object.
+    // A manifest without a name is incomplete: Crossplane gives it the enclosing Object's name.
     if find_at_path(found, &["metadata", "name"]).is_some() { vec![found] } else { Vec::new() }
 }
 
@@ -56,21 +57,24 @@ fn find_wrapper(object: Part<'_>) -> Option<&'static Wrapper> {
     WRAPPERS.iter().find(|wrapper| wrapper.kind == kind && group.ends_with(wrapper.group))
 }
 
-/// Whether the manifests in an object are applied by themselves, and not as a part of that object.
+/// Whether an object is an `OpenShift` template. Its manifests are applied by themselves, and not
+/// as a part of that object.
 pub(super) fn is_template(object: Part<'_>) -> bool {
     object.text_of("kind") == Some(TEMPLATE_KIND)
 }
 
-/// Whether an object only reads what the manifests name, or patches the manifests with values of
-/// other objects.
-fn is_partial(object: Part<'_>) -> bool {
+/// Whether the manifests in a wrapper may lack fields: the wrapper patches them with values of
+/// other objects, or it doesn't create the objects that they name.
+fn may_be_incomplete(object: Part<'_>) -> bool {
     let list =
         |name| find_at_path(object, &["spec", name]).into_iter().flat_map(|list| list.items());
     let policies: Vec<&str> =
         list("managementPolicies").filter_map(|policy| policy.text()).collect();
     let strategy = |config| find_at_path(config, &["updateStrategy", "type"])?.text();
+    // Crossplane has `managementPolicies` and `references`, a `ManifestWork` `manifestConfigs`.
+    let may_create = policies.is_empty() || policies.contains(&"*") || policies.contains(&"Create");
     list("references").any(|reference| reference.field("patchesFrom").is_some())
-        || !(policies.is_empty() || policies.contains(&"*") || policies.contains(&"Create"))
+        || !may_create
         || list("manifestConfigs").any(|config| strategy(config) == Some("ReadOnly"))
 }
 

@@ -11,11 +11,12 @@ use std::path::{Path, PathBuf};
 pub(crate) enum Before {
     /// Nothing: all manifests are new.
     Nothing,
-    /// The same stored objects for every file, and the findings in the file of `--old`.
+    /// `--old`: the same stored objects for every file, and the findings in the file that has them.
     Same(Box<Stored>, Linted),
-    /// Like `Same`, but the manifests replace all stored objects.
+    /// `--old` with `--complete`: like `Same`, but a stored Etcd without a manifest is reported as
+    /// removed.
     Complete(Box<Stored>, Linted),
-    /// What each file contained at a revision.
+    /// `--against`: what each file contained at a revision.
     At(GitRevision),
 }
 
@@ -41,8 +42,7 @@ pub(crate) enum OldFileError {
 }
 
 impl Before {
-    /// Reads the stored objects from a file. `is_complete` says that the manifests replace all
-    /// stored objects.
+    /// Reads the stored objects from the file of `--old`. `is_complete` is the flag `--complete`.
     pub(crate) fn read_old(
         path: &Path,
         is_complete: bool,
@@ -56,10 +56,13 @@ impl Before {
 
         let (stored, linted) = lint.stored(Source::new(&input.name, text));
         if is_complete {
+            // The file is often the former output of Helm or kustomize, and may have no Etcd yet.
             let stored = if stored.is_from_cluster() { stored } else { stored.without_status() };
             return Ok(Self::Complete(Box::new(stored), linted));
         }
-        if stored.is_empty() && !linted.unreadable {
+        // A syntax error may hide the Etcds, and is reported later with the other findings.
+        let has_syntax_errors = linted.unreadable;
+        if stored.is_empty() && !has_syntax_errors {
             let first = linted.report.findings.into_iter().next();
             return Err(first.map_or(OldFileError::NoEtcd, |finding| {
                 OldFileError::NoUsableEtcd(finding.message)
@@ -77,8 +80,8 @@ impl Before {
         }
     }
 
-    /// Whether there is anything to replace.
-    pub(super) fn is_something(&self) -> bool {
+    /// Whether the manifests are compared with stored objects or with a revision.
+    pub(super) fn is_comparison(&self) -> bool {
         !matches!(self, Self::Nothing)
     }
 
@@ -96,9 +99,11 @@ impl Before {
         LintedUpdate { linted, keys, former: None }
     }
 
-    /// Returns the findings in the stored objects that every file is compared with, and the
-    /// findings about the Etcds that are gone from these paths. `present` has the Etcds of the
-    /// inputs, unless an input can't be read: the Etcds of that input would look removed.
+    /// Returns the findings in the file of `--old`, and those about Etcds that are gone from
+    /// `paths`.
+    ///
+    /// `present` has the Etcds of all inputs. It is `None` if an input can't be read. No Etcd is
+    /// reported as gone then, since that input may have it.
     pub(super) fn into_findings(
         self,
         paths: &[PathBuf],
@@ -138,25 +143,36 @@ fn validate_against(
     let stored = stored.without_status();
 
     let (mut linted, keys) = lint.text_with_keys(Source::new(&input.name, text.clone()), &stored);
+    // An Etcd that is new in this file may have moved here from another one. The search for moves
+    // parses every changed file, so it runs only now, and the file is then linted again.
     if linted.counts.creations > 0
         && let Some(moved) = revision.moved_to(input, lint)
     {
-        linted = lint.text(Source::new(&input.name, text), &stored.or(moved));
+        linted = lint.text(Source::new(&input.name, text), &stored.with_moved(moved));
     }
 
-    let matters = former.unreadable && is_changed;
-    let former = matters.then(|| keep_syntax_errors(former, linted.counts.creations, lint));
+    // The syntax errors of an unchanged file are in `linted` already.
+    let had_syntax_errors = former.unreadable;
+    let former = if had_syntax_errors && is_changed {
+        Some(keep_syntax_errors(former, linted.counts.creations, lint))
+    } else {
+        None
+    };
     LintedUpdate { linted, keys, former }
 }
 
-/// Keeps and explains only the syntax errors in a file's former text. The errors may hide the
-/// objects that the file's new Etcds replace. If the file has no new Etcds, nothing is hidden, and
-/// the errors are only warnings: a user must be able to fix the file.
-fn keep_syntax_errors(mut before: Linted, creations: usize, lint: &Lint) -> Linted {
-    before.unreadable = creations > 0;
-    before.report.findings.retain(|finding| finding.rule == "syntax");
-    for finding in &mut before.report.findings {
-        if creations > 0 {
+/// Reduces the findings in a file's former text to the syntax errors. `creations` counts the Etcds
+/// in the present text for which no former version was found.
+///
+/// Such an Etcd may really update one that a syntax error hides, so the run must fail. Without
+/// such Etcds, the errors become warnings: otherwise no change could repair the file.
+fn keep_syntax_errors(mut former: Linted, creations: usize, lint: &Lint) -> Linted {
+    let may_hide_update = creations > 0;
+    // `lint` exits with status 2 if any result is `unreadable`.
+    former.unreadable = may_hide_update;
+    former.report.findings.retain(|finding| finding.rule == "syntax");
+    for finding in &mut former.report.findings {
+        if may_hide_update {
             finding.add_help(
                 "what is new in the file may be an update: compare with another revision, or with \
                  --old",
@@ -166,5 +182,5 @@ fn keep_syntax_errors(mut before: Linted, creations: usize, lint: &Lint) -> Lint
         }
     }
 
-    before
+    former
 }

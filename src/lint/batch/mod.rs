@@ -42,8 +42,8 @@ struct InputResult {
     linted: Linted,
     /// The syntax errors in the input's former text, if the input has changed.
     former: Option<Linted>,
-    /// The keys of the input's Etcds, or none for a patch or a template. `None` if the input can't
-    /// be read.
+    /// The keys of the input's Etcds. The list is empty for a kustomize patch or a Helm template.
+    /// `None` if the input can't be read, so that its Etcds aren't known.
     present: Option<Vec<EtcdKey>>,
     /// Whether the input lacks fields that a kustomize overlay sets.
     is_base: bool,
@@ -68,14 +68,15 @@ pub(crate) fn validate(
 
     let bases = checked.iter().filter(|file| file.is_base).count();
     let changed_kustomizations = before.changed_kustomizations(inputs);
-    let present: Option<Vec<&Vec<EtcdKey>>> =
+    // One input that can't be read makes the whole `None`.
+    let keys_by_file: Option<Vec<&Vec<EtcdKey>>> =
         checked.iter().map(|file| file.present.as_ref()).collect();
     let present: Option<HashSet<EtcdKey>> =
-        present.map(|files| files.into_iter().flatten().cloned().collect());
+        keys_by_file.map(|files| files.into_iter().flatten().cloned().collect());
 
     let (files, former): (Vec<_>, Vec<_>) =
         checked.into_iter().map(|file| (file.linted, file.former)).unzip();
-    let before = before.is_something().then(|| {
+    let before = before.is_comparison().then(|| {
         let findings = before.into_findings(paths, inputs, present.as_ref(), lint);
         findings.into_iter().chain(former.into_iter().flatten()).collect()
     });
@@ -90,9 +91,11 @@ fn check_input(
 ) -> InputResult {
     static LARGE_INPUT_LOCK: Mutex<()> = Mutex::new(());
 
-    let _alone = input.is_large().then(|| LARGE_INPUT_LOCK.lock());
+    // Large inputs are validated one at a time, which limits the memory.
+    let _guard = input.is_large().then(|| LARGE_INPUT_LOCK.lock());
     let mut checked: InputResult = match input.read_text() {
-        // kustomize prints nothing once the last resource is gone.
+        // An empty pipe is an error, but still counts as "no Etcds" for the search for removed
+        // ones: kustomize prints nothing once the last resource is gone.
         Ok(text) if input.is_empty_pipe(&text) => {
             let linted = Linted::unreadable(&input.name, &ReadError::EmptyPipe.to_string());
             InputResult { present: Some(Vec::new()), ..linted.into() }
@@ -107,7 +110,7 @@ fn check_input(
         Err(why) => Linted::unreadable(&input.name, &why.to_string()).into(),
     };
 
-    // Only findings need the text.
+    // Free the text, unless the output will show excerpts of it.
     if checked.linted.report.findings.is_empty() {
         checked.linted.report.source = Source::new(&input.name, "");
     }
@@ -123,6 +126,8 @@ fn check_manifests(
     before: &Before,
 ) -> InputResult {
     let LintedUpdate { mut linted, keys, former } = before.validate(lint, input, text);
+    // A kustomize base may lack fields that its overlays' patches set. `complete_base` drops the
+    // findings about such fields, so a file without findings needs no search for patches.
     let path = if linted.report.findings.is_empty() { None } else { input.path() };
     let patches = path.and_then(|path| kustomizations.patches_of(path));
     let is_base = patches.is_some_and(|patches| complete_base(&mut linted, &patches));

@@ -77,8 +77,8 @@ impl Finding {
         );
     }
 
-    /// Returns the finding of a rule about a field. Only a text shows whether a required value is
-    /// missing or empty.
+    /// Returns the finding of a rule about a field. To the message `Required value`, it adds
+    /// whether the field is missing or empty, which `place` shows.
     pub(crate) fn at_field(
         level: Level,
         rule: &str,
@@ -97,7 +97,8 @@ impl Finding {
     }
 }
 
-/// Whether a message rejects the key in the brackets of the field, and not the value.
+/// Whether a message rejects the key of a map, and not its value, as `Invalid value: "a b": …` does
+/// for the field `spec.labels[a b]`.
 pub(crate) fn is_about_its_key(field: &str, what: &str) -> bool {
     let Some((_, key)) = field.strip_suffix(']').and_then(|field| field.split_once('[')) else {
         return false;
@@ -108,7 +109,7 @@ pub(crate) fn is_about_its_key(field: &str, what: &str) -> bool {
 
 /// Returns the message for a required value that is missing or empty.
 fn describe_required(field: &str, place: Location) -> String {
-    // A key of a map can have dots.
+    // The name is what follows the last dot, unless that dot is in a map's key: `labels[a.b/c]`.
     let key = field.strip_suffix(']').and_then(|field| field.rsplit_once('[')).map(|(_, key)| key);
     let name =
         key.filter(|key| key.contains('.')).or_else(|| field.rsplit('.').next()).unwrap_or(field);

@@ -1,4 +1,5 @@
-//! Splits a message of an older audit log, whose records have problem and fix only as one text.
+//! A message in two parts: the problem and the fix. Older audit records have both as one text,
+//! which [`Sentence::read`] splits.
 
 /// A problem and the fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,9 +19,9 @@ const REQUIRED_PREFIX: &str = "Required value: ";
 pub(super) const REQUIRED_VALUE: &str = "Required value";
 
 impl Sentence {
-    /// Splits a message of the server, with or without the rule's id at the end. In messages of the
-    /// catalogue, the fix is the last sentence, or follows the last semicolon. Nothing else follows
-    /// `Required value`.
+    /// Splits a message of the server, with or without the rule's id at the end. The fix is all
+    /// that follows `Required value: `, otherwise the last of several sentences, otherwise what
+    /// follows the last semicolon.
     pub(crate) fn read(message: &str, rule: &str) -> Self {
         let end = format!(" [{rule}]");
         let message = message.strip_suffix(end.as_str()).unwrap_or(message);
@@ -28,8 +29,8 @@ impl Sentence {
             return Self::new(&format!("{before}{REQUIRED_VALUE}"), Some(what_to_do));
         }
         if rule == TYPE_RULE
-            && let Some((what, found)) = last_outside_quotes(message, ": write ")
-            && let Some((expected, found)) = last_outside_quotes(found, "; ")
+            && let Some((what, rest)) = last_outside_quotes(message, ": write ")
+            && let Some((expected, found)) = last_outside_quotes(rest, "; ")
         {
             return Self::new(&format!("{what}: {found}"), Some(&format!("write {expected}")));
         }
@@ -45,11 +46,11 @@ impl Sentence {
     }
 }
 
-/// Splits before the last sentence. A full stop is also part of `e.g.`, and of lists of the
-/// characters in a name.
+/// Splits before the last sentence. A full stop counts only before a capital letter, since `e.g.`
+/// and lists of allowed characters have full stops too.
 fn last_sentence(message: &str) -> Option<(&str, &str)> {
-    let begins = |rest: &str| rest.starts_with(|first: char| first.is_ascii_uppercase());
-    outside_quotes(message, ". ").filter(|(_, rest)| begins(rest)).last()
+    let begins_sentence = |rest: &str| rest.starts_with(|first: char| first.is_ascii_uppercase());
+    outside_quotes(message, ". ").filter(|(_, rest)| begins_sentence(rest)).last()
 }
 
 /// Splits at the last separator outside of a quoted value.

@@ -1,4 +1,7 @@
 //! A named text, with the lookup of lines and columns.
+//!
+//! Messages show excerpts of the text, which may contain credentials. So a source also knows which
+//! parts an excerpt may show at all, and which values within them it must mask.
 
 use std::cmp::Reverse;
 
@@ -18,7 +21,7 @@ pub struct Source {
     lines: Vec<usize>,
     /// Byte offsets, each with the number of characters before the offset.
     checkpoints: Vec<(usize, usize)>,
-    /// The parts that a message may show, if not all.
+    /// The parts that a message may show, sorted. `None` if it may show the whole text.
     quotable: Option<Vec<Span>>,
     /// The parts that may be credentials, each with the words that a message shows instead. They
     /// are sorted, and don't overlap.
@@ -61,17 +64,17 @@ impl Source {
     /// The rest of a text may be a Secret.
     pub(crate) fn quote_only(&mut self, parts: impl IntoIterator<Item = Span>) {
         let widen = |part: Span| {
-            let first = self.line_start(self.line_of(part.start));
-            let last = self.line(self.line_of(part.end)).end.max(part.end);
-            let before = Span::new(first, part.start).of(&self.text);
+            let line_start = self.line_start(self.line_of(part.start));
+            let line_end = self.line(self.line_of(part.end)).end.max(part.end);
+            let before = Span::new(line_start, part.start).of(&self.text);
             let after =
-                Span::new(part.end, last).of(&self.text).trim_start_matches([' ', '\t', ',']);
+                Span::new(part.end, line_end).of(&self.text).trim_start_matches([' ', '\t', ',']);
 
-            let is_indented = before.chars().all(|character| " \t-".contains(character));
-            let is_last = after.trim_end().is_empty() || after.starts_with('#');
+            let is_first_in_line = before.chars().all(|character| " \t-".contains(character));
+            let is_last_in_line = after.trim_end().is_empty() || after.starts_with('#');
             Span::new(
-                if is_indented { first } else { part.start },
-                if is_last { last } else { part.end },
+                if is_first_in_line { line_start } else { part.start },
+                if is_last_in_line { line_end } else { part.end },
             )
         };
         let mut parts: Vec<Span> = parts.into_iter().map(widen).collect();
@@ -82,7 +85,8 @@ impl Source {
     /// Lets messages show other words instead of these parts.
     pub(crate) fn mask(&mut self, mut masks: Vec<(Span, String)>) {
         masks.retain(|(span, _)| !span.is_empty());
-        // Of two masks for one value, the shorter one shows less.
+        // Of overlapping masks, only the first in this order stays. For one start, that is the mask
+        // that covers most, and then the one with the shortest words, which reveal least.
         masks.sort_by_key(|(span, words)| (span.start, Reverse(span.end), words.len()));
         masks.dedup_by(|(later, _), (kept, _)| later.start < kept.end);
         self.masks = masks;

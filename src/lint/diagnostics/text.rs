@@ -44,7 +44,7 @@ impl Style {
 
     /// Adapts the style to a terminal with this number of columns. Longer lines are cut around the
     /// underlined text, so that the terminal doesn't wrap a line and each mark stays below the
-    /// marked text. A longer headline is wrapped, which elsewhere stays one line for `grep`.
+    /// marked text. The headline is wrapped only on a terminal: in a pipe, `grep` needs one line.
     pub(crate) fn for_terminal(self, columns: usize) -> Self {
         Self { width: Some(columns.clamp(*WIDTH_RANGE.start(), *WIDTH_RANGE.end())), ..self }
     }
@@ -64,8 +64,8 @@ pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
         }
         None => title.element(Origin::path(escaped(&source.name))),
     };
-    let far = finding.place.and_then(|place| describe_far_alias(source, place));
-    for note in describe_subject(finding).into_iter().chain(far) {
+    let far_alias = finding.place.and_then(|place| describe_far_alias(source, place));
+    for note in describe_subject(finding).into_iter().chain(far_alias) {
         group = group.element(SnippetLevel::NOTE.message(note));
     }
     if let Some(help) = &finding.help {
@@ -82,17 +82,17 @@ pub fn render(source: &Source, finding: &Finding, style: Style) -> String {
     format!("{}\n{rest}", wrapped(headline, style.width, "    "))
 }
 
-/// Corrects the column in the line below the title. The renderer only gets a part of the line, and
-/// counts from the start of that part.
+/// Corrects the column in `--> FILE:LINE:COLUMN`, below the title. The renderer gets only a part of
+/// a long line, and counts from the start of that part.
 fn correct_column(mut shown: String, Position { line, column }: Position) -> String {
-    let below = shown.find('\n').map_or(0, |title| title + 1);
+    let start = shown.find('\n').map_or(0, |title_end| title_end + 1);
     let end =
-        shown.get(below..).and_then(|rest| rest.find('\n')).map_or(shown.len(), |at| below + at);
-    let mark = format!(":{line}:");
-    if let Some(at) = shown.get(below..end).and_then(|place| place.rfind(&mark)) {
-        let digits = below + at + mark.len();
-        let count = shown.bytes().skip(digits).take_while(u8::is_ascii_digit).count();
-        shown.replace_range(digits..digits + count, &column.to_string());
+        shown.get(start..).and_then(|rest| rest.find('\n')).map_or(shown.len(), |at| start + at);
+    let before_column = format!(":{line}:");
+    if let Some(at) = shown.get(start..end).and_then(|location| location.rfind(&before_column)) {
+        let column_at = start + at + before_column.len();
+        let digits = shown.bytes().skip(column_at).take_while(u8::is_ascii_digit).count();
+        shown.replace_range(column_at..column_at + digits, &column.to_string());
     }
 
     shown
@@ -198,7 +198,8 @@ fn surrounding_lines(source: &Source, span: Span) -> Span {
     Span::new(start, end.min(source.line(last).end).max(start))
 }
 
-/// A part of a text, with its masks, in which visible characters replace control characters.
+/// A part of a source as it is shown: masks replace what may be credentials, and visible characters
+/// replace control characters. Both change the length, so `pieces` maps offsets to `text`.
 struct SourceExcerpt<'s> {
     source: &'s Source,
     text: String,
@@ -214,7 +215,7 @@ struct ExcerptPiece {
     start: usize,
     /// Where the piece begins in the excerpt.
     shown: usize,
-    /// The length of a mask's words.
+    /// The length of the words that a mask shows. `None` if the piece is no mask.
     mask_bytes: Option<usize>,
 }
 

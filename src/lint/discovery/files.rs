@@ -13,8 +13,8 @@ use walkdir::{DirEntry, WalkDir};
 /// The path that means standard input on a command line.
 pub(crate) const STDIN: &str = "-";
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
-/// How the names of files begin that programs leave next to a manifest: the lock of Emacs, and the
-/// attributes of macOS.
+/// How the names of *leftovers* begin: files that programs leave next to a manifest, namely the
+/// lock of Emacs and the attributes of macOS.
 const LEFTOVER_PREFIXES: [&str; 2] = [".#", "._"];
 
 /// Maximum size of a file in bytes: many times more than an API server accepts.
@@ -109,7 +109,7 @@ impl Input {
         }
     }
 
-    /// Whether the input may take much memory.
+    /// Whether the input may take much memory. The size of standard input isn't known, so it may.
     pub(crate) fn is_large(&self) -> bool {
         self.path()
             .is_none_or(|path| fs::metadata(path).is_ok_and(|found| found.len() > LARGE_FILE_BYTES))
@@ -168,12 +168,12 @@ fn decode_within_limits(bytes: &[u8]) -> Result<String, ReadError> {
 /// each file once, under the first name that is found.
 pub(crate) fn find_inputs(paths: &[PathBuf]) -> Vec<Input> {
     let mut seen = HashSet::new();
-    // pre-commit and `git ls-files` name leftovers, too. Someone who names nothing else means the
-    // leftovers.
-    let has_others = paths.iter().any(|path| !is_leftover(path));
+    // Skip leftovers, which pre-commit and `git ls-files` pass along with the manifests. But if all
+    // paths are leftovers, the user has named them on purpose.
+    let skips_leftovers = paths.iter().any(|path| !is_leftover(path));
     paths
         .iter()
-        .filter(|path| !(has_others && is_leftover(path)))
+        .filter(|path| !(skips_leftovers && is_leftover(path)))
         .flat_map(
             |path| if path.is_dir() { find_in_folder(path) } else { vec![Input::from_path(path)] },
         )

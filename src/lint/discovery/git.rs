@@ -50,11 +50,12 @@ struct Repository {
     root: PathBuf,
     /// The commit of the revision in this repository.
     commit: String,
-    /// Files that existed at the revision, and whether each was a symbolic link.
-    known: HashMap<PathBuf, bool>,
+    /// The files that existed at the revision.
+    former_files: HashMap<PathBuf, BlobKind>,
     /// The manifests that have changed since, and the inputs that are new, each with the content at
-    /// the revision.
+    /// the revision. The content is empty for a new file and for a link.
     changed: HashMap<PathBuf, Vec<u8>>,
+    /// The Etcds that have moved between the changed files, computed on first use.
     moved: OnceLock<Moved>,
 }
 
@@ -69,36 +70,38 @@ impl GitRevision {
         }
 
         let mut folders = HashMap::new();
-        let mut roots = HashMap::new();
-        let mut found: Vec<(PathBuf, Vec<PathBuf>)> = Vec::new();
+        // `find_top` guesses a repository's root without Git. Git is asked once for each guess.
+        let mut root_by_guess = HashMap::new();
+        let mut files_by_root: Vec<(PathBuf, Vec<PathBuf>)> = Vec::new();
         for path in inputs.iter().filter_map(Input::path) {
             let folder = folder_of(path);
             // A missing folder is reported when the inputs are read.
             let Ok(real) = folder.canonicalize() else { continue };
             let Some(name) = path.file_name() else { continue };
 
-            let top = find_top(&real).unwrap_or_else(|| real.clone());
-            let root = match roots.entry(top) {
+            let guess = find_top(&real).unwrap_or_else(|| real.clone());
+            let root = match root_by_guess.entry(guess) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => new.insert(find_root(revision, folder)?),
             };
-            let index = found.iter().position(|(known, _)| known == root).unwrap_or_else(|| {
-                found.push((root.clone(), Vec::new()));
-                found.len() - 1
+            let known_index = files_by_root.iter().position(|(known, _)| known == root);
+            let index = known_index.unwrap_or_else(|| {
+                files_by_root.push((root.clone(), Vec::new()));
+                files_by_root.len() - 1
             });
 
             let Ok(within) = real.strip_prefix(root) else {
                 return Err(AgainstError::no_repository(revision, folder));
             };
 
-            if let Some((_, files)) = found.get_mut(index) {
+            if let Some((_, files)) = files_by_root.get_mut(index) {
                 files.push(within.join(name));
             }
             folders.insert(folder.to_owned(), (index, within.to_owned()));
         }
 
         let repositories =
-            found.into_iter().map(|(root, files)| Repository::read(revision, root, files));
+            files_by_root.into_iter().map(|(root, files)| Repository::read(revision, root, files));
         Ok(Self {
             name: revision.to_owned(),
             repositories: repositories.collect::<Result<_, _>>()?,
@@ -119,12 +122,13 @@ impl GitRevision {
         repository.moved(lint).origins.get(&file)
     }
 
-    /// Reports the Etcds that were in these files and folders, and are in none of the inputs now.
+    /// Reports the Etcds that were in `paths`, and are in none of the inputs now: they were
+    /// removed, or have moved to a file that isn't linted.
     pub(crate) fn removed(&self, paths: &[PathBuf], inputs: &[Input], lint: &Lint) -> Vec<Linted> {
         let given: HashSet<PathBuf> =
             paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
-        let mut gone = HashSet::new();
-        let checked: HashSet<PathBuf> = inputs
+        let mut former_paths = HashSet::new();
+        let input_files: HashSet<PathBuf> = inputs
             .iter()
             .filter_map(|input| self.find(input))
             .map(|(repository, file)| repository.root.join(file))
@@ -133,29 +137,31 @@ impl GitRevision {
         let mut found = Vec::new();
         for repository in &self.repositories {
             let moved = repository.moved(lint);
-            let mut left = Vec::new();
+            let mut moved_out = Vec::new();
             for Move { key, from, to } in &moved.moves {
-                if checked.contains(&repository.root.join(to)) {
-                    // A folder that is gone may be the former name of a given folder.
+                if input_files.contains(&repository.root.join(to)) {
+                    // If the Etcd's former file or folder no longer exists, it may have been
+                    // renamed to one of `paths`. So the Etcds removed from it are reported too.
                     let from = repository.root.join(from);
-                    gone.extend(
+                    former_paths.extend(
                         from.ancestors().take_while(|path| !path.exists()).map(Path::to_owned),
                     );
                 } else {
-                    left.push((from, Removed::by_move(key, to)));
+                    moved_out.push((from, Removed::by_move(key, to)));
                 }
             }
 
-            let left = left
+            let moved_out = moved_out
                 .iter()
                 .map(|(file, removed)| (*file, removed))
                 .filter(|(file, _)| repository.is_within(file, &given));
 
             let removed = moved.removed.iter().filter(|(file, _)| {
-                repository.is_within(file, &given) || repository.is_within(file, &gone)
+                repository.is_within(file, &given) || repository.is_within(file, &former_paths)
             });
+            // An Etcd in a kustomize patch was no object, so its removal deletes none.
             let patches = LazyCell::new(|| repository.former_patches());
-            for (file, removed) in removed.chain(left) {
+            for (file, removed) in removed.chain(moved_out) {
                 if !patches.contains(file) {
                     let text = repository.former_text(file).unwrap_or_default();
                     found.push(lint.removed(
@@ -187,12 +193,12 @@ impl GitRevision {
         present: &str,
     ) -> Result<String, FormerTextError> {
         let Some((repository, file)) = self.find(input) else { return Ok(String::new()) };
-        let bytes = match (repository.known.get(&file), repository.changed.get(&file)) {
+        let bytes = match (repository.former_files.get(&file), repository.changed.get(&file)) {
             (None, _) => return Ok(String::new()),
-            (Some(false), None) => return Ok(present.to_owned()),
-            (Some(false), Some(former)) => former.clone(),
+            (Some(BlobKind::File), None) => return Ok(present.to_owned()),
+            (Some(BlobKind::File), Some(former)) => former.clone(),
             // An unchanged link may lead to a changed file.
-            (Some(true), _) => self.follow_link(repository, &file)?,
+            (Some(BlobKind::Link), _) => self.follow_link(repository, &file)?,
         };
         manifest::decode(&bytes)
             .map_err(|cause| FormerTextError::Encrypted { revision: self.name.clone(), cause })
@@ -216,6 +222,7 @@ impl GitRevision {
             &["cat-file", "--batch", "--follow-symlinks"],
             &object,
         )?;
+        // Git answers with a header line, the content, and a line break.
         let end = answer.iter().position(|byte| *byte == b'\n').unwrap_or(answer.len());
         let (line, rest) = answer.split_at(end);
         let line = String::from_utf8_lossy(line).into_owned();
@@ -252,15 +259,18 @@ fn find_root(revision: &str, folder: &Path) -> Result<PathBuf, AgainstError> {
 fn find_commit(revision: &str, root: &Path) -> Result<String, AgainstError> {
     let outer =
         PathBuf::from(read_git_line(root, &["rev-parse", "--show-superproject-working-tree"])?);
-    let is_inside = Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(root));
+    // Git prints nothing for a repository without a superproject.
+    let is_submodule = outer.is_absolute();
+    let runs_inside = Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(root));
 
     let found = match root.strip_prefix(&outer) {
-        Ok(within) if outer.is_absolute() && !is_inside => {
+        Ok(within) if is_submodule && !runs_inside => {
             let outer_commit = find_commit(revision, &outer)?;
             let recorded = resolve_object(&outer, &format!("{outer_commit}:{}", within.display()));
-            // A submodule that is new had the empty tree.
+            // A submodule that was added after the revision is compared with the empty tree.
             recorded.or_else(|_| read_git_line(root, &["hash-object", "-t", "tree", "--stdin"]))
         }
+        // `^main` excludes a commit, but `rev-parse --verify` would accept it.
         _ if revision.starts_with('^') => {
             return Err(AgainstError::unknown_revision(revision, root));
         }
@@ -280,24 +290,24 @@ impl Repository {
     /// Reads what has changed since a revision. `inputs` are paths in the repository.
     fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, AgainstError> {
         let commit = find_commit(revision, &root)?;
-        // Only a submodule can lack the commit.
+        // A submodule's clone may lack the commit that its superproject has recorded.
         let tree = run_git(&root, &["ls-tree", "-r", "-z", &commit])
             .map_err(|_| AgainstError::unknown_revision(&commit, &root))?;
         let blobs: HashMap<&Path, Blob<'_>> =
-            split_names(&tree).filter_map(parse_tree_entry).collect();
+            split_at_nul(&tree).filter_map(parse_tree_entry).collect();
 
         let differing =
             run_git(&root, &["diff", "--name-only", "--no-renames", "-z", &commit, "--"])?;
         let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
         let differing =
-            split_names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
+            split_at_nul(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
         let new = inputs.iter().map(PathBuf::as_path).filter(|file| !blobs.contains_key(file));
 
         let mut changed = HashMap::new();
         let mut wanted = Vec::new();
         let mut hashes = String::new();
         for file in differing.chain(new) {
-            if let Some(Blob { is_link: false, hash }) = blobs.get(file) {
+            if let Some(Blob { kind: BlobKind::File, hash }) = blobs.get(file) {
                 wanted.push(file);
                 hashes.extend([*hash, "\n"]);
             } else {
@@ -322,8 +332,9 @@ impl Repository {
             changed.insert(file.to_owned(), decrypted.unwrap_or_else(|| content.to_vec()));
         }
 
-        let known = blobs.into_iter().map(|(file, blob)| (file.to_owned(), blob.is_link)).collect();
-        Ok(Self { root, commit, known, changed, moved: OnceLock::new() })
+        let former_files =
+            blobs.into_iter().map(|(file, blob)| (file.to_owned(), blob.kind)).collect();
+        Ok(Self { root, commit, former_files, changed, moved: OnceLock::new() })
     }
 
     fn former_text(&self, file: &Path) -> Option<String> {
@@ -339,7 +350,8 @@ impl Repository {
 
     /// Returns the files that were patches of a kustomization.
     fn former_patches(&self) -> HashSet<PathBuf> {
-        let kustomizations = self.known.keys().filter(|file| kustomize::is_kustomization(file));
+        let kustomizations =
+            self.former_files.keys().filter(|file| kustomize::is_kustomization(file));
         kustomizations
             .flat_map(|file| {
                 kustomize::patches_in(file, &self.former_text(file).unwrap_or_default())
@@ -402,15 +414,23 @@ fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
 }
 
-fn split_names(output: &[u8]) -> impl Iterator<Item = &Path> {
+/// Splits the output of a command with `-z` into records: file names, or lines of `ls-tree`.
+fn split_at_nul(output: &[u8]) -> impl Iterator<Item = &Path> {
     let names = output.split(|byte| *byte == 0).filter(|name| !name.is_empty());
     names.map(|name| Path::new(OsStr::from_bytes(name)))
 }
 
 /// A file in a commit.
 struct Blob<'t> {
-    is_link: bool,
+    kind: BlobKind,
     hash: &'t str,
+}
+
+#[derive(Clone, Copy)]
+enum BlobKind {
+    File,
+    /// A symbolic link.
+    Link,
 }
 
 /// Parses a line of `ls-tree`: mode, type and hash, a tab, the name. Returns `None` unless the line
@@ -421,7 +441,8 @@ fn parse_tree_entry(line: &Path) -> Option<(&Path, Blob<'_>)> {
     let line = line.as_os_str().as_bytes();
     let (object, name) = line.split_at(line.iter().position(|byte| *byte == b'\t')?);
     let (mode, hash) = str::from_utf8(object).ok()?.split_once(" blob ")?;
-    Some((Path::new(OsStr::from_bytes(name.get(1..)?)), Blob { is_link: mode == LINK_MODE, hash }))
+    let kind = if mode == LINK_MODE { BlobKind::Link } else { BlobKind::File };
+    Some((Path::new(OsStr::from_bytes(name.get(1..)?)), Blob { kind, hash }))
 }
 
 /// Runs Git and returns the standard output.
@@ -443,7 +464,7 @@ fn run_git_with_input(
     let mut child = command.spawn().map_err(GitError::NotRun)?;
     let stdin = child.stdin.take();
 
-    // Git writes while reading, and stops reading when the output pipe is full.
+    // Another thread writes the input, since Git stops reading while its output pipe is full.
     let output = thread::scope(|scope| {
         // If Git exits without reading the input, standard error has the reason.
         scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));

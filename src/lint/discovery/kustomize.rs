@@ -15,8 +15,8 @@ const KUSTOMIZATION_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml
 /// How many folders above a patch the kustomization can be, such as for
 /// `patches/prod/replicas.yaml`.
 const FOLDERS_ABOVE: usize = 3;
-/// How deep kustomizations are searched next to a file's folder, such as `overlays/prod` next to
-/// `base`.
+/// How many levels the search for overlays goes up from a file's folder, and then down again, such
+/// as from `base` to `overlays/prod`.
 const FOLDERS_BESIDE: usize = 2;
 
 /// What a kustomization names.
@@ -92,15 +92,16 @@ impl Kustomizations {
     /// Reads the kustomizations in, above and next to the folders of the inputs.
     pub(crate) fn near(inputs: &[Input]) -> Self {
         let files = inputs.iter().filter_map(|input| fs::canonicalize(input.path()?).ok());
-        let own: HashSet<PathBuf> =
+        let input_folders: HashSet<PathBuf> =
             files.filter_map(|file| Some(file.parent()?.to_owned())).collect();
-        let above = own
+        let above = input_folders
             .iter()
             .flat_map(|folder| folder.ancestors().take(FOLDERS_ABOVE + 1))
             .map(Path::to_owned);
-        let parents: HashSet<&Path> = own.iter().flat_map(|folder| search_roots(folder)).collect();
+        let roots: HashSet<&Path> =
+            input_folders.iter().flat_map(|folder| search_roots(folder)).collect();
         let folders: HashSet<PathBuf> =
-            above.chain(parents.into_iter().flat_map(subfolders)).collect();
+            above.chain(roots.into_iter().flat_map(subfolders)).collect();
 
         let read = folders
             .into_iter()
@@ -130,12 +131,13 @@ impl Kustomizations {
     /// Returns the texts of the patches for Etcds that apply to a file. Returns `None` if no
     /// kustomization includes the file.
     pub(crate) fn patches_of(&self, path: &Path) -> Option<Vec<String>> {
-        let mut open: Vec<&PathBuf> =
+        // Collect the kustomizations that include the file, directly or through each other.
+        let mut to_visit: Vec<&PathBuf> =
             self.includers.get(&fs::canonicalize(path).ok()?)?.iter().collect();
         let mut folders = BTreeSet::new();
-        while let Some(folder) = open.pop() {
+        while let Some(folder) = to_visit.pop() {
             if folders.insert(folder) {
-                open.extend(self.includers.get(folder).into_iter().flatten());
+                to_visit.extend(self.includers.get(folder).into_iter().flatten());
             }
         }
 
@@ -150,15 +152,17 @@ impl Kustomizations {
                     patch.file.as_ref().and_then(|file| Input::from_path(file).read_text().ok());
                 format!("{}\n{}", patch.entry, text.unwrap_or_default())
             });
+        // A patch for an Etcd names the kind, in the entry's target or in its own text.
         Some(texts.filter(|text| text.contains(KIND)).collect())
     }
 }
 
 /// Returns the folders below which kustomizations are searched: the folder itself, and up to two
-/// parents in a Git repository, otherwise one parent.
+/// parents within its Git repository. Without a repository, that is one parent.
 fn search_roots(folder: &Path) -> impl Iterator<Item = &Path> {
     let to_root = folder.ancestors().position(|above| above.join(".git").exists());
-    folder.ancestors().take(1 + to_root.map_or(1, |steps| steps.min(FOLDERS_BESIDE)))
+    let parents = to_root.map_or(1, |steps| steps.min(FOLDERS_BESIDE));
+    folder.ancestors().take(1 + parents)
 }
 
 fn subfolders(folder: &Path) -> impl Iterator<Item = PathBuf> {

@@ -168,11 +168,11 @@ impl<'t> Builder<'t> {
             _ => SyntaxError::at(self.text, at, error.info()),
         };
 
-        let is_tab = self.text.get(..at).is_some_and(|before| before.ends_with('\t'));
-        let is_tab = is_tab || found.span.of(self.text) == "\t";
-        let spaces = is_tab.then(|| "indent with spaces".to_owned());
+        let is_after_tab = self.text.get(..at).is_some_and(|before| before.ends_with('\t'));
+        let has_tab = is_after_tab || found.span.of(self.text) == "\t";
+        let tab_help = has_tab.then(|| "indent with spaces".to_owned());
         let help =
-            self.template_help(at).or(spaces).or(found.help).or_else(|| self.directive_help());
+            self.template_help(at).or(tab_help).or(found.help).or_else(|| self.directive_help());
         SyntaxError { help, ..found }
     }
 
@@ -213,17 +213,19 @@ impl<'t> Builder<'t> {
         }
     }
 
-    /// Returns what follows the end of the document, if anything does.
+    /// Returns the text after the end of the document, which kubectl ignores, if there is any.
     fn read_rest(&mut self, root: &Node) -> Result<Option<Span>, SyntaxError> {
         let start = loop {
             match self.next_event() {
                 Ok((Event::DocumentEnd { .. }, _)) => {}
                 Ok((Event::StreamEnd { .. }, _)) => return Ok(None),
                 Ok((_, span)) => break span.start,
-                // Mostly `name value` instead of `name: value`. The parser reads such a line as a
-                // whole document, but not as an object.
+                // If the first line is `name value` instead of `name: value`, the parser takes it
+                // for a whole document, a string, and fails at the next line. Report that error,
+                // unless `...` has ended the document.
                 Err(error)
-                    if !is_object(root) && !self.is_ended(root.span.end, error.span.start) =>
+                    if !is_object(root)
+                        && !self.has_end_marker(root.span.end, error.span.start) =>
                 {
                     return Err(error);
                 }
@@ -234,12 +236,13 @@ impl<'t> Builder<'t> {
         Ok((!rest.is_empty()).then_some(rest))
     }
 
-    /// Whether a line between two positions ends the document.
-    fn is_ended(&self, from: usize, to: usize) -> bool {
+    /// Whether a line between two positions begins with `...`, which ends the document.
+    fn has_end_marker(&self, from: usize, to: usize) -> bool {
         let between = self.text.get(from..to).unwrap_or_default();
         between.lines().skip(1).any(|line| line.starts_with("..."))
     }
 
+    /// Reads the value that begins with `event`. `key` is its key, if it is a field of an object.
     fn read_child(
         &mut self,
         event: Event<'t>,
@@ -249,6 +252,7 @@ impl<'t> Builder<'t> {
         self.written += 1;
         self.budget.values += 1;
         if let Event::Alias { anchor_id: id, .. } = event {
+            // The parser rejects unknown anchors, so one that is missing here is still being read.
             let node = self.anchors.get(&id).cloned();
             let node =
                 node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
@@ -286,7 +290,8 @@ impl<'t> Builder<'t> {
         if child.node.depth > DEPTH_MAX {
             return Err(SyntaxError::too_deep(self.text, place.start));
         }
-        if child.node.size.saturating_sub(self.written) > ALIASED_MAX {
+        let added_by_aliases = child.node.size.saturating_sub(self.written);
+        if added_by_aliases > ALIASED_MAX {
             let help = "kubectl rejects that too: use fewer aliases of values that contain aliases";
             let message = format!("aliases repeat more than {ALIASED_MAX} values");
             return Err(SyntaxError::at(self.text, place.start, message).with_help(help));
@@ -311,15 +316,17 @@ impl<'t> Builder<'t> {
         tag: Option<&Tag>,
         span: Span,
     ) -> Result<Node, SyntaxError> {
-        let text =
-            if matches!(style, ScalarStyle::Plain { implicit: true, .. }) { "" } else { text };
+        // The parser makes up an implicit scalar where a value is omitted, as after `key:`.
+        let is_omitted = matches!(style, ScalarStyle::Plain { implicit: true, .. });
+        let text = if is_omitted { "" } else { text };
         if matches!(style, ScalarStyle::Plain { .. }) && self.flow_depth > 0 {
             self.check_plain_in_flow(text, span)?;
         }
 
         let value = scalar::resolve(text, style, tag)
             .map_err(|error| SyntaxError::new(span, &error.to_string()))?;
-        Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), true))
+        let is_compact = true;
+        Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), is_compact))
     }
 
     /// Rejects the values without quotes that kubectl refuses or reads otherwise within brackets.
@@ -364,6 +371,7 @@ impl<'t> Builder<'t> {
 
             let is_merge = matches!(&event, Event::Scalar { value: text, style, tag, .. }
                 if scalar::is_merge(text, *style, tag.as_deref()));
+            // The key `<<` names no field: it merges the fields of its value into this mapping.
             let name = if is_merge { None } else { Some(self.read_key(event, key)?) };
             let (event, span) = self.next_event()?;
             let value = self.read_child(event, span, Some(key))?;
@@ -425,6 +433,7 @@ struct Mapping {
     /// Keys of the mapping itself, without merged keys, each with a position.
     own: HashMap<String, Span>,
     duplicates: Vec<Duplicate>,
+    /// The value that was read last. A block mapping ends where that value does.
     last: Option<Child>,
 }
 

@@ -171,12 +171,15 @@ impl<'d> Part<'d> {
     }
 }
 
+/// Splits the first name off a path: `.etcd.image` gives `etcd` and `.image`.
 fn split_name(rest: &str) -> (Cow<'_, str>, &str) {
     let name = rest.strip_prefix('.').unwrap_or(rest);
     let (name, behind) = name.split_at(name.find(['.', '[']).unwrap_or(name.len()));
     (Cow::Borrowed(name), behind)
 }
 
+/// Splits a step in brackets off a path. `inner` follows the `[`, and `node` is the value that the
+/// step goes into. In an object, the step is a key, which takes up the rest of the path.
 fn split_brackets<'p>(node: Option<&Node>, inner: &'p str) -> (Cow<'p, str>, &'p str) {
     if let Some(Content::Object(fields)) = node.map(|node| &node.content) {
         let shown = inner.strip_suffix(']').unwrap_or(inner);
@@ -184,7 +187,7 @@ fn split_brackets<'p>(node: Option<&Node>, inner: &'p str) -> (Cow<'p, str>, &'p
             return (Cow::Borrowed(shown), "");
         }
 
-        // Messages contain keys in escaped form.
+        // The path may be from a message, in which the key's control characters are escaped.
         let key = fields.iter().map(|(key, _)| key).find(|key| escaped(key) == shown);
         return (key.map_or(Cow::Borrowed(shown), |key| Cow::Owned(key.clone())), "");
     }
@@ -197,15 +200,16 @@ fn step_into<'n>(node: &'n Node, step: &str) -> Option<&'n Child> {
     node.field(step).or_else(|| node.item(step.parse().ok()?))
 }
 
-/// Returns the position of a value, or of its key if the value is empty or a block.
+/// Returns the position of a value. For an empty value, a block, or a collection of several lines,
+/// that is the key, or without a key the value's first line.
 fn locate(text: &str, child: &Child, alias: Option<Span>, key: Option<Span>) -> Location {
     let value = child.node.span;
     let is_on_one_line = child.node.compact && !value.of(text).contains('\n');
     let is_scalar = matches!(child.node.content, Content::Scalar(_));
-    let span = match key {
-        _ if !value.is_empty() && (is_on_one_line || is_scalar) => value,
-        Some(key) => key,
-        None => value.first_line(text),
+    let span = if !value.is_empty() && (is_on_one_line || is_scalar) {
+        value
+    } else {
+        key.unwrap_or_else(|| value.first_line(text))
     };
     Location { span, alias, key, missing: false }
 }

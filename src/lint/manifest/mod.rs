@@ -48,8 +48,8 @@ pub(crate) struct File {
     pub unread: Vec<Span>,
     /// Comments between two `---` without a document.
     pub loose: Vec<Comment>,
-    /// The line of the error in each document that could not be read, and that calls itself an
-    /// Etcd.
+    /// The line of the error in each unreadable document that has `kind: Etcd`. A message may show
+    /// such a line, but no line of another unreadable document, which may be a Secret.
     pub broken_lines: Vec<Span>,
 }
 
@@ -131,14 +131,16 @@ pub(crate) fn read(text: &str) -> File {
     let mut file = File { errors, ..File::default() };
     let mut budget = build::Budget::default();
     for chunk in chunks {
-        // The document that went past the limit has the error.
+        // Skip the rest of a file that is too large. The document that has exceeded the limit has
+        // already added the error.
         if budget.is_exhausted() && !file.errors.is_empty() {
             break;
         }
 
         let conflict = || conflict::find_conflict(text, chunk.span);
         match build::build(text, chunk.span, &mut budget) {
-            // A conflict marker that is alone between two `---` is valid YAML: a string.
+            // The marker of a Git merge conflict is valid YAML, a string, if it is alone between
+            // two `---`.
             Ok(built) if built.is_scalar() && conflict().is_some() => {
                 file.errors.extend(conflict());
             }
@@ -147,7 +149,8 @@ pub(crate) fn read(text: &str) -> File {
                 file.loose.extend(built.loose);
                 file.unread.extend(built.unread);
             }
-            // If the text looks like JSON, report the JSON parser's error.
+            // Each step replaces the YAML parser's error with a more specific one, if there is one:
+            // the JSON parser's, a no-break space, a merge conflict.
             Err(error) => {
                 let not_json = if is_json(chunk.span.of(text)) { chunk.not_json } else { None };
                 let error = not_json.unwrap_or(error);
@@ -182,7 +185,7 @@ fn find_no_break_space(text: &str, document: Span, at: usize) -> Option<SyntaxEr
     Some(error.with_help("write an ordinary space"))
 }
 
-/// Returns the line of a document that has a position, or the document's last line.
+/// Returns the line that contains `at`, or the document's last line if `at` is beyond its end.
 fn find_line(text: &str, document: Span, at: usize) -> Span {
     let document = document.trim_end(text);
     let before = Span::new(document.start, at.min(document.end)).of(text);
@@ -201,6 +204,7 @@ fn calls_itself_etcd(text: &str) -> bool {
     } else {
         text.lines().filter_map(|line| line.strip_prefix("kind:")).collect()
     };
+    // A second `apiVersion` belongs to another object, whose `---` is missing.
     let versions = text.lines().filter(|line| line.starts_with("apiVersion:")).count();
     versions <= 1 && !kinds.is_empty() && kinds.into_iter().all(is_etcd)
 }

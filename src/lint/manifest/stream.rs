@@ -16,7 +16,8 @@ const DOCUMENTS_MAX: usize = 100_000;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Chunk {
     pub(super) span: Span,
-    /// The JSON parser's error, if the text begins like JSON.
+    /// The JSON parser's error, if this is the first document of a file that begins with `{`. The
+    /// text may still be valid YAML.
     pub(super) not_json: Option<SyntaxError>,
 }
 
@@ -34,11 +35,11 @@ impl Chunk {
 /// still separates documents here.
 pub(super) fn split(text: &str) -> (Vec<Chunk>, Vec<SyntaxError>) {
     let (mut chunks, at, not_json) = split_json_values(text);
-    let begins_with_json = !chunks.is_empty();
+    let has_valid_json = !chunks.is_empty();
     let mut errors = Vec::new();
     split_yaml_documents(text, at, &mut chunks, &mut errors);
 
-    if !begins_with_json && let Some(first) = chunks.first_mut() {
+    if !has_valid_json && let Some(first) = chunks.first_mut() {
         first.not_json = not_json;
     }
 
@@ -62,6 +63,7 @@ fn split_json_values(text: &str) -> (Vec<Chunk>, usize, Option<SyntaxError>) {
     let mut at = 0;
     loop {
         match values.next() {
+            // Stop early: `split` rejects the whole file.
             _ if chunks.len() > DOCUMENTS_MAX => return (chunks, text.len(), None),
             None => return (chunks, text.len(), None),
             Some(Ok(_)) => {
@@ -116,14 +118,14 @@ fn split_yaml_documents(
 }
 
 /// Returns an error if a document begins on the line of `---`. YAML allows such a line, but kubectl
-/// doesn't.
-fn check_separator(rest: &str, line: usize) -> Option<SyntaxError> {
+/// doesn't. `rest` is what follows `---`, and `line_offset` where the line begins.
+fn check_separator(rest: &str, line_offset: usize) -> Option<SyntaxError> {
     let content = rest.trim();
     if content.is_empty() || content.starts_with('#') {
         return None;
     }
 
-    let start = line + SEPARATOR.len() + (rest.len() - rest.trim_start().len());
+    let start = line_offset + SEPARATOR.len() + (rest.len() - rest.trim_start().len());
     let span = Span::new(start, start + content.len());
     let error = SyntaxError::new(span, "kubectl takes nothing but a comment behind \"---\"");
     Some(error.with_help("begin the document on the next line"))

@@ -1,4 +1,8 @@
-//! Finds the fields of an object whose values aren't known yet.
+//! Finds the fields of an object whose values aren't known yet, because they have a placeholder
+//! such as `${CLASS}`.
+//!
+//! In an update, both the manifest and the stored object are searched. The *other object* is the
+//! one that isn't being searched.
 
 use serde_json::Value;
 
@@ -8,6 +12,10 @@ use crate::etcd::raw::at;
 
 /// The annotation with which argocd-vault-plugin replaces each `<key>`.
 const VAULT_PATH: &str = "avp.kubernetes.io/path";
+
+/// Stands in for the other object's value where a list's item has no certain partner. A string
+/// that is compared with it is [`Counterpart::Different`], whereas `None` would give `Absent`.
+static UNMATCHED_IN_LIST: Value = Value::Null;
 
 /// A field with a placeholder in the value or in the key.
 pub(super) struct UnknownValue<'v> {
@@ -36,7 +44,9 @@ pub(super) enum Counterpart {
 pub(super) enum Relation {
     /// The unknown field is the field at the path, or a parent of that field.
     Covers,
+    /// The unknown field is below the field at the path.
     Within,
+    /// Neither field contains the other.
     Apart,
 }
 
@@ -67,12 +77,13 @@ impl UnknownValue<'_> {
     }
 
     /// Whether the field is in the spec, and not in a part that holds free text.
-    pub(super) fn is_setting(&self) -> bool {
+    pub(super) fn is_structured_spec_field(&self) -> bool {
         let is_text = |step: &String| matches!(step.as_str(), "labels" | "annotations" | "env");
         self.steps.first().is_some_and(|step| step == "spec") && !self.steps.iter().any(is_text)
     }
 }
 
+/// Returns the rest of a path, if it begins with `step`, `.step` or `[step]`.
 fn strip_step<'p>(path: &'p str, step: &str) -> Option<&'p str> {
     if let Some(inner) = path.strip_prefix('[') {
         return inner.strip_prefix(step)?.strip_prefix(']');
@@ -83,8 +94,8 @@ fn strip_step<'p>(path: &'p str, step: &str) -> Option<&'p str> {
 
 /// Returns the unknown fields of an object. `other` is the other object of an update.
 pub(super) fn find<'v>(object: &'v Value, other: Option<&Value>) -> Vec<UnknownValue<'v>> {
-    let replaces_keys = at(object, "metadata.annotations").get(VAULT_PATH).is_some();
-    let mut search = PlaceholderSearch { replaces_keys, steps: Vec::new(), found: Vec::new() };
+    let uses_vault_plugin = at(object, "metadata.annotations").get(VAULT_PATH).is_some();
+    let mut search = PlaceholderSearch { uses_vault_plugin, steps: Vec::new(), found: Vec::new() };
     search.visit(object, other);
     search.found
 }
@@ -95,13 +106,14 @@ enum PathStep<'v> {
 }
 
 struct PlaceholderSearch<'v> {
-    /// Whether `<key>` is a placeholder.
-    replaces_keys: bool,
+    /// Whether a text such as `<password>` is a placeholder, which it is only with [`VAULT_PATH`].
+    uses_vault_plugin: bool,
     steps: Vec<PathStep<'v>>,
     found: Vec<UnknownValue<'v>>,
 }
 
 impl<'v> PlaceholderSearch<'v> {
+    /// Searches a value. `other` is the other object's value at the same path.
     fn visit(&mut self, value: &'v Value, other: Option<&Value>) {
         match value {
             Value::String(text) => {
@@ -110,28 +122,33 @@ impl<'v> PlaceholderSearch<'v> {
                 }
             }
             Value::Array(items) => {
-                // An entry that only one of two lists has may be what a placeholder in both stands
-                // for.
+                // If a list of strings grows or shrinks, even an unchanged placeholder counts as
+                // changed: from `[$A]` to `[$A, x]`, the added `x` may be the value of `$A`.
                 let is_resized =
                     other.and_then(Value::as_array).is_some_and(|other| other.len() != items.len());
                 let other = if is_resized && items.iter().all(Value::is_string) {
-                    Some(&Value::Null)
+                    Some(&UNMATCHED_IN_LIST)
                 } else {
                     other
                 };
 
                 for (index, item) in items.iter().enumerate() {
                     self.steps.push(PathStep::Index(index));
-                    self.visit(item, other.map(|other| other.get(index).unwrap_or(&Value::Null)));
+                    let other_item =
+                        other.map(|other| other.get(index).unwrap_or(&UNMATCHED_IN_LIST));
+                    self.visit(item, other_item);
                     self.steps.pop();
                 }
             }
             Value::Object(fields) => {
                 for (key, field) in fields {
                     self.steps.push(PathStep::Key(key));
-                    let other = other.and_then(|other| {
-                        other.get(key).or_else(|| self.is_in_list().then_some(&Value::Null))
-                    });
+                    let other = match other.map(|other| other.get(key)) {
+                        Some(Some(other_field)) => Some(other_field),
+                        // The enclosing item may have moved, so the field isn't certainly absent.
+                        Some(None) if self.is_in_list() => Some(&UNMATCHED_IN_LIST),
+                        Some(None) | None => None,
+                    };
 
                     match placeholder::find(key) {
                         Some(placeholder) => {
@@ -151,7 +168,8 @@ impl<'v> PlaceholderSearch<'v> {
     }
 
     fn placeholder_in(&self, text: &'v str) -> Option<&'v str> {
-        // Here the kubelet replaces `$(NAME)`, and the rules accept that syntax.
+        // In these fields, `$(NAME)` is Kubernetes' own syntax, and no placeholder. Splitting at
+        // `$(` hides it from the search.
         let is_expanded = matches!(
             self.steps.as_slice(),
             [.., PathStep::Key("env"), PathStep::Index(_), PathStep::Key("value")]
@@ -162,7 +180,7 @@ impl<'v> PlaceholderSearch<'v> {
         } else {
             placeholder::find(text)
         };
-        if found.is_none() && self.replaces_keys { placeholder::find_key(text) } else { found }
+        if found.is_none() && self.uses_vault_plugin { placeholder::find_key(text) } else { found }
     }
 
     fn add(&mut self, placeholder: &'v str, value: Option<&'v str>, counterpart: Counterpart) {

@@ -49,11 +49,11 @@ impl<'v> Unknowns<'v> {
         });
         found.all.extend(warnings);
 
-        // Most rules about changes report nothing if the former value can't be parsed.
-        let changed = self
-            .old
-            .iter()
-            .filter(|old| old.counterpart == Counterpart::Different && old.is_setting());
+        // Warn of each changed field whose former value is unknown, even without a finding. Most
+        // rules about changes report nothing if they can't parse the former value.
+        let changed = self.old.iter().filter(|old| {
+            old.counterpart == Counterpart::Different && old.is_structured_spec_field()
+        });
         found.all.extend(changed.map(warn_of_stored));
     }
 
@@ -105,10 +105,12 @@ impl<'v> Unknowns<'v> {
     /// Whether a finding is only about the known part of a field, and so holds for every value of
     /// the placeholder. The key is such a part, and so is the tag in `${REGISTRY}/etcd:v3.4.0`.
     fn is_independent(&self, finding: &Finding, unknown: &UnknownValue<'_>) -> bool {
+        // Without a value, the placeholder is in the key, and nothing of the field is known.
         let Some(value) = unknown.value else { return false };
         let is_known = |text: &str| placeholder::find(text).is_none();
         match finding.id {
             _ if finding.is_at_key => true,
+            // The setting's name doesn't exist, whatever its value is.
             "etcd-settings" => unknown
                 .etcd_setting()
                 .is_some_and(|name| settings::known().all(|(known, ..)| known != name)),
@@ -116,6 +118,7 @@ impl<'v> Unknowns<'v> {
                 unknown.key() == "image"
                     && value.rsplit_once(':').is_some_and(|(_, tag)| is_known(tag))
             }
+            // The prefix is invalid by itself, whatever the Etcd's name is.
             "member-name-prefix" => {
                 raw::at(self.manifest, "spec.memberNamePrefix").as_str().is_some_and(|prefix| {
                     unknown.key() == "name" && is_known(prefix) && !is_rfc1123_label(prefix)

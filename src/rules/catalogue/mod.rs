@@ -23,7 +23,7 @@ pub(crate) use row::{WarningCheck, WarningRule};
 
 /// Id of the rule about JSON types.
 pub(crate) const TYPE: &str = "type";
-/// Id of the rule about two Etcds.
+/// Id of the rule about two Etcds that back up to the same place.
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
 /// The rules that read the other Etcds of a shared cluster.
 pub(crate) const SHARED_CLUSTER: [&str; 3] =
@@ -34,12 +34,12 @@ pub(crate) const ORPHAN_DELETE: &str = "orphan-delete";
 pub(crate) const SCALE_CONFLICT: &str = "scale-conflict";
 /// Id of the warning that mutation gives for each URL whose spelling was changed.
 pub(crate) const CANONICAL_URL: &str = "canonical-url";
-/// Id of the warning about a key without a value, which only kubectl's copy of the manifest may
-/// show.
+/// Id of the warning about a key without a value, such as `tls:`. Once the API server has dropped
+/// that null, only kubectl's last-applied annotation shows the key.
 pub(crate) const BARE_KEY: &str = "bare-key";
 /// The warning about an update that takes a safeguard away.
 pub(crate) const PROTECTION_LOWERED: &str = "protection-lowered";
-/// Id of the warning about the prefixes of two Etcds.
+/// Id of the warning about two Etcds whose prefixes in a backup store overlap.
 pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
 /// Id of the warning that counts the omitted warnings.
 pub(crate) const MORE_WARNINGS: &str = "more-warnings";

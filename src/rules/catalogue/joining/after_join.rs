@@ -11,8 +11,8 @@ use crate::rules::input::shared::{SharedCluster, are_sources_gone};
 use crate::rules::input::source_edits::{describe_endpoints_edit, describe_members_edit};
 use crate::rules::input::{BOOTSTRAP, Change, STORE, View, by_address, items};
 
-/// Rejects another name for a source member that keeps a peer URL: the member would be removed from
-/// the cluster.
+/// Rejects another name for a source member that keeps a peer URL. The former name would be gone
+/// from the spec, which asks for that member's removal from the cluster.
 pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report) {
     let leaving: HashSet<&str> =
         change.effects().leaving_sources.iter().map(String::as_str).collect();
@@ -30,18 +30,20 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
     let stored_urls = by_address(&old_urls);
 
     let new_urls = with_addresses(&change.new.peer_urls, UrlKind::SourcePeers, report);
-    let mut formers = HashMap::default();
+    // For each entry of the new list, the leaving member that had one of the entry's URLs.
+    // `url.place.owner()` is the index of a URL's entry, and `address.place()` its host and port.
+    let mut former_names = HashMap::default();
     for url in new_urls.iter() {
         let stored = url.address().and_then(|address| stored_urls.get(&address.place()));
         let name = stored.and_then(|stored| stored_names.get(&stored.place.owner()).copied());
         if let Some(former) = name.filter(|name| leaving.contains(name)) {
-            formers.entry(url.place.owner()).or_insert(former);
+            former_names.entry(url.place.owner()).or_insert(former);
         }
     }
 
     for (index, member) in &change.new.members {
         let Some(name) = member.name.text() else { continue };
-        let Some(&former) = formers.get(index) else { continue };
+        let Some(&former) = former_names.get(index) else { continue };
 
         let problem = phrase!(
             "has the peer URL of {}, which would be removed from the cluster",
@@ -56,8 +58,9 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
     }
 }
 
-/// Rejects a list that has only members of another namespace's Etcd in place of the recorded ones.
-/// The new record would keep the owner of that Etcd from deleting it.
+/// Rejects an update that drops all source members which the status records, and lists a member of
+/// another namespace's Etcd instead. etcd-druid would record a join with that Etcd, and
+/// `joined-delete` could then keep its owner from deleting it.
 pub(super) fn source_replaced(change: &Change<'_>, report: &mut Report) {
     if !change.is_run_by_druid() || change.old.bootstrap() == change.new.bootstrap() {
         return;
@@ -75,13 +78,17 @@ pub(super) fn source_replaced(change: &Change<'_>, report: &mut Report) {
     let joined: Vec<_> = recorded.iter().map(|it| SourcePeer::read(it, namespace)).collect();
     for (index, member) in &change.new.members {
         let peer = SourcePeer::read(member, namespace);
-        let Some((other, name)) = peer.etcd() else { continue };
-        if other == namespace || joined.iter().any(|it| it.etcd() == peer.etcd()) {
+        let Some((peer_namespace, name)) = peer.etcd() else { continue };
+        if peer_namespace == namespace || joined.iter().any(|it| it.etcd() == peer.etcd()) {
             continue;
         }
 
-        let problem =
-            phrase!("names {}/{} as the source: {}", bare(other), bare(name), druid::RECORDS_AGAIN);
+        let problem = phrase!(
+            "names {}/{} as the source: {}",
+            bare(peer_namespace),
+            bare(name),
+            druid::RECORDS_AGAIN
+        );
         let field = format_args!("{BOOTSTRAP}.members[{index}]");
         let fix = "restore the stored members, or remove bootstrapWithExistingCluster";
         report.add(forbidden(field).because(problem).fix(fix));
@@ -89,14 +96,16 @@ pub(super) fn source_replaced(change: &Change<'_>, report: &mut Report) {
     }
 }
 
-/// Whether source members leave the cluster, at least under the newest etcd-druid.
+/// Whether the update removes source members from the cluster. The release of etcd-druid isn't
+/// known, so one that removes members is assumed.
 fn do_sources_leave(change: &Change<'_>) -> bool {
     (change.takes_members_out() || change.is_run_by_druid())
         && !change.effects().leaving_sources.is_empty()
 }
 
 pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollector) {
-    if !change.old.is_complete() || change.old.bootstrap().is_none() {
+    let has_joined = change.old.is_complete() && change.old.bootstrap().is_some();
+    if !has_joined {
         return;
     }
     let Some(new) = change.new.bootstrap() else { return };
@@ -106,6 +115,7 @@ pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollect
 
     let is_edited =
         describe_members_edit(change).is_some() || describe_endpoints_edit(change).is_some();
+    // `leave_source` announces an edit that removes members.
     if !is_edited || do_sources_leave(change) {
         return;
     }

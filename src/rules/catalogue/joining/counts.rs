@@ -115,7 +115,8 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         own,
         voters - 1
     );
-    let fix = if view.status().is_none() {
+    let is_new = view.status().is_none();
+    let fix = if is_new {
         "change spec.replicas by one before you create the Etcd, or remove the source members soon \
          after the join"
     } else if view.is_joining() {
@@ -143,7 +144,8 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         own,
         VOTERS_MAX
     );
-    let fix = if view.status().is_none() {
+    let is_new = view.status().is_none();
+    let fix = if is_new {
         "lower spec.replicas before you create the Etcd, or remove source members soon after the \
          join"
     } else if view.is_joining() {

@@ -20,6 +20,7 @@ use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change};
 /// Rejects changes of the source members and client endpoints before the join is complete.
 pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
     let Some(new) = change.new.bootstrap() else { return };
+    // `bootstrap_no_removal` reports an emptied block.
     if !change.old.is_joining() || is_emptied(new) || change.old.bootstrap() == Some(new) {
         return;
     }
@@ -87,6 +88,7 @@ pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
 }
 
 fn is_source_removed(change: &Change<'_>) -> bool {
+    // Without `spec.etcd` the source is gone too, but the rule `required` may report that already.
     let Some(config) = change.new.config() else { return !change.rejects("required") };
     match &config.bootstrap_with_existing_cluster {
         Field::Absent => true,
@@ -178,8 +180,8 @@ fn forbid_setting_edit(change: &Change<'_>, field: impl Display, edit: Phrase) -
     forbidden(field).because(problem).fix(fix)
 }
 
-/// Adds the way out of a join that can't complete with the stored value, unless that would cost the
-/// existing cluster its quorum.
+/// Adds to a fix the advice to delete the Etcd and create it again, unless the deletion would cost
+/// the existing cluster its quorum.
 fn or_recreate(change: &Change<'_>, fix: Phrase) -> Phrase {
     if are_votes_needed(change) {
         return fix;

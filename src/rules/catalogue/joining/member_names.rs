@@ -15,10 +15,12 @@ use crate::rules::input::{
     ADDITIONAL_URLS, ADVERTISED, BOOTSTRAP, MEMBER_NAME_PREFIX, NAME, Settings, View, items,
 };
 
-/// The fix for a stored name. After the join, `bootstrap-member-renamed` rejects another name.
+/// The fix for a wrong name that is already stored, which `if_kept` sets. The usual fix would fail:
+/// after the join, `bootstrap-member-renamed` rejects another name.
 const KEEP_NAME_FIX: &str = "leave it until that member leaves the cluster";
 
-/// Returns the fix for a name of the Etcd's own members. A prefix doesn't rename the pods.
+/// Returns the fix for a source member whose name collides with those of the Etcd's own members.
+/// `memberNamePrefix` renames members but not pods, so it doesn't help if the pods collide too.
 fn other_name_fix(view: &View<'_>) -> &'static str {
     let namespace = Some(view.namespace).filter(|namespace| !namespace.is_empty());
     if view.peer_urls.iter().any(|url| takes_pod_name(url.text, view.name(), namespace)) {
@@ -138,6 +140,8 @@ pub(super) fn druid_member_name(view: &View<'_>, settings: &Settings, report: &m
     check_advertised_at_zero(view, report);
 }
 
+/// Rejects a source member whose name begins like those of the Etcd's own members, such as
+/// `main-old` next to `main-0`.
 fn check_name_stems(view: &View<'_>, report: &mut Report) {
     let Some(own) = own_member_names(view, report) else { return };
     let stem = format!("{own}-");
@@ -157,7 +161,8 @@ fn check_name_stems(view: &View<'_>, report: &mut Report) {
     }
 }
 
-/// The CRD's rule that each ordinal is below `replicas` has no exception for a hibernated Etcd.
+/// Rejects additional URLs for any member at 0 replicas. etcd-druid's CRD demands that each named
+/// member's ordinal is below `replicas`, even if the Etcd is hibernated.
 fn check_advertised_at_zero(view: &View<'_>, report: &mut Report) {
     let Some(config) = view.config() else { return };
     if view.replicas() != Some(0) {

@@ -1,4 +1,4 @@
-//! URLs that have the port of the other kind of traffic.
+//! The warning about a peer URL with the client port, or a client URL with the peer port.
 
 use std::cell::LazyCell;
 use std::fmt::Display;
@@ -18,8 +18,7 @@ struct Listeners {
 }
 
 pub(super) fn swapped_port(view: &View<'_>, warnings: &mut WarningCollector) {
-    // Only etcd's defaults are known of the source. `url-peer-and-client` reports an address that
-    // is in both lists.
+    // The source's ports aren't known, so etcd's defaults are assumed.
     let source = Listeners { peers: PEER_PORT.into(), clients: CLIENT_PORT.into() };
     for (port, urls, others) in [
         (Port::Peers, &view.peer_urls, &view.client_endpoints),
@@ -27,6 +26,7 @@ pub(super) fn swapped_port(view: &View<'_>, warnings: &mut WarningCollector) {
     ] {
         let others = LazyCell::new(|| by_address(others));
         for url in urls.iter().filter(|url| is_swapped(url, port, source)) {
+            // Skip an address that is in both lists: `url-peer-and-client` reports it.
             if url.address().is_some_and(|address| !others.contains_key(&address.place())) {
                 warn(url, port, source, warnings);
             }

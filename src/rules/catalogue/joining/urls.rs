@@ -26,6 +26,7 @@ pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &
 
 pub(super) fn bootstrap_peer_url_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
     let urls = with_addresses(&view.peer_urls, UrlKind::SourcePeers, report);
+    // The closure says whether two URLs are in one list: here, whether they are of one member.
     check_unique(&urls, UrlKind::SourcePeers, |one, other| one.owner() == other.owner(), report);
 }
 
@@ -55,17 +56,19 @@ fn check_advertised(
 
     let advertised = by_address(own);
     for url in urls {
-        let Some(own) = url.address().and_then(|address| advertised.get(&address.place())) else {
+        let Some(own_url) = url.address().and_then(|address| advertised.get(&address.place()))
+        else {
             continue;
         };
+        // `check_own_names` reports this URL already.
         if has_own_name(view, url) {
             continue;
         }
 
         let problem =
-            phrase!("{} advertises this address for a member of this Etcd", plain(&own.place));
+            phrase!("{} advertises this address for a member of this Etcd", plain(&own_url.place));
         let fix = "write an address of the existing cluster here, or correct that field";
-        report.add(invalid(url.place, url.text).because(problem).fix(fix).depends_on(own.text));
+        report.add(invalid(url.place, url.text).because(problem).fix(fix).depends_on(own_url.text));
     }
 }
 
@@ -78,7 +81,8 @@ pub(super) fn bootstrap_client_endpoint_syntax(
     check_underscores(&view.client_endpoints, settings, report);
 }
 
-/// Checks that client endpoints use `https` exactly when clients use TLS.
+/// Checks that client endpoints use `https` exactly when clients use TLS. With
+/// `security.plainClients` next to TLS, either scheme is right.
 pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
     if !view.has_both_schemes() {
         check_scheme(
@@ -93,6 +97,7 @@ pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, re
 
 pub(super) fn bootstrap_client_endpoint_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
     let urls = with_addresses(&view.client_endpoints, UrlKind::SourceClients, report);
+    // The closure says that all endpoints are in one list.
     check_unique(&urls, UrlKind::SourceClients, |_, _| true, report);
 }
 
@@ -105,8 +110,10 @@ pub(super) fn bootstrap_client_endpoint_host(view: &View<'_>, _: &Settings, repo
 pub(super) fn bootstrap_client_endpoint_own(view: &View<'_>, _: &Settings, report: &mut Report) {
     let urls = with_addresses(&view.client_endpoints, UrlKind::SourceClients, report);
     check_own_names(view, &urls, report);
-    // After the join, the source's load balancer may lead to the new members.
-    if !view.is_complete() {
+    // After the join, this Etcd may advertise an endpoint of the source, such as a load balancer
+    // that now leads to the new members.
+    let is_join_complete = view.is_complete();
+    if !is_join_complete {
         let own = view.additional_urls(Port::Clients);
         check_advertised(view, &urls, &own, report);
     }
@@ -133,6 +140,7 @@ fn check_underscores(urls: &[UrlAt<'_>], settings: &Settings, report: &mut Repor
 }
 
 pub(super) fn host_underscore(view: &View<'_>, warnings: &mut WarningCollector) {
+    // Under etcd-druid, `check_underscores` rejects such a host.
     if warnings.operator == Operator::Druid {
         return;
     }
@@ -144,6 +152,7 @@ pub(super) fn host_underscore(view: &View<'_>, warnings: &mut WarningCollector) 
     }
 }
 
+/// Whether a URL's host is one of this Etcd's own DNS names.
 fn has_own_name(view: &View<'_>, url: &UrlAt<'_>) -> bool {
     let own = OwnNames { name: view.name(), namespace: view.namespace };
     url.address().and_then(Address::name).is_some_and(|host| own.contains(host))
@@ -171,7 +180,7 @@ pub(super) fn own_name_in_other_domain(view: &View<'_>, warnings: &mut WarningCo
 }
 
 pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollector) {
-    // Nearly always, the ports alone tell peers from clients.
+    // A shortcut: nearly always, the two lists have no port in common, and so no address.
     let port = |url: &UrlAt<'_>| url.address()?.port;
     let peer_ports: HashSet<_> = view.peer_urls.iter().map(port).collect();
     if !view.client_endpoints.iter().any(|url| peer_ports.contains(&port(url))) {

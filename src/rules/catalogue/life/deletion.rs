@@ -25,6 +25,7 @@ pub(super) fn deletion_protected(
     }
 
     let is_annotated = view.annotation(DELETION_PROTECTION).is_some();
+    // Gardener's confirmation overrides the server's flag, but not the Etcd's own annotation.
     if !is_annotated && is_confirmed_by_gardener(view) {
         return;
     }
@@ -46,10 +47,16 @@ fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
     view.annotation(GARDENER_CONFIRMATION) == Some("true")
 }
 
-/// Rejects a deletion that is meant to keep the members, which the controller would stop.
+/// Rejects `kubectl delete --cascade=orphan`. Its user wants the pods to keep running, but the
+/// controller would stop them.
 pub(super) fn orphan_delete(view: &View<'_>, settings: &Settings, _: &str, report: &mut Report) {
-    let is_run = settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
-    if view.is_orphaning && is_run && !view.is_terminating() && view.replicas() != Some(0) {
+    let is_run_by_controller =
+        settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
+    if view.is_orphaning
+        && is_run_by_controller
+        && !view.is_terminating()
+        && view.replicas() != Some(0)
+    {
         let draft = forbidden(NAME)
             .because("the controller stops the members, even with the propagation policy Orphan");
         report
@@ -57,24 +64,26 @@ pub(super) fn orphan_delete(view: &View<'_>, settings: &Settings, _: &str, repor
     }
 }
 
+/// Announces that the controller removes the Etcd's members from the shared cluster first.
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
     let Some(shared) = SharedCluster::from_view(view) else { return };
-    if shared.targets == 0 || !leaves_first(view, settings) {
+    let own_members = shared.targets;
+    if own_members == 0 || !leaves_first(view, settings) {
         return;
     }
 
-    let members = match shared.targets {
+    let members = match own_members {
         1 => "its member leaves the shared cluster".into(),
         more => phrase!("its {} members leave the shared cluster one by one", more),
     };
-    let rest = match view.annotation(ALLOW_QUORUM_LOSS) {
+    let if_stuck = match view.annotation(ALLOW_QUORUM_LOSS) {
         Some("true") => {
             "; one that can't is given up after a minute, and stays in the cluster's list as a \
              dead member"
         }
         _ => "",
     };
-    warnings.announce(warning(NAME, phrase!("{} before the Etcd goes{}", members, rest)));
+    warnings.announce(warning(NAME, phrase!("{} before the Etcd goes{}", members, if_stuck)));
 }
 
 pub(super) fn dead_members_remain(
@@ -83,12 +92,14 @@ pub(super) fn dead_members_remain(
     warnings: &mut WarningCollector,
 ) {
     let Some(shared) = left_behind(view, settings) else { return };
+    // `joined-delete` rejects a deletion that would cost the quorum.
     let is_rejected = guarded_on_deletion(view, settings).is_some_and(SharedCluster::loses_quorum);
     if view.is_terminating() || is_rejected {
         return;
     }
 
     let mut names: Vec<Phrase> = Vec::new();
+    // Name the members only if the cluster's size is certain: else the status may lack some.
     if !shared.is_worst_case {
         let members = view.status().into_iter().flat_map(|status| items(&status.members));
         names.extend(members.filter_map(|(_, member)| member.name.text()).map(bare));
@@ -107,9 +118,9 @@ pub(super) fn dead_members_remain(
 
 pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {
     let has_reported = view.status().is_some_and(|status| status.member_count() > 0);
-    // `replicas` can't return to 0 during a join, so no member has ever started.
-    let has_started = view.replicas() != Some(0);
-    if view.is_joining() && has_started && !has_reported && !view.is_terminating() {
+    // `replicas` can't return to 0 during a join, so 0 means that no member has ever started.
+    let may_have_started = view.replicas() != Some(0);
+    if view.is_joining() && may_have_started && !has_reported && !view.is_terminating() {
         let draft = warning(NAME, "deleted before the join is complete");
         let fix = "run etcdctl member list at the source, and etcdctl member remove for each \
                    learner of this Etcd";

@@ -20,11 +20,13 @@ fn list_fields(fields: &[String]) -> Phrase {
     }
 }
 
+/// Announces that the members restart, or else that their pods are resized. `effects.restart` and
+/// `effects.resize` list the changed fields that cause this.
 pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
     let effects = change.effects();
-    let is_alone = change.new.replicas() == Some(1) && change.old.replicas() == Some(1);
+    let has_one_member = change.new.replicas() == Some(1) && change.old.replicas() == Some(1);
     if let Some(first) = effects.restart.first() {
-        let what = if is_alone {
+        let what = if has_one_member {
             "the only member restarts, and doesn't answer meanwhile"
         } else {
             "the members restart one at a time"
@@ -34,7 +36,7 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
             phrase!("{} ({} changed)", what, list_fields(&effects.restart)),
         ));
     } else if let Some(first) = effects.resize.first() {
-        let what = if is_alone {
+        let what = if has_one_member {
             "the only member gets other CPU or memory, and restarts if Kubernetes can't resize its \
              pod"
         } else {
@@ -46,6 +48,7 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
             phrase!("{} ({} changed)", what, list_fields(&effects.resize)),
         ));
     } else {
+        // No field is listed, but a change may have its own sentence about these effects.
         announce(Effect::Restart, change, warnings);
         announce(Effect::Autoscaling, change, warnings);
     }
@@ -82,8 +85,10 @@ pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) 
 
 pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollector) {
     let has_cluster = change.new.status().is_some_and(|status| status.member_count() > 0);
-    let may_stay = change.new.annotation(RESTORE).is_none_or(|value| value == LATEST_OR_EMPTY);
-    if !has_cluster || may_stay {
+    // `latest-or-empty` asks for no particular restore, so it may stay in a manifest for good.
+    let is_absent_or_permanent =
+        change.new.annotation(RESTORE).is_none_or(|value| value == LATEST_OR_EMPTY);
+    if !has_cluster || is_absent_or_permanent {
         return;
     }
 

@@ -13,9 +13,10 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     let Some(image) = change.new.image() else { return };
     let Some(new) = Minor::of_image(image) else { return };
     let old = change.old.image().and_then(Minor::of_image);
-    if old.is_none_or(|old| old < new)
+    let may_be_upgrade = old.is_none_or(|old| old < new);
+    if may_be_upgrade
         && change.old.image() != Some(image)
-        && let Some(InputFinding { problem, fix }) = check_voters(new, change)
+        && let Some(InputFinding { problem, fix }) = check_upgrade_against_voters(new, change)
     {
         let problem = phrase!("{} doesn't fit this cluster: {}", quote(image), problem);
         report.add(forbidden(IMAGE).because(problem).fix(fix));
@@ -27,7 +28,7 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
         change.new.config().is_some_and(|config| config.allow_downgrade.is_true());
     let is_allowed_downgrade =
         allows_downgrade && old.can_go_back_to(new) && !change.is_run_by_druid();
-    if old.may_become(new) || is_allowed_downgrade || is_return(old, new, change) {
+    if old.may_become(new) || is_allowed_downgrade || reverts_unfinished_upgrade(old, new, change) {
         return;
     }
 
@@ -45,21 +46,24 @@ fn cluster_version(change: &Change<'_>) -> Option<Minor> {
     Minor::of_version(status.cluster_version.text()?)
 }
 
-/// Checks a later minor against all voters. The stored image doesn't tell what they run.
-fn check_voters(new: Minor, change: &Change<'_>) -> Option<InputFinding> {
+/// Checks an upgrade against the oldest minor that a voter runs. That may be older than the stored
+/// image: during a rollout, or if the voter belongs to a source.
+fn check_upgrade_against_voters(new: Minor, change: &Change<'_>) -> Option<InputFinding> {
     let version = cluster_version(change)?;
+    let old = change.old.image().and_then(Minor::of_image);
     if new > version.next() {
         let problem = phrase!("a voter still runs etcd {}", plain(version));
-        let fitting = change.old.image().and_then(Minor::of_image).filter(|_| has_source(change));
-        let fix = phrase!(
-            "write an image of etcd {} until no voter does",
-            plain(fitting.unwrap_or_else(|| version.next()).min(version.next()))
-        );
+        let advised = match old {
+            // Until the source has left, the minor must not rise above the stored one either.
+            Some(old) if has_source(change) => old.min(version.next()),
+            _ => version.next(),
+        };
+        let fix = phrase!("write an image of etcd {} until no voter does", plain(advised));
         return Some(InputFinding::new(problem, fix));
     }
 
     // Without a version in the stored tag, only the controller knows whether the minor changes.
-    let old = change.old.image().and_then(Minor::of_image)?;
+    let old = old?;
     if new <= version || !has_source(change) {
         return None;
     }
@@ -73,16 +77,21 @@ fn has_source(change: &Change<'_>) -> bool {
     change.new.bootstrap().is_some() && status.member_count() > 0 && !status.sources_left()
 }
 
-/// Whether the image goes back to a minor that fits the cluster's version. No data has the later
-/// format yet, so etcd needs no downgrade.
-fn is_return(old: Minor, new: Minor, change: &Change<'_>) -> bool {
+/// Whether the image goes back to the minor of the oldest voter, or to the next one. No data has
+/// the later format yet, so etcd needs no downgrade. Existing members can go back by only one minor
+/// at a time, and only from 3.6 on.
+fn reverts_unfinished_upgrade(old: Minor, new: Minor, change: &Change<'_>) -> bool {
     let fits = cluster_version(change).is_some_and(|version| version.may_become(new));
     let has_members = change.old.status().is_some_and(|status| status.member_count() > 0);
     fits && new < old && (old.can_go_back_to(new) || !has_members)
 }
 
 fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> InputFinding {
-    if new < old && !old.can_go_back_to(new) && is_return(old, old.previous(), change) {
+    // In the first case the step back is too large, but a step of one minor would be allowed.
+    if new < old
+        && !old.can_go_back_to(new)
+        && reverts_unfinished_upgrade(old, old.previous(), change)
+    {
         let fix = phrase!("write an image of etcd {}", plain(old.previous()));
         InputFinding::new("members go back by one minor at a time", fix)
     } else if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
@@ -104,7 +113,7 @@ fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> InputFinding {
     }
 }
 
-/// Checks that the agent starts the release in the image's tag.
+/// Rejects an image whose release of etcd the controller can't run with this spec.
 pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let Some(image) = view.image() else { return };
     if settings.operator() != Operator::Warden {

@@ -6,10 +6,17 @@ use crate::rules::finding::{Finding, Report, forbidden};
 use crate::rules::input::{Change, MEMBER_NAME_PREFIX};
 
 const REPLACE_VOLUMES: &str = "spec.replaceVolumes";
+/// Adds nothing to the fix of [`check_immutable`]: the change can only be undone.
+const NO_OTHER_WAY: &str = "";
 
 /// Checks that `spec.memberNamePrefix` doesn't change.
 pub(super) fn member_name_prefix_immutable(change: &Change<'_>, report: &mut Report) {
-    report.add(check_immutable(change, MEMBER_NAME_PREFIX, |spec| &spec.member_name_prefix, ""));
+    report.add(check_immutable(
+        change,
+        MEMBER_NAME_PREFIX,
+        |spec| &spec.member_name_prefix,
+        NO_OTHER_WAY,
+    ));
 }
 
 /// Checks that `spec.storageClass` doesn't change, unless volumes may be replaced.
@@ -21,7 +28,7 @@ pub(super) fn storage_class_immutable(change: &Change<'_>, report: &mut Report) 
 
     let other_way = match change.settings.operator() {
         Operator::Warden => ", or set spec.replaceVolumes to move the members to new volumes",
-        Operator::Druid => "",
+        Operator::Druid => NO_OTHER_WAY,
     };
 
     if let Some(finding) =
@@ -37,7 +44,7 @@ pub(super) fn volume_claim_template_immutable(change: &Change<'_>, report: &mut 
         change,
         "spec.volumeClaimTemplate",
         |spec| &spec.volume_claim_template,
-        "",
+        NO_OTHER_WAY,
     ));
 }
 
@@ -51,6 +58,7 @@ fn check_immutable(
     let old = value_of(change.old.spec()?);
     let new = match change.new.spec() {
         Some(spec) => value_of(spec),
+        // The rule `required` reports a missing spec, unless that rule is lowered.
         None if change.rejects("required") => return None,
         None => &Field::Absent,
     };

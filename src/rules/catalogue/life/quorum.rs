@@ -1,4 +1,8 @@
 //! Hibernation, scale-in, deletion and the `leave` finalizer of an Etcd that shares its cluster.
+//!
+//! In a `SharedCluster`, `targets` counts this Etcd's members. `sources` counts all other running
+//! members and `stopped` the hibernated ones, whether they belong to a source or to a *joiner*: an
+//! Etcd that has joined this one.
 
 use crate::base::text::counted;
 use crate::base::text::phrase::{Phrase, bare, phrase, plain, string};
@@ -31,7 +35,8 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
         change.new.etcd.metadata.get().is_none_or(|metadata| metadata.finalizers.is_wrong());
     let is_reported_by_other_rule = is_unreadable && !change.waives_object_rules();
 
-    // `--with-controller` names no user, and neither does a manifest or a short review.
+    // Two empty names are no match: `--with-controller` leaves the controller's user empty, and a
+    // manifest or an incomplete review has no user either.
     let is_by_controller =
         !change.user.is_empty() && change.settings.controller_user.as_deref() == Some(change.user);
     if !has_members
@@ -78,8 +83,10 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     else {
         return;
     };
+    // `shared` is from the stored Etcd, but this update may add the annotation `sources-removed`.
     let is_alone = shared.others == OtherVoters::PerhapsRemoved && are_sources_removed(change.new);
-    if is_alone || shared.sources == 0 {
+    let are_others_hibernated = shared.sources == 0;
+    if is_alone || are_others_hibernated {
         return;
     }
 
@@ -115,16 +122,19 @@ pub(super) fn joined_scale_in(change: &Change<'_>, report: &mut Report) {
 /// Rejects the deletion of a part of a shared cluster if the other members would lose their
 /// quorum.
 pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, report: &mut Report) {
-    // Kubernetes stops at the first rejection, and would never delete a joiner in the same
-    // namespace. The controller keeps the members running for as long as their votes are needed.
-    let is_held = settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
-    let is_with_namespace = NAMESPACE_CONTROLLERS.contains(&user);
-    if is_held && view.replicas() > Some(0) && is_with_namespace {
+    // Allow the deletion of the whole namespace: Kubernetes stops at the first rejection, and would
+    // never get to a joiner in the same namespace. That is safe while the controller's finalizer
+    // holds the Etcd, since the members keep running for as long as their votes are needed.
+    let is_held_by_controller =
+        settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
+    let is_namespace_deleted = NAMESPACE_CONTROLLERS.contains(&user);
+    if is_held_by_controller && view.replicas() > Some(0) && is_namespace_deleted {
         return;
     }
 
     let mut shared = guarded_on_deletion(view, settings);
-    if is_with_namespace {
+    if is_namespace_deleted {
+        // The other members in this namespace are deleted too, so only those outside need a quorum.
         shared = shared.and_then(|shared| shared.without_namespace(view));
     }
     let Some(shared) = shared.filter(|shared| shared.loses_quorum()) else { return };
@@ -204,7 +214,8 @@ fn advise_ending_join(view: &View<'_>) -> Phrase {
     )
 }
 
-/// Returns what to do first: `if_joined` if this Etcd has joined a source cluster.
+/// Returns what to do before the Etcd can be hibernated or deleted. `if_joined` is the advice for
+/// an Etcd that shares its cluster only with a source.
 fn advise_first_step(view: &View<'_>, shared: SharedCluster, if_joined: Phrase) -> Phrase {
     match shared.others {
         OtherVoters::Joined => if_joined,
@@ -219,7 +230,7 @@ fn advise_first_step(view: &View<'_>, shared: SharedCluster, if_joined: Phrase) 
 }
 
 fn advise_allowing_loss(view: &View<'_>) -> Phrase {
-    // The rest of the fix may name another Etcd.
+    // Write "this Etcd" if the rest of the fix may name a joiner, so that it is clear which one.
     let this = if view.joiners.is_empty() { "the" } else { "this" };
     phrase!(
         "annotate {} Etcd {}: {}",

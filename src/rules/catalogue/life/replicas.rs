@@ -40,16 +40,17 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
 }
 
 /// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the
-/// cluster. A release of etcd-druid that can't do so has a CRD that rejects the change.
-/// Also checks that a hibernated cluster wakes with at least its known number of members.
+/// cluster. Also checks that a hibernated cluster wakes with at least its known number of members.
 pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
+    // During a join, `bootstrap-replicas-frozen` reports the change.
     if is_size_frozen(change) || new == 0 {
         return;
     }
 
-    let KnownSize { members, source } = known_size(change.old);
-    // etcd-druid takes no member out of an Etcd that is being deleted.
+    let KnownSize { members, source: recorded_in } = known_size(change.old);
+    // etcd-druid either removes the members or, in older releases, has a CRD that rejects the
+    // change. But it takes no member out of an Etcd that is being deleted.
     let is_left_to_druid = change.is_run_by_druid() && !change.new.is_terminating();
     let draft = forbidden(REPLICAS);
     let finding = if new < old && !change.takes_members_out() && !is_left_to_druid {
@@ -71,23 +72,26 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             "can't wake with {}: the cluster has {} members ({}), and fewer may have no quorum",
             new,
             members,
-            source
+            recorded_in
         );
         draft.because(problem).fix(phrase!("write {}", value(members)))
     } else {
         return;
     };
+    // The finalizers show whether etcd-druid runs the Etcd.
     report.add(finding.reads(&["metadata.finalizers.**"]));
 }
 
 pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(replicas) = view.replicas() else { return };
+    // With a source, `even-voters` counts the members of both.
     if !(1..=REPLICAS_MAX).contains(&replicas) || replicas % 2 != 0 || view.bootstrap().is_some() {
         return;
     }
 
     let problem = phrase!("{} members are no safer than {}", replicas, replicas - 1);
-    // A hibernated cluster can't wake with fewer members than it has.
+    // Advise a lower number only if the cluster doesn't have this many members yet: a hibernated
+    // cluster couldn't wake with fewer.
     let fix = if known_size(view).members >= replicas {
         phrase!("write {}", value(replicas + 1))
     } else {
@@ -125,14 +129,16 @@ fn announce_loss_of_joiners(change: &Change<'_>, warnings: &mut WarningCollector
         return;
     }
 
-    // With external members, every reconciliation removes them. So does one of an earlier scale-in.
+    // Even if this update removes no member, it may start a reconciliation that removes the joined
+    // ones. Every reconciliation does if the Etcd has externally managed members, and so does one
+    // that applies an earlier scale-in.
     let replicas = change.new.replicas().unwrap_or(0);
-    let is_due = change.old.has_external_members()
+    let does_reconciliation_remove = change.old.has_external_members()
         || (change.old.awaits_druid() && replicas > 0 && replicas < present_size(change.old));
-    let begins = is_suspended(change.old)
+    let starts_reconciliation = is_suspended(change.old)
         || (is_reconcile_requested(change.new) && !is_reconcile_requested(change.old))
         || change.old.spec() != change.new.spec();
-    if removing_field(change).is_some() || (is_due && begins) {
+    if removing_field(change).is_some() || (does_reconciliation_remove && starts_reconciliation) {
         let effect = phrase!("{}, those of {}", druid::REMOVES_JOINED_MEMBERS, joiners);
         let fix = phrase!("to keep them, annotate this Etcd {}", druid::SUSPEND);
         warnings.announce_with_advice(warning(REPLICAS, effect).fix(fix));
@@ -155,7 +161,8 @@ fn describe_dropped_addresses(change: &Change<'_>) -> Option<Phrase> {
 fn describe_leaving_members(change: &Change<'_>, mut ordinals: Range<u64>) -> Option<Phrase> {
     let own = change.new.member_names()?;
 
-    // During a scale-out, the last members don't exist yet.
+    // Name no member beyond the last one in the status: after an unfinished scale-out, the highest
+    // ordinals don't exist yet.
     let listed = change.old.status().into_iter().flat_map(|status| items(&status.members));
     if let Some(last) = listed.filter_map(|(_, member)| own.ordinal(member.name.text()?)).max() {
         ordinals.end = ordinals.end.min(last.saturating_add(1));

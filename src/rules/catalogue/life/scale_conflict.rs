@@ -20,7 +20,9 @@ pub(super) fn scale_conflict(change: &Change<'_>, report: &mut Report) {
 
 fn check_replicas(change: &Change<'_>) -> Option<Finding> {
     let (old, new) = replicas_changed(change)?;
-    if old <= 0 || is_size_frozen(change) {
+    // Waking up conflicts with nothing. During a join, `bootstrap-replicas-frozen` reports this.
+    let was_hibernated = old <= 0;
+    if was_hibernated || is_size_frozen(change) {
         return None;
     }
 
@@ -43,7 +45,8 @@ fn check_source(change: &Change<'_>) -> Option<Finding> {
     } else {
         return None;
     };
-    if change.old.is_joining() && change.rejects(rule_during_join) {
+    let is_reported_by_other_rule = change.old.is_joining() && change.rejects(rule_during_join);
+    if is_reported_by_other_rule {
         return None;
     }
 

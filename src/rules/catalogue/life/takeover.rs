@@ -11,11 +11,16 @@ use crate::rules::input::{ADVERTISED, Change, View};
 /// Rejects changes of the settings that etcd-druid's pods and the controller's pods must agree on.
 pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
     let Change { old, new, .. } = change;
-    if !old.status().is_some_and(Status::is_not_taken_over) || !old.has_finalizer(LEAVE_FINALIZER) {
+    // `TakenOver` is also `False` while the cluster is etcd-druid's alone. The controller's
+    // finalizer shows that a takeover, or the way back, is under way.
+    let is_in_takeover =
+        old.status().is_some_and(Status::is_not_taken_over) && old.has_finalizer(LEAVE_FINALIZER);
+    if !is_in_takeover {
         return;
     }
 
     for port in Port::ALL {
+        // `own_tls` is the TLS that etcd-druid sees. Its `source` is `None` if TLS is off.
         if old.own_tls(port).source != new.own_tls(port).source {
             report.add(forbid_change(port.field(TlsSource::Own)));
         }
@@ -38,9 +43,10 @@ pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
     if replicas_changed(change).is_some() {
         report.add(forbid_change(REPLICAS));
     }
-    if !has_password(old) && has_password(new) {
+    if !has_auth_secret(old) && has_auth_secret(new) {
         report.add(forbid_change(AUTH_SECRET));
     }
+    // etcd-druid's pods ignore `spec.security`, so it may be removed, but not added or changed.
     if new.security().is_some() && old.security() != new.security() {
         report.add(forbid_change(SECURITY));
     }
@@ -55,6 +61,6 @@ fn forbid_change(field: &str) -> Finding {
     forbidden(field).because(problem).fix("restore the stored value, and change it afterwards")
 }
 
-fn has_password(view: &View<'_>) -> bool {
+fn has_auth_secret(view: &View<'_>) -> bool {
     view.config().is_some_and(|etcd| etcd.auth_secret_ref.is_set())
 }

@@ -1,4 +1,6 @@
-//! The further URLs of the Etcd's own members.
+//! The additional URLs that the Etcd's own members advertise. Two fields list them:
+//! `additionalAdvertisePeerURLs`, and `additionalAdvertisedURLs` with a block each for peers and
+//! clients.
 
 use crate::base::text::phrase::phrase;
 use crate::etcd::desired::Port;
@@ -55,6 +57,7 @@ pub(super) fn advertised_urls(view: &View<'_>, settings: &Settings, report: &mut
         check_syntax(view, &urls, kind, report);
         let tls = match settings.operator() {
             Operator::Warden => view.tls(port),
+            // etcd-druid ignores the TLS that `spec.security` switches on.
             Operator::Druid => view.own_tls(port),
         };
         check_scheme(view, &urls, kind, tls, report);
@@ -67,8 +70,8 @@ pub(super) fn advertised_urls(view: &View<'_>, settings: &Settings, report: &mut
     }
 }
 
-/// Checks that no member has a URL twice. Clients may reach several members through one load
-/// balancer, so the URLs of different members needn't differ.
+/// Checks that no member has a client URL twice. Clients may reach several members through one
+/// load balancer, so the URLs of different members needn't differ.
 fn check_unique_in_member(urls: &[UrlAt<'_, AdditionalUrlPlace>], report: &mut Report) {
     let mut seen = HashSet::default();
     for url in urls {

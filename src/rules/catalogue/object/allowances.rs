@@ -1,4 +1,5 @@
-//! The warning about what this installation's controller leaves out.
+//! The warning about a volume, a service account or a `Local` store that the controller leaves out,
+//! because the administrator's flags don't allow it.
 
 use std::collections::HashSet;
 
@@ -11,6 +12,9 @@ use crate::rules::input::embedded::volumes;
 use crate::rules::input::{NAME, NAMESPACE, STORE, Settings, View};
 
 const WARNING_ID: &str = "not-allowed";
+/// Tells `reads` that a finding depends on every field below its own. `lint` withholds the finding
+/// if one of these fields has a placeholder.
+const ALL_NESTED_FIELDS: &[&str] = &["./**"];
 
 /// Returns a warning for each thing that an object newly asks for, and the administrator doesn't
 /// allow.
@@ -39,12 +43,12 @@ fn find_disallowed(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
     let mut found = Vec::from_iter(check_account(view, allowances));
     for volume in volumes(view).items() {
         let Some(problem) = allowances.refuse_volume(volume.value) else { continue };
-        // The rule `volumes` reports a mistyped source.
+        // Skip a malformed volume, which the rule `volumes` reports.
         if malformed_volume(volume.value).is_none() {
             found.push(
                 warning(volume.path, problem)
                     .fix(or_ask_administrator("remove the volume and its mounts"))
-                    .reads(&["./**"]),
+                    .reads(ALL_NESTED_FIELDS),
             );
         }
     }
@@ -65,19 +69,23 @@ fn check_account(view: &View<'_>, allowances: &Allowances) -> Option<Finding> {
 
 fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding> {
     let store = view.store().filter(|store| store.kind() == Some(StoreType::Local))?;
-    let is_decided = !view.namespace.is_empty() || allowances.local_stores == LocalStores::None;
-    if !is_decided
-        || allowances
-            .local_stores
-            .allows(store.container.text().unwrap_or_default(), view.namespace)
-    {
+    // A manifest may name no namespace. Its store may then be allowed, unless none is at all.
+    let is_namespace_unknown = view.namespace.is_empty();
+    if is_namespace_unknown && allowances.local_stores != LocalStores::None {
+        return None;
+    }
+    let container = store.container.text().unwrap_or_default();
+    if allowances.local_stores.allows(container, view.namespace) {
         return None;
     }
 
     let problem = "spec.backup.store is a Local store outside the controller's --local-stores: no \
                    backups are taken";
     let finding = warning(STORE, problem).fix(or_ask_administrator("write an object store"));
-    Some(finding.reads(&["./**"]).unsafe_if(true))
+    // The cluster would run without backups. So this warning is marked unsafe, which rejects the
+    // Etcd unless the administrator has given `not-allowed` a level.
+    let loses_backups = true;
+    Some(finding.reads(ALL_NESTED_FIELDS).unsafe_if(loses_backups))
 }
 
 fn or_ask_administrator(fix: impl Into<Phrase>) -> Phrase {

@@ -39,6 +39,8 @@ fn entries<'m, 'a>(map: &'m Field<StringMap<'a>>) -> &'m [(Cow<'a, str>, Field<T
     map.get().map_or(&[], |StringMap(entries)| entries)
 }
 
+/// Checks an entry of `metadata.annotations`: the value if this program knows the name, and
+/// otherwise whether the name is meant for this program.
 fn check_own_annotation(name: &str, value: Option<&str>, view: &View<'_>) -> Option<Finding> {
     let field = format_args!("metadata.annotations[{name}]");
     if let Some(known) = ANNOTATIONS.iter().find(|known| known.name == name) {
@@ -110,7 +112,8 @@ fn check_pod_annotation(
     } else if let Some(container) = name.strip_prefix(APP_ARMOR) {
         let containers = container_names(view, settings);
         if containers.contains(&container) {
-            return check_profile(field, value?, "");
+            let empty_profile = "";
+            return check_profile(field, value?, empty_profile);
         }
 
         let fix =
@@ -118,6 +121,7 @@ fn check_pod_annotation(
         let finding = invalid(field, container)
             .because(phrase!("the pods of {} have no such container", settings.operator().name()))
             .fix(fix);
+        // These two fields decide which containers the pods have.
         Some(finding.reads(&[STORE_PROVIDER, "spec.runAsRoot"]))
     } else if name == POD_SECCOMP || name.starts_with(CONTAINER_SECCOMP) {
         check_profile(field, value?, "docker/default")
@@ -138,10 +142,10 @@ fn check_pod_annotation(
     }
 }
 
-/// Checks the name of a profile of `AppArmor` or seccomp. `further` is the one name that only this
-/// kind of profile accepts.
-fn check_profile(field: impl Display, profile: &str, further: &str) -> Option<Finding> {
-    if ["runtime/default", "unconfined", further].contains(&profile)
+/// Checks the name of a profile of `AppArmor` or seccomp. `also_valid` is the one name that
+/// Kubernetes accepts only for this kind of profile.
+fn check_profile(field: impl Display, profile: &str, also_valid: &str) -> Option<Finding> {
+    if ["runtime/default", "unconfined", also_valid].contains(&profile)
         || profile.starts_with("localhost/")
     {
         return None;
