@@ -235,6 +235,11 @@ pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
         .map(|(name, values, _)| (*name, values.describe().to_string(), values.extremes()))
 }
 
+/// Whether a setting has this name, in any minor.
+pub(crate) fn is_supported(name: &str) -> bool {
+    SUPPORTED_SETTINGS.iter().any(|(known, ..)| *known == name)
+}
+
 /// Returns the audit log's filter for a value that [`is_recorded`] doesn't accept. The filter lets
 /// harmless mistakes through, such as a misspelt cipher suite.
 pub(crate) fn content(name: &str) -> Content {
@@ -299,7 +304,9 @@ fn explain_invalid_value(name: &str, value: &Value, allowed: AllowedValues) -> I
 }
 
 fn explain_unknown_setting(name: &str) -> InputFinding {
-    let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
+    // The name may be written as a flag, as an environment variable, or as etcd 3.5 spells it.
+    let bare = name.trim_start_matches('-').trim_start_matches("ETCD_");
+    let bare = bare.trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
     let written = letters(bare);
     let similar = SUPPORTED_SETTINGS
@@ -315,10 +322,11 @@ fn explain_unknown_setting(name: &str) -> InputFinding {
         (Some((_, None)), _) => {
             InputFinding::new("the agent owns it, to keep the cluster whole", removal("remove it"))
         }
-        (None, Some((known, ..))) => {
+        // This flag of etcd only looks like a typo of its opposite.
+        (None, Some((known, ..))) if written != letters("tls-max-version") => {
             InputFinding::new("isn't a supported setting", phrase!("write {}", key(*known)))
         }
-        (None, None) => InputFinding::new(
+        (None, _) => InputFinding::new(
             "isn't a supported setting",
             phrase!(
                 "{}, or write one that etcd-warden explain etcd-settings lists",

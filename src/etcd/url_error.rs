@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::resource::config::PEER_PORT;
+use crate::base::text::is_unsafe;
 use crate::base::text::phrase::{InputFinding, phrase, quote, value};
 
 /// Maximum length of a URL in characters, as in the CRD.
@@ -18,7 +19,7 @@ pub(crate) enum UrlError {
     Blank,
     /// A comma. etcd joins URLs with commas, so one entry would become two.
     Comma,
-    /// A letter beyond ASCII.
+    /// A character beyond ASCII.
     NotAscii(char),
     /// No `://`.
     NoScheme,
@@ -64,10 +65,7 @@ impl UrlError {
                 "contains a comma, which separates URLs in etcd",
                 "write each URL as a separate entry",
             ),
-            Self::NotAscii(character) => InputFinding::new(
-                phrase!("contains {}, which is not ASCII", quote(&character.to_string())),
-                "write an internationalized name in its xn-- form",
-            ),
+            Self::NotAscii(character) => explain_non_ascii(*character),
             Self::NoScheme => InputFinding::new(
                 "doesn't begin with \"http://\" or \"https://\"",
                 phrase!(
@@ -131,6 +129,21 @@ impl UrlError {
             ),
         }
     }
+}
+
+/// Only a letter can be part of an internationalized name. Other characters come from pasting.
+fn explain_non_ascii(character: char) -> InputFinding {
+    if is_unsafe(character) {
+        return InputFinding::new("contains an invisible character", "type the URL again");
+    }
+
+    let fix = if character.is_alphanumeric() {
+        "write an internationalized name in its xn-- form"
+    } else {
+        "type the URL again, without typographic dashes or quotation marks"
+    };
+    let problem = phrase!("contains {}, which is not ASCII", quote(&character.to_string()));
+    InputFinding::new(problem, fix)
 }
 
 impl fmt::Display for UrlError {

@@ -43,9 +43,14 @@ pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) 
 fn check_each_setting(all: &settings::Settings, view: &View<'_>, report: &mut Report) {
     for (name, why) in settings::check_settings(all, view.image().and_then(Minor::of_image)) {
         let Some(written) = all.get(name) else { continue };
-        let text = settings::text(written).unwrap_or_else(|| written.to_string());
-        let finding =
-            invalid(format_args!("{SETTINGS}[{}]", shortened(name, NAME_MAX)), &text).explain(why);
+        let field = format!("{SETTINGS}[{}]", shortened(name, NAME_MAX));
+        let finding = if settings::is_supported(name) {
+            invalid(field, &settings::text(written).unwrap_or_else(|| written.to_string()))
+        } else {
+            invalid(field, name).at_key()
+        };
+
+        let finding = finding.explain(why);
         report.add(finding.reads(if name == CIPHERS { CIPHER_DEPENDENCIES } else { &["./**"] }));
     }
 }
