@@ -86,7 +86,8 @@ impl<'a> Page<'a> {
 
 impl<'a> Section<'a> {
     /// Adds a line of text. The line begins a list item, continues the last item or paragraph, or
-    /// begins a new paragraph. An empty paragraph at the end represents an empty line.
+    /// begins a new paragraph. An empty line adds an empty paragraph, which ends the block before
+    /// it, and which the next line fills.
     fn add_text(&mut self, line: &str) {
         let text = line.trim();
         match (text.strip_prefix("- "), self.blocks.last_mut()) {
@@ -117,15 +118,17 @@ impl<'a> Section<'a> {
         self.blocks.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n\n")
     }
 
-    /// Returns the code for a purpose (`create`, `stored`, …), preceded by the options after its
-    /// fence.
-    pub fn code(&self, kind: &str) -> Option<(&'a str, &str)> {
+    /// Returns the options and the text of the first code block with a purpose, such as `create`.
+    ///
+    /// After the fence `yaml create allowed=x`, the options are `allowed=x`. A fence with a single
+    /// word has that word as its purpose.
+    pub fn code(&self, purpose: &str) -> Option<(&'a str, &str)> {
         self.blocks.iter().find_map(|block| match block {
             Block::Code { info, text } => {
                 let (language, rest) = info.split_once(' ').unwrap_or((info, ""));
                 let (word, options) = rest.split_once(' ').unwrap_or((rest, ""));
-                (word == kind || (word.is_empty() && language == kind))
-                    .then_some((options, text.as_str()))
+                let has_purpose = word == purpose || (word.is_empty() && language == purpose);
+                has_purpose.then_some((options, text.as_str()))
             }
             Block::Paragraph(_) | Block::Item(_) => None,
         })

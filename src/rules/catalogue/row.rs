@@ -40,8 +40,7 @@ pub enum Check {
     Frozen(fn(&Change<'_>, &mut Report)),
     /// The change of the status: on UPDATE of `etcds/status`.
     Status(fn(&Change<'_>, &mut Report)),
-    /// The object that is deleted: on DELETE.
-    /// The text is the name of the user.
+    /// The object that is deleted: on DELETE. The `&str` is the name of the requesting user.
     Deleted(fn(&View<'_>, &Settings, &str, &mut Report)),
 }
 
@@ -56,7 +55,7 @@ pub enum Group {
     Object,
     /// Status subresource.
     Status,
-    /// Files and their text: findings of `lint` that aren't rules.
+    /// Mistakes in a manifest's file, which only `lint` finds, and which have no rule.
     Files,
 }
 
@@ -152,7 +151,8 @@ pub enum WarningCheck {
     Elsewhere,
 }
 
-/// Declares a rule of the chapter `GROUP`. A rule without its page doesn't compile.
+/// Declares a rule. Its chapter is the constant `GROUP` of the calling module. A rule without its
+/// page doesn't compile.
 macro_rules! rule {
     ($id:literal, $checks:expr, $summary:literal $(,)?) => {
         Rule {
@@ -201,9 +201,10 @@ pub(super) const fn count_rows<Row>(tables: &[&[Row]]) -> usize {
     }
 }
 
-/// Joins tables that have `ROWS` rows together.
+/// Concatenates tables at compile time. `ROWS` must be their total number of rows.
 #[allow(clippy::indexing_slicing, reason = "it runs when the program is compiled")]
 pub(super) const fn join<Row: Copy, const ROWS: usize>(mut tables: &[&[Row]]) -> [Row; ROWS] {
+    // The first row is only a filler, which the loop overwrites.
     let mut joined = [tables[0][0]; ROWS];
     let mut free = joined.as_mut_slice();
     while let [table, later @ ..] = tables {

@@ -6,8 +6,9 @@ use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
 use crate::etcd::is_qualified_name;
 use crate::rules::finding::{Finding, Report};
 use crate::rules::input::node::JsonNode;
-use crate::rules::input::sizes::{HUGE_PAGES, USUAL_RESOURCES};
+use crate::rules::input::sizes::{HUGE_PAGES, STANDARD_RESOURCES};
 
+/// The pod's fields that an environment variable can refer to.
 pub(crate) const VARIABLE_FIELD_PATHS: &[&str] = &[
     "metadata.name",
     "metadata.namespace",
@@ -19,6 +20,7 @@ pub(crate) const VARIABLE_FIELD_PATHS: &[&str] = &[
     "status.podIP",
     "status.podIPs",
 ];
+/// The pod's fields that a file of a volume can refer to.
 pub(crate) const FILE_FIELD_PATHS: &[&str] = &[
     "metadata.name",
     "metadata.namespace",
@@ -75,6 +77,8 @@ fn check_divisor(divisor: &JsonNode<'_, '_>, is_cpu: bool) -> Option<Finding> {
         return divisor.check_word(divisors);
     }
 
+    // Any integer that gets here is invalid, since 1 was accepted above. The `?` returns for an
+    // absent divisor, and for a wrong type, which `check_shape` reports.
     let draft = divisor.outside(&(1..=1))?.because("is no unit");
     Some(draft.fix(phrase!(
         "write one such as {} or {}",
@@ -85,11 +89,12 @@ fn check_divisor(divisor: &JsonNode<'_, '_>, is_cpu: bool) -> Option<Finding> {
 
 /// Whether Kubernetes takes two divisors for the same. For Kubernetes, 1024 differs from 1Ki.
 fn is_same_divisor(known: &str, divisor: &JsonNode<'_, '_>) -> bool {
+    let has_binary_unit = |text: &str| text.ends_with('i');
     Quantity::read(known) == Quantity::of_json(divisor.value)
-        && known.ends_with('i') == divisor.text().ends_with('i')
+        && has_binary_unit(known) == has_binary_unit(divisor.text())
 }
 
 fn is_resource(name: &str) -> bool {
     let Some(("limits" | "requests", resource)) = name.split_once('.') else { return false };
-    USUAL_RESOURCES.contains(&resource) || resource.starts_with(HUGE_PAGES)
+    STANDARD_RESOURCES.contains(&resource) || resource.starts_with(HUGE_PAGES)
 }

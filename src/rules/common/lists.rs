@@ -29,7 +29,7 @@ pub(crate) fn longer_than<T>(list: &Field<Vec<T>>, most: usize) -> Option<&[T]> 
     list.get().map(Vec::as_slice).filter(|entries| entries.len() > most)
 }
 
-/// Finds a list that is too long, and can do without some of its entries.
+/// Finds a list with more than `most` entries, and advises removing the excess.
 pub(crate) fn check_length<T: Debug>(
     field: impl Display,
     list: &Field<Vec<T>>,

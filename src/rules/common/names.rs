@@ -18,7 +18,9 @@ pub(crate) fn check_object_name(field: impl Display, name: &str) -> Option<Findi
     Some(draft.fix("write a-z, 0-9, - and ., beginning and ending with a letter or a digit"))
 }
 
-/// Returns the names of the Etcd's members, unless `member-name-prefix` rejects their prefix.
+/// Returns the names of the Etcd's members. An invalid prefix gives `None` if the rule
+/// `member-name-prefix` rejects it. If that rule only warns or is off, the prefix counts as
+/// written.
 pub(crate) fn own_member_names<'a>(view: &View<'a>, report: &Report) -> Option<MemberNames<'a>> {
     let names = view.member_names();
     if names.is_some() || report.rejects("member-name-prefix") {
@@ -27,7 +29,8 @@ pub(crate) fn own_member_names<'a>(view: &View<'a>, report: &Report) -> Option<M
     view.written_member_names()
 }
 
-/// Finds an entry of advertised URLs that names no member at the Etcd's present size.
+/// Finds an entry of advertised URLs whose member name is missing, isn't of the form that the
+/// Etcd's members have, or has an ordinal beyond `spec.replicas`.
 pub(crate) fn check_member_name(
     view: &View<'_>,
     field: impl Display,
@@ -49,7 +52,9 @@ pub(crate) fn check_member_name(
     let own = own?;
     let name = name.text()?;
     let replicas = view.replicas().unwrap_or(0);
-    let explain = |why: InputFinding| {
+    // Externally managed members are named after their addresses, so advice about ordinals would
+    // mislead.
+    let adapt_to_external = |why: InputFinding| {
         if view.has_external_members() {
             return InputFinding::new(
                 "can't name an externally managed member",
@@ -60,9 +65,11 @@ pub(crate) fn check_member_name(
     };
 
     let Some(ordinal) = own.ordinal(name) else {
-        let finding = invalid(field, name).explain(explain(explain_unknown_member(own, replicas)));
+        let why = explain_unknown_member(own, replicas);
+        let finding = invalid(field, name).explain(adapt_to_external(why));
         return Some(finding.depends_on(own).related_to(MEMBER_NAME_PREFIX).reads(&[NAME]));
     };
+    // A hibernated Etcd has 0 replicas, and keeps the entries of its members.
     if replicas <= 0 || ordinal < replicas.unsigned_abs() {
         return None;
     }
@@ -74,7 +81,7 @@ pub(crate) fn check_member_name(
         replicas - 1
     );
     let why = InputFinding::new(problem, "remove the entry, or raise spec.replicas");
-    let finding = invalid(field, name).explain(explain(why));
+    let finding = invalid(field, name).explain(adapt_to_external(why));
     Some(finding.depends_on(replicas).related_to(REPLICAS).reads(&[NAME]))
 }
 

@@ -1,4 +1,7 @@
-//! Checks single values within Kubernetes' own types.
+//! Checks single values within Kubernetes' own types, such as a volume or an affinity.
+//!
+//! The checks of a value pass if it is absent or has the wrong JSON type: the checks against the
+//! schema report that. A method that *begins* a finding returns a draft, which still needs its fix.
 
 use std::ops::RangeInclusive;
 
@@ -47,7 +50,7 @@ impl JsonNode<'_, '_> {
         Some(unsupported(self.path, self.text()).fix(phrase!("write one of {}", choices(words))))
     }
 
-    /// Begins a finding if the node is a number outside of a range.
+    /// Begins a finding if the node is an integer outside of a range.
     pub(crate) fn outside(&self, valid: &RangeInclusive<i64>) -> Option<FindingDraft> {
         let number = self.value.as_i64()?;
         (!valid.contains(&number)).then(|| invalid_number(self.path, number))
@@ -75,21 +78,27 @@ impl JsonNode<'_, '_> {
 
     /// Finds a path that leaves its volume.
     pub(crate) fn check_relative_path(&self) -> Option<Finding> {
-        if !self.fails(|path| !path.starts_with('/') && has_no_parent(path)) {
+        if !self.fails(|path| !path.starts_with('/') && has_no_dot_dot(path)) {
             return None;
         }
         let draft = self.invalid().because("must be a path within the volume");
         Some(draft.fix("write it without / at the beginning, and without .."))
     }
 
-    /// Finds a size that is invalid or too small. A size may be written as text or as a number.
+    /// Finds a size that is invalid or below `least`. A size may be written as text or as an
+    /// integer. `least` must be at most 1, since every positive integer passes.
     pub(crate) fn check_size(&self, least: Quantity) -> Option<Finding> {
         if Quantity::of_json(self.value).is_some_and(|size| size >= least) {
             return None;
         }
 
-        let draft =
-            if self.value.is_string() { self.invalid() } else { self.outside(&(1..=i64::MAX))? };
+        let draft = if self.value.is_string() {
+            self.invalid()
+        } else {
+            // An integer that gets here is below 1. The `?` returns for an absent value, and for a
+            // wrong type, such as 0.5.
+            self.outside(&(1..=i64::MAX))?
+        };
         let fix =
             phrase!("write a number with a unit, such as {} or {}", string("1Gi"), string("500M"));
         Some(draft.because("is no size").fix(fix))
@@ -110,6 +119,6 @@ pub(crate) fn describe_range(range: RangeInclusive<i64>) -> Phrase {
 }
 
 /// Whether a path has no `..`.
-pub(crate) fn has_no_parent(path: &str) -> bool {
+pub(crate) fn has_no_dot_dot(path: &str) -> bool {
     path.split('/').all(|part| part != "..")
 }

@@ -49,6 +49,7 @@ pub(crate) fn check_requirement(
     }
 }
 
+/// Checks the values of the operator `Gt` or `Lt`, which must be a single integer.
 fn check_comparison(values: &JsonNode<'_, '_>, report: &mut Report) {
     if values.len() != 1 {
         report.add(
@@ -56,8 +57,9 @@ fn check_comparison(values: &JsonNode<'_, '_>, report: &mut Report) {
         );
     }
     for value in values.items() {
-        // The caller reports a text that isn't a valid label value.
-        if value.fails(|text| text.parse::<i64>().is_ok() || !is_label_value(text)) {
+        let is_no_integer = value.fails(|text| text.parse::<i64>().is_ok());
+        // The caller reports a text that isn't even a valid label value.
+        if is_no_integer && is_label_value(value.text()) {
             report.add(value.invalid().because("no node matches it").fix("write a whole number"));
         }
     }

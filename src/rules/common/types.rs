@@ -17,12 +17,14 @@ pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
         .fix(fix_type(path, wrong));
     finding.needs_string = wrong.expected == Text::EXPECTED;
     match path {
+        // Ratcheting ignores list indices in a path, and a map's key such as `[0]` looks like one.
         Path::Entry(_, key) => finding.depends_on(key),
         _ => finding,
     }
 }
 
 fn type_draft(path: &Path<'_>, wrong: &Wrong) -> FindingDraft {
+    // A scalar is the user's own text, so `bare` marks it for the filter of credentials.
     let shown = if wrong.is_scalar() { bare(&wrong.shown) } else { plain(&wrong.shown) };
     FindingDraft::new(Cause::TypeInvalid, path, shown, &wrong.shown)
 }
@@ -30,6 +32,7 @@ fn type_draft(path: &Path<'_>, wrong: &Wrong) -> FindingDraft {
 fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
     let is_quantity = [QUANTITY, IntOrText::EXPECTED].contains(&wrong.expected);
     let is_cpu = matches!(path, Path::Field(_, "cpu") | Path::Entry(_, "cpu"));
+    // `cpu: 0.5` has the wrong type, since a quantity is an integer or a string. Suggests "500m".
     if is_quantity
         && is_cpu
         && let Some(thousandths) = Quantity::read(&wrong.shown).and_then(Quantity::thousandths)
@@ -42,7 +45,9 @@ fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
         return phrase!("write {}, without quotes", value(bare(number)));
     }
 
-    if wrong.expected.starts_with("a list") && wrong.shown.contains([',', ' ']) {
+    let needs_list = wrong.expected.starts_with("a list");
+    let has_several_values = wrong.shown.contains([',', ' ']);
+    if needs_list && has_several_values {
         return phrase!("write {}, with a separate entry for each value", wrong.expected);
     }
     phrase!("write {}", wrong.expected)
@@ -53,7 +58,8 @@ fn number_in_quotes(json: &str) -> Option<i32> {
     json.strip_prefix('"')?.strip_suffix('"')?.parse().ok()
 }
 
-/// Checks an entry of a list against its schema, of which the CRD has only the name.
+/// Checks a variable, a volume or a mount against the schema of Kubernetes' type. The CRD describes
+/// only the field `name` of such an entry.
 pub(crate) fn check_shape(
     entry: &JsonNode<'_, '_>,
     shape: &Shape,
@@ -86,6 +92,8 @@ fn has_field(shape: &Shape, name: &str) -> bool {
     }
 }
 
+/// Suggests what was meant by an unknown field next to the `known` fields: a field that belongs
+/// within one of them, or else a typo of one of them.
 fn fix_unknown_field(name: &str, known: &[(&'static str, Shape)]) -> Phrase {
     let parents: Vec<&'static str> = known
         .iter()

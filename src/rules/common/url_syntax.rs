@@ -11,7 +11,7 @@ const FILL_IN: &str = "render the template before you apply it, or write the rea
 pub(super) struct UrlForm {
     pub(super) usual_port: u16,
     pub(super) needs_port: bool,
-    /// `None` if the TLS settings are invalid.
+    /// Whether the URLs need `https`. `None` if the TLS settings are invalid.
     pub(super) has_tls: Option<bool>,
     /// Whether each URL belongs to a named source member.
     pub(super) is_of_source_member: bool,
@@ -54,28 +54,34 @@ pub(super) fn explain_syntax(text: &str, error: &UrlError, form: UrlForm) -> Inp
         return why;
     }
 
-    // No message may quote a part of a password or a query.
+    // No message may quote a part of a password or a query. So a URL with a user gets a fix that
+    // quotes nothing, and any other URL is explained without its query.
     if text.contains('@') {
         let fix = fix_url_with_user(text, error, form).unwrap_or(why.fix);
         return InputFinding { fix, ..why };
     }
-    let whole = text;
-    let text = text.split(['?', '#']).next().unwrap_or_default();
-    if find_unfilled(text).is_none() && text.contains(['$', '<']) && find_unfilled(whole).is_some()
-    {
+    let before_query = text.split(['?', '#']).next().unwrap_or_default();
+    // As in `${HOST:?unset}`, which can't be quoted without the part after the `?`.
+    let is_placeholder_cut = find_unfilled(before_query).is_none()
+        && before_query.contains(['$', '<'])
+        && find_unfilled(text).is_some();
+    if is_placeholder_cut {
         return InputFinding::new("contains a placeholder, which no tool has filled in", FILL_IN);
     }
 
-    if let Some(why) = explain_template(text).or_else(|| explain_several_urls(text, form)) {
+    if let Some(why) =
+        explain_template(before_query).or_else(|| explain_several_urls(before_query, form))
+    {
         return why;
     }
-    match fix_whole_url(text, error, form) {
+    match fix_whole_url(before_query, error, form) {
         Some(fix) => InputFinding { fix, ..why },
         None => why,
     }
 }
 
-/// Describes the whole URL, if removing the user isn't enough.
+/// Returns a fix that describes the form of a valid URL. Returns `None` if the `user:password@` is
+/// the only mistake, since the error's own fix is then enough.
 fn fix_url_with_user(text: &str, error: &UrlError, form: UrlForm) -> Option<Phrase> {
     let scheme = text.split("://").next()?;
     let (_, after_user) = text.rsplit_once('@')?;
@@ -93,11 +99,13 @@ fn fix_url_with_user(text: &str, error: &UrlError, form: UrlForm) -> Option<Phra
     ))
 }
 
+/// Explains a text with several URLs, such as a value of etcd's `--initial-cluster`. Returns `None`
+/// unless the text has at least two addresses.
 fn explain_several_urls(text: &str, form: UrlForm) -> Option<InputFinding> {
     let parts = text.split(|c: char| c.is_whitespace() || ",;".contains(c));
     let urls: Vec<&str> = parts.filter(|part| part.contains(['.', ':'])).collect();
     let first = read_leniently(urls.first()?)?;
-    read_leniently(urls.get(1)?)?;
+    let _second = read_leniently(urls.get(1)?)?;
 
     let are_named = form.is_of_source_member && urls.iter().all(|url| url.contains('='));
     let how = if are_named {
@@ -107,8 +115,8 @@ fn explain_several_urls(text: &str, form: UrlForm) -> Option<InputFinding> {
     };
 
     let is_valid = |url: &&str| {
-        let url = url.rsplit('=').next().filter(|_| are_named).unwrap_or(url);
-        form.accepts(url)
+        let after_name = url.rsplit('=').next().unwrap_or_default();
+        form.accepts(if are_named { after_name } else { *url })
     };
     let fix = if urls.iter().all(is_valid) {
         how.into()
@@ -130,9 +138,12 @@ fn fix_whole_url(text: &str, error: &UrlError, form: UrlForm) -> Option<Phrase> 
     }
 
     let has_wrong_scheme = form.has_wrong_scheme(&address);
+    // A bare host gets the usual port even in a list that needs none.
     let lacks_port =
         form.lacks_port(&address) || (address.port.is_none() && *error == UrlError::NoScheme);
-    address.https ^= has_wrong_scheme;
+    if has_wrong_scheme {
+        address.https = !address.https;
+    }
     if lacks_port {
         address.port = Some(form.usual_port);
     }
@@ -165,6 +176,7 @@ pub(super) fn guess_address(text: &str) -> Option<Address> {
 /// Reads the host and the port, whatever stands before and after them.
 fn read_leniently(text: &str) -> Option<Address> {
     let text = text.trim_matches(|c: char| c.is_whitespace() || ",;\"'".contains(c));
+    // The start may be a scheme with `://`, a misspelt one (`http//`, `http:/`), or `NAME=`.
     let misspelt = || {
         let parts = text.split_once("//").or_else(|| text.split_once(":/"));
         parts.filter(|(scheme, _)| scheme.bytes().all(|byte| byte.is_ascii_alphabetic()))

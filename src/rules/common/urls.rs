@@ -42,8 +42,8 @@ impl UrlKind {
         if self.are_for_clients() { Port::Clients } else { Port::Peers }
     }
 
-    /// Whether an invalid URL is rejected for its syntax, and so needs no second message. One rule
-    /// makes all checks of the Etcd's own URLs.
+    /// Whether an invalid URL is reported for its syntax, and so needs no second message. That
+    /// always holds for the Etcd's own URLs, since the same rule makes all their checks.
     fn is_syntax_enforced(self, report: &Report) -> bool {
         match self {
             Self::SourcePeers => report.rejects("bootstrap-peer-url-syntax"),
@@ -53,8 +53,8 @@ impl UrlKind {
     }
 }
 
-/// Returns a source's URLs for the rules about their hosts. If the rule about their syntax is
-/// lowered, an invalid URL gets the address that it shows.
+/// Returns a source's URLs for the rules about their hosts. If the rule about their syntax only
+/// warns or is off, host and port of an invalid URL are guessed, so that those rules still apply.
 #[inline]
 pub(crate) fn with_addresses<'u, 'a>(
     urls: &'u [UrlAt<'a>],
@@ -102,7 +102,8 @@ fn drops_tls(text: &str, why: &InputFinding) -> bool {
     text.to_ascii_lowercase().contains("https") && why.fix.as_str().contains("http://")
 }
 
-/// Returns the way to join a source with TLS, if the manifest lacks the settings for that.
+/// Returns the advice to switch TLS on, in case the source uses it. Returns `None` unless the URLs
+/// are a source's, their port has no TLS, and the join isn't complete.
 fn fix_with_tls(view: &View<'_>, kind: UrlKind) -> Option<Phrase> {
     let tls = view.tls(kind.port());
     if !kind.is_source() || tls.is_on != Some(false) || view.is_complete() {
@@ -133,11 +134,13 @@ pub(crate) fn check_scheme(
     };
 
     let prefix = if has_tls { "https://" } else { "http://" };
+    let opposite_prefix = if has_tls { "http://" } else { "https://" };
+    // Computed at most once, since `can_switch_tls` reads all URLs.
     let mut may_switch = None;
     for url in urls {
         let is_wrong = match url.address() {
             Some(address) => address.https != has_tls,
-            None => !kind.is_syntax_enforced(report) && !has_prefix(url.text, prefix),
+            None => !kind.is_syntax_enforced(report) && !has_scheme(url.text, prefix),
         };
         if !is_wrong {
             continue;
@@ -158,11 +161,13 @@ pub(crate) fn check_scheme(
                 matching.https = has_tls;
                 value(quote(&matching.to_string()))
             }
+            // A URL with an unreachable host, such as localhost, would be bad advice.
             Some(_) if has_tls => "https".into(),
             Some(_) => "http".into(),
         };
 
-        let fix = if !has_prefix(url.text, if has_tls { "http://" } else { "https://" }) {
+        // Other TLS settings can only help a URL that has the opposite scheme.
+        let fix = if !has_scheme(url.text, opposite_prefix) {
             phrase!("write {}", advised)
         } else if *may_switch.get_or_insert_with(|| can_switch_tls(view, kind.port(), has_tls)) {
             fix_scheme(advised, kind, has_tls, tls.field())
@@ -177,15 +182,19 @@ pub(crate) fn check_scheme(
 }
 
 /// Whether a URL begins with a scheme, in any letter case.
-fn has_prefix(url: &str, prefix: &str) -> bool {
+fn has_scheme(url: &str, prefix: &str) -> bool {
     url.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }
 
 /// Whether setting or removing one field switches a port's TLS, and makes no other URL wrong.
 fn can_switch_tls(view: &View<'_>, port: Port, has_tls: bool) -> bool {
-    let is_needed = |port| view.uses_scheme(port, has_tls);
-    let is_shared = || Port::ALL.into_iter().any(|port| view.is_issued(port) && is_needed(port));
-    !is_needed(port) && view.count_tls_sources(port) <= 1 && !(view.is_issued(port) && is_shared())
+    let has_matching_url = |port| view.uses_scheme(port, has_tls);
+    // `spec.security.tls` serves both ports, so its removal may affect the other port too.
+    let breaks_other_port = || {
+        view.is_issued(port)
+            && Port::ALL.into_iter().any(|port| view.is_issued(port) && has_matching_url(port))
+    };
+    !has_matching_url(port) && view.count_tls_sources(port) <= 1 && !breaks_other_port()
 }
 
 /// Names both fixes: another scheme, or other TLS settings. For a source, members can join only
@@ -233,7 +242,8 @@ pub(crate) fn check_unique<P: Display>(
             }
             _ => "give each member an address of its own",
         };
-        // A warning has no room for two whole paths.
+        // The message already begins with this URL's path. A warning has no room for a second whole
+        // path, so the earlier URL's is shown without `spec.etcd.bootstrapWithExistingCluster.`.
         let first_place = first.place.to_string();
         let within = first_place.strip_prefix(BOOTSTRAP).and_then(|path| path.strip_prefix('.'));
         let problem = phrase!("{} already has this address", plain(within.unwrap_or(&first_place)));

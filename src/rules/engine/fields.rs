@@ -40,8 +40,8 @@ fn report_errors(path: &str, errors: &ValidationErrors, report: &mut Report) {
 }
 
 fn report_error(path: &str, error: &ValidationError, report: &mut Report) {
-    // `etcd::checks` writes every code as a literal. Any other code wouldn't be a rule's id, and
-    // the fixtures would fail.
+    // An error's code is the id of its rule, which must be a `&'static str`. `etcd::checks` writes
+    // every code as a literal, so it is always borrowed. Otherwise the fixtures would fail.
     let Cow::Borrowed(rule) = error.code else { return };
 
     let value = error.params.get("value").unwrap_or(&Value::Null);

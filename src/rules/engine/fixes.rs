@@ -22,8 +22,8 @@ const IMMUTABLE_FIELDS: [&str; 3] = [NAME, MEMBER_NAME_PREFIX, "spec.volumeClaim
 const SOURCE_LISTS: [&str; 2] = ["bootstrap-members", "bootstrap-client-endpoints"];
 const STORAGE_CLASS: &str = "spec.storageClass";
 
-/// Offers a restore to a new Etcd that has a source and a store. After a disaster, its manifest may
-/// still name the source of a migration that has ended.
+/// Adds the advice to restore from a backup, if a new Etcd has both a source and a store. After a
+/// disaster, its manifest may still name the source of a migration that has ended.
 pub(super) fn adapt_to_creation(found: &mut Findings, new: &View<'_>) {
     if new.bootstrap().is_none() || new.store().is_none() {
         return;
@@ -36,7 +36,8 @@ pub(super) fn adapt_to_creation(found: &mut Findings, new: &View<'_>) {
     }
 }
 
-/// Whether a fix gives something up for the source, or takes something from it.
+/// Whether a finding's fix is right only if the source still exists: it gives up the restore, or
+/// adopts the source's URL scheme, password or CA.
 fn prepares_join(finding: &Finding) -> bool {
     let field = finding.field.as_str();
     match finding.id {
@@ -49,6 +50,7 @@ fn prepares_join(finding: &Finding) -> bool {
     }
 }
 
+/// Replaces the fixes that suit a new Etcd, but not the stored one.
 pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
     for finding in &mut found.all {
         let fix = if finding.origin == FindingOrigin::Ratcheted {
@@ -66,7 +68,8 @@ pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
     }
 }
 
-/// Returns the fix for a mistake in the block of a complete join, if the usual fix prepares a join.
+/// Returns the fix for a mistake in `bootstrapWithExistingCluster` once the join is complete.
+/// Returns `None` if the rule's own fix, which is written for a join to come, still applies.
 fn fix_after_join(finding: &Finding, change: &Change<'_>) -> Option<Phrase> {
     let remove_block = phrase!(
         "{} if all members of the source are to leave",
@@ -81,11 +84,14 @@ fn fix_after_join(finding: &Finding, change: &Change<'_>) -> Option<Phrase> {
 
     let port = if finding.field.contains("clientEndpoints") { Port::Clients } else { Port::Peers };
     let has_tls = change.new.tls(port).is_on;
-    if !finding.id.ends_with("-scheme") || has_tls == change.old.tls(port).is_on {
+    let is_about_scheme = finding.id.ends_with("-scheme");
+    let switches_tls = has_tls != change.old.tls(port).is_on;
+    if !is_about_scheme || !switches_tls {
         return None;
     }
 
     let undo = Phrase::from("undo the change of TLS");
+    // The choice that leaves the Etcd with TLS comes first.
     let (first, second) =
         if has_tls == Some(true) { (remove_block, undo) } else { (undo, remove_block) };
     Some(phrase!("{}, or {}. If the source has switched too, write its new scheme", first, second))
@@ -107,6 +113,7 @@ fn fix_for_ratcheted(finding: &Finding, change: &Change<'_>) -> Option<&'static 
     } else if change.old.is_joining() && is_frozen_by_join(field, change) {
         Some("leave it during the join, or create the Etcd again if the join fails")
     } else if change.old.is_joining() {
+        // `fix_if_kept` is for a running cluster, which a joining Etcd doesn't have yet.
         None
     } else {
         finding.fix_if_kept
@@ -125,7 +132,8 @@ fn advise_stored_value(field: &str, change: &Change<'_>) -> Option<Phrase> {
         .split('.')
         .try_fold(change.old.etcd as &dyn Walk, |parent, name| parent.field(name))?;
     match stored.json() {
-        // `/mutate` can't write `{}` instead: a key that has lost its block arrives as null too.
+        // Server-side apply sends null for a map that it has emptied. `/mutate` can't turn that
+        // into `{}`, since a key whose block was deleted by mistake arrives as null too.
         Value::Object(fields) if field != "spec" && !fields.is_empty() => Some(
             "put the field back, with what it had. If your manifest has it as {}, keep one entry \
              in it: server-side apply turns a map that it empties into null"

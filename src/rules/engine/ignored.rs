@@ -1,5 +1,6 @@
-//! The fields that only etcd-warden's CRD has. For etcd-druid, these fields don't affect the
-//! verdict on any other field.
+//! The fields that only etcd-warden's CRD has, and that etcd-druid ignores. If etcd-druid runs the
+//! cluster, the rest of the Etcd is validated without them: `spec.security.tls`, for example, then
+//! doesn't make an `https` URL valid.
 
 use crate::base::text::phrase::{phrase, plain};
 use crate::etcd::json::path::is_within;
@@ -8,6 +9,7 @@ use crate::rules::finding::Findings;
 use crate::rules::input::View;
 use crate::rules::input::hash::HashSet;
 
+/// A field with its accessors. Both return `None` if a parent of the field isn't set.
 struct IgnoredField {
     path: &'static str,
     is_present: fn(&Etcd<'_>) -> Option<bool>,
@@ -54,10 +56,11 @@ pub(super) fn list_ignored_fields(view: &View<'_>) -> Vec<&'static str> {
 /// Names the ignored fields in each violation that those fields would have prevented.
 /// `with_ignored` has the findings for the Etcd as it is written.
 pub(super) fn explain_violations(found: &mut Findings, with_ignored: &Findings, ignored: &[&str]) {
-    let shared: HashSet<_> =
+    let found_as_written: HashSet<_> =
         with_ignored.all.iter().map(|finding| (finding.id, finding.field.as_str())).collect();
     for finding in found.all.iter_mut().filter(|finding| finding.is_violation()) {
-        if !ignored.is_empty() && !shared.contains(&(finding.id, finding.field.as_str())) {
+        if !ignored.is_empty() && !found_as_written.contains(&(finding.id, finding.field.as_str()))
+        {
             finding.problem =
                 phrase!("{} (etcd-druid ignores {})", &finding.problem, plain(ignored.join(", ")));
         }

@@ -50,8 +50,8 @@ pub enum Request<'a> {
     Delete(&'a View<'a>),
 }
 
-/// Validates a request of `user`. `more_warnings` are the warnings that need more than the objects.
-/// No finding that this returns quotes a credential.
+/// Validates a request of `user`. `more_warnings` are warnings that the caller has found itself,
+/// and that get their levels here. No finding that this returns quotes a credential.
 pub(crate) fn find(
     request: &Request<'_>,
     settings: &Settings,
@@ -65,6 +65,10 @@ pub(crate) fn find(
 }
 
 /// Runs the catalogue on the request as the Etcd's operator sees it.
+///
+/// etcd-druid ignores the fields that only etcd-warden's CRD has. If its Etcd has such fields, the
+/// catalogue runs twice: without them for the findings at all other fields, and with them for the
+/// findings at those fields.
 fn find_for_operator(
     request: &Request<'_>,
     settings: &Settings,
@@ -84,9 +88,9 @@ fn find_for_operator(
     let is_run_by_druid = settings.operator() == Operator::Druid
         && !old.is_some_and(|old| old.has_finalizer(LEAVE_FINALIZER));
     let ignored = list_ignored_fields(new);
-    if !is_run_by_druid
-        || (ignored.is_empty() && old.is_none_or(|old| list_ignored_fields(old).is_empty()))
-    {
+    let has_ignored_fields =
+        || !ignored.is_empty() || old.is_some_and(|old| !list_ignored_fields(old).is_empty());
+    if !is_run_by_druid || !has_ignored_fields() {
         return run_catalogue(request, settings, user, levels, more_warnings);
     }
 
@@ -151,7 +155,8 @@ fn run_catalogue(
         }
     };
 
-    // Before the levels, so that a warning that is off is still recorded.
+    // The audit log records a lowered protection even if its warning is off, so this must precede
+    // `apply_levels`.
     if found.all.iter().any(|finding| finding.id == PROTECTION_LOWERED) {
         found.overrides.push(Override { annotation: None, rule: Some(PROTECTION_LOWERED) });
     }
@@ -161,7 +166,8 @@ fn run_catalogue(
     if !levels.is_default() {
         let preexisting = match *request {
             Request::Update { old, new } => {
-                warnings::PreexistingWarnings::new(&change(old, old), new)
+                let no_change = change(old, old);
+                warnings::PreexistingWarnings::new(&no_change, new)
             }
             _ => warnings::PreexistingWarnings::default(),
         };

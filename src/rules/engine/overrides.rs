@@ -1,5 +1,9 @@
-//! Finds the safeguards that a request gets past or lifts, for the audit log. No rule has to report
-//! its own override: the catalogue runs again without the annotations or the exemptions.
+//! Finds a request's *overrides*, for the audit log: the rules that it passes only because of an
+//! annotation such as `allow-quorum-loss`, or because of an exemption in `--rule-levels`. To write
+//! such an annotation is an override too.
+//!
+//! No rule has to report its own override: the catalogue runs again without the annotations or the
+//! exemptions.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +42,8 @@ pub(crate) fn find_overrides(
         return Vec::new();
     }
 
-    let rejecting_with = |kept: Option<&str>| {
+    // Validates the request without the annotations in `present`, except for `kept`.
+    let rules_rejecting_with_only = |kept: Option<&str>| {
         let removed = |key: &str| Some(key) != kept && present.iter().any(|it| it.name == key);
         let old_etcd = old.map(|old| without_annotations(old.etcd, removed));
         let new_etcd = without_annotations(new.etcd, removed);
@@ -57,19 +62,20 @@ pub(crate) fn find_overrides(
         rules
     };
 
-    let unaided = rejecting_with(None);
+    let rejecting_without_any = rules_rejecting_with_only(None);
     let mut overrides = Vec::new();
     for annotation in &present {
         let name = annotation.name;
-        let mut passed = unaided.clone();
+        // The rules that this annotation alone gets the request past.
+        let mut passed = rejecting_without_any.clone();
         if !passed.is_empty() {
-            let remaining = rejecting_with(Some(name));
+            let remaining = rules_rejecting_with_only(Some(name));
             passed.retain(|rule| !remaining.contains(rule));
         }
 
-        let is_written = lifts(new, annotation)
+        let is_newly_written = lifts(new, annotation)
             && old.and_then(|old| old.annotation(name)) != new.annotation(name);
-        if passed.is_empty() && is_written {
+        if passed.is_empty() && is_newly_written {
             overrides.push(Override { annotation: Some(name), rule: None });
         }
         for rule in passed {
@@ -79,8 +85,9 @@ pub(crate) fn find_overrides(
     overrides
 }
 
-/// Returns the rules that only an exemption keeps from rejecting a request, unless the request's
-/// violations show them. `strict` has the findings without the exemptions.
+/// Returns the rules that would reject a request without the exemptions. `strict` has the findings
+/// for that case. Omits a rule that has a violation in `found`, which the audit record shows
+/// anyway.
 pub(crate) fn find_exempted(found: &Findings, strict: &Findings) -> Vec<Override> {
     let mut rules: BTreeSet<&'static str> = strict.rejecting().map(|finding| finding.id).collect();
     for violation in found.violations() {

@@ -1,9 +1,11 @@
 //! Runs the rules that apply to each kind of request.
 //!
-//! A mistake that an update leaves unchanged is a warning, and only if something in `spec` changes.
-//! A value that moves within its list counts as unchanged. A terminating Etcd whose `spec` doesn't
-//! change gets only the rules that compare it with the stored one, so that its finalizers can be
-//! removed. Deleting it again is always allowed.
+//! Updates are *ratcheted*: a mistake that the stored Etcd already has doesn't reject. It is a
+//! warning, which the user gets only if something else in `spec` changes. A value that moves within
+//! its list counts as unchanged.
+//!
+//! A terminating Etcd whose `spec` doesn't change gets only the rules that compare it with the
+//! stored one, so that its finalizers can be removed. Deleting it again is always allowed.
 
 use super::{fields, fixes};
 use crate::etcd::json::path::is_within;
@@ -59,7 +61,9 @@ pub(super) fn check_update(change: &Change<'_>) -> Findings {
     });
 
     let mut object_findings = check_new_object(change);
-    object_findings.all.retain(|finding| !is_silenced(finding, &frozen.found, &changed.found));
+    object_findings
+        .all
+        .retain(|finding| !follows_from_rejected_edit(finding, &frozen.found, &changed.found));
     fixes::adapt_to_update(&mut object_findings, change);
 
     let mut found = frozen.found;
@@ -76,15 +80,17 @@ fn check_new_object(change: &Change<'_>) -> Findings {
     }
 
     let report = check_object(change.new, change.settings, Report::with_levels(change.levels));
+    // Only if both objects have violations do the rules run again, to find those that are the same.
     if report.is_empty() || change.old_report().is_empty() {
         return report.found;
     }
     check_object(change.new, change.settings, Report::ratcheting(change.old_report())).found
 }
 
-/// Whether a violation only repeats the mistake of a rejected edit. That is the case if the edit
-/// changes the same immutable value, or the other value that the violation depends on.
-fn is_silenced(finding: &Finding, frozen: &Findings, changed: &Findings) -> bool {
+/// Whether a violation only follows from an edit that is rejected anyway: the violation is within
+/// the edited immutable field, or names the edited field as `related`. `frozen` and `changed` have
+/// the findings about edits.
+fn follows_from_rejected_edit(finding: &Finding, frozen: &Findings, changed: &Findings) -> bool {
     if !finding.is_violation() {
         return false;
     }

@@ -8,7 +8,8 @@ use crate::rules::input::hash::HashSet;
 use crate::rules::input::replicas::{REPLICAS, wakes_with_same_size};
 use crate::rules::input::{Change, Settings, View};
 
-/// The fixes of a raised warning that only announces an effect.
+/// The fixes for a warning that only announces an effect, and so has no fix that prevents it, when
+/// the administrator has raised the warning to `reject`.
 const UNDO_CHANGE_FIX: &str =
     "undo this change, or ask the administrator to allow it (--rule-levels)";
 const KEEP_ETCD_FIX: &str =
@@ -40,15 +41,17 @@ pub(super) fn check_object(view: &View<'_>, settings: &Settings) -> Vec<Finding>
 pub(super) fn check_update(change: &Change<'_>) -> Vec<Finding> {
     let mut found = check_object(change.new, change.settings);
     if !found.is_empty() {
-        let before = collect_warnings(change.settings, |check, warnings| {
+        // Runs only the checks that have warned about the new object. `warnings.id` is the id of
+        // the current check.
+        let old_warnings = collect_warnings(change.settings, |check, warnings| {
             if let WarningCheck::Object(function) = check
                 && found.iter().any(|new| new.id == warnings.id)
             {
                 function(change.old, warnings);
             }
         });
-        let before: HashSet<_> = before.iter().map(Finding::warning_key).collect();
-        found.retain(|new| !before.contains(&new.warning_key()));
+        let old_keys: HashSet<_> = old_warnings.iter().map(Finding::warning_key).collect();
+        found.retain(|new| !old_keys.contains(&new.warning_key()));
     }
 
     found.extend(check_change(change));
@@ -72,8 +75,8 @@ pub(super) fn check_deletion(view: &View<'_>, settings: &Settings) -> Vec<Findin
     })
 }
 
-/// The warnings of an update that are about an old mistake. Such warnings never reject, so that no
-/// controller is blocked.
+/// The warnings of an update that are about an old mistake. They don't reject even at the level
+/// `reject`, since that would block every controller that updates the Etcd.
 #[derive(Default)]
 pub(super) struct PreexistingWarnings {
     /// The warnings that an update without any change would get too.
@@ -83,6 +86,7 @@ pub(super) struct PreexistingWarnings {
 }
 
 impl PreexistingWarnings {
+    /// `no_change` is the update from the stored object to itself.
     pub(super) fn new(no_change: &Change<'_>, new: &View<'_>) -> Self {
         Self {
             unchanged: check_change(no_change),
@@ -124,22 +128,24 @@ fn find_check(id: &str) -> Option<WarningCheck> {
 }
 
 impl Findings {
-    /// Removes the warnings about the effects of an update that etcd-druid's CRD rejects, even if
-    /// the webhook only warns.
+    /// Removes the warnings about an update's effects if it violates `scale-conflict`. etcd-druid's
+    /// CRD rejects such an update even if the webhook only warns, so it has no effects.
     pub(super) fn remove_impossible_effects(&mut self) {
         if self.all.iter().any(|finding| finding.id == SCALE_CONFLICT) {
             self.all.retain(|finding| !is_about_effects(finding.id));
         }
     }
 
-    /// Removes the warnings about the effects of a rejected request, which has no effects.
+    /// If the findings reject the request, removes what doesn't apply to a rejected request: the
+    /// overrides, the warnings about its effects, and advice that contradicts the rejection.
     pub(crate) fn enforce(&mut self) {
         if !self.rejects() {
             return;
         }
         self.overrides.clear();
 
-        // The steps to TLS for a port that was open would contradict a rejected switch back.
+        // `require-tls` may reject switching TLS off for one port, and tolerate the other port,
+        // which had none. That warning's steps towards TLS would contradict the rejection.
         if self.rejecting().any(|finding| finding.id == REQUIRE_TLS) {
             self.all.retain(|finding| finding.is_violation() || finding.id != REQUIRE_TLS);
         }
@@ -147,9 +153,8 @@ impl Findings {
         // Advice on a number of replicas that is rejected would contradict the rejection.
         let rejects_replicas = self.rejecting().any(|finding| finding.field == REPLICAS);
         self.all.retain(|finding| {
-            finding.is_violation()
-                || !(is_about_effects(finding.id)
-                    || (rejects_replicas && finding.field == REPLICAS))
+            let contradicts_rejection = rejects_replicas && finding.field == REPLICAS;
+            finding.is_violation() || !(is_about_effects(finding.id) || contradicts_rejection)
         });
     }
 }

@@ -28,6 +28,7 @@ impl FindingDraft {
 
         let (field, written_field) = filter_field(path);
         Self(Finding {
+            // The report sets the id and the level of the rule that adds the finding.
             id: "",
             origin: FindingOrigin::Rule,
             level: RuleLevel::Reject,
@@ -73,7 +74,7 @@ impl FindingDraft {
         self.because(why.problem).fix(why.fix)
     }
 
-    /// Completes a warning that only says what the server has done, and so has no level.
+    /// Completes the draft as a warning that only informs, and so needs no fix.
     pub(crate) fn without_fix(self) -> Finding {
         Finding { origin: FindingOrigin::Warning, level: RuleLevel::Warn, ..self.0 }
     }

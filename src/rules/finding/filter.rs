@@ -1,8 +1,11 @@
 //! Keeps credentials out of a finding, so that every output can print it as it is.
 //!
-//! The field's declaration decides what stays of its value, as in the audit record's manifest. Any
-//! other quote may be derived from that value. So it stays only if the value is whole, and if the
-//! quote is a part of the value or harmless in any field.
+//! A *quote* is a part of a message that comes from the manifest. Each field declares its kind of
+//! [`Content`], such as a URL, which decides what stays of the field's own value. A quote in the
+//! problem or the fix may be derived from that value. So it stays only if nothing was removed from
+//! the value, and if the quote is a part of the value or harmless in any field.
+//!
+//! A filter of a quote returns the text that replaces it, or `None` to keep it.
 
 use super::message::{MESSAGE_MAX, printable};
 use super::{Finding, Findings};
@@ -11,7 +14,8 @@ use crate::base::util::credentials::{REMOVED, is_size};
 use crate::etcd::audited::{content_at, filter_anywhere, filter_key, filter_path, is_plain_path};
 use crate::etcd::json::audit::content::{Content, OBJECT_NAME};
 
-/// Returns a field path as messages show it, and the path as it is written if it has lost a part.
+/// Returns a field path as messages show it. If a map's key in the path may be a credential, and so
+/// was filtered, also returns the original path.
 pub(super) fn filter_field(field: String) -> (String, Option<String>) {
     if field.len() <= MESSAGE_MAX && is_plain_path(&field) {
         return (field, None);
@@ -38,13 +42,16 @@ impl Finding {
         self.hides_value |= self.value.replace_quotes(|quote| match quote.text {
             Some(key) if is_at_key => filter_key(key).map(|clean| quote.show(&clean)),
             Some(text) => filter_value(content_at(field), text, quote),
+            // The quote was too long to keep, so it can't be checked.
             None => Some(quote.show(REMOVED)),
         });
 
         let shown = self.value.as_str();
         let hides_value = self.hides_value;
+        // A shortened quote has `…` in the place of its middle.
+        let is_part_of_value = |text: &str| text.split('…').all(|piece| shown.contains(piece));
         let filter = |quote: Quote<'_>| match quote.text {
-            Some(text) if !hides_value && text.split('…').all(|it| shown.contains(it)) => None,
+            Some(text) if !hides_value && is_part_of_value(text) => None,
             Some(text) if !hides_value => filter_anywhere(text.trim_matches('"')),
             _ => Some(REMOVED.to_owned()),
         };
@@ -53,7 +60,8 @@ impl Finding {
     }
 }
 
-/// Filters a field's own value. Without quotation marks, that is a scalar of any type.
+/// Filters a field's own value. `content` is `None` if the field is an object. If the message adds
+/// no quotation marks, `text` may be JSON: a number, or a string with quotation marks of its own.
 fn filter_value(content: Option<Content>, text: &str, quote: Quote<'_>) -> Option<String> {
     if ["true", "false", "null"].contains(&text) || is_size(text) {
         return None;
@@ -73,7 +81,8 @@ fn filter_value(content: Option<Content>, text: &str, quote: Quote<'_>) -> Optio
     content.filter(text, REMOVED).map(|clean| quote.show(&clean))
 }
 
-/// Returns the words that stand for a quote in a fix. A mark is no value to write.
+/// Returns the words that replace a removed quote in a fix, where `(removed)` would read as the
+/// value to write.
 fn describe_neutrally(quote: Quote<'_>) -> String {
     if let Some(words) = quote.substitute {
         return words.to_owned();

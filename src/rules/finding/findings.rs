@@ -10,7 +10,8 @@ pub(crate) struct Findings {
     pub(crate) all: Vec<Finding>,
     /// Number of further violations that reject, beyond the limit of a report.
     pub(crate) left_out: usize,
-    /// The safeguards that the request gets past or lifts.
+    /// What the audit log records about annotations and exemptions that get the request past a
+    /// rule.
     pub(crate) overrides: Vec<Override>,
 }
 
@@ -27,9 +28,13 @@ pub(crate) struct Override {
 /// What a finding means for its request. Findings are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum FindingClass {
+    /// A violation or a warning with the level `reject`.
     Rejecting,
+    /// A violation of a rule with the level `warn`.
     Tolerated,
+    /// A warning with the level `warn`.
     Warning,
+    /// A violation that only warns, since the stored object already has it.
     Ratcheted,
 }
 
@@ -45,7 +50,7 @@ impl Finding {
 
     /// Whether the finding rejects the request, or would reject at the rule's default level.
     pub(crate) fn is_violation(&self) -> bool {
-        self.class() <= FindingClass::Tolerated
+        matches!(self.class(), FindingClass::Rejecting | FindingClass::Tolerated)
     }
 }
 
@@ -103,10 +108,10 @@ impl Findings {
     }
 }
 
-/// Compares two field paths. Skips the names that both begin with.
+/// Compares two field paths by their segments. For speed, skips the segments that both begin with.
 fn compare_paths(one: &str, other: &str) -> Ordering {
-    let difference = one.bytes().zip(other.bytes()).position(|(one, other)| one != other);
-    let mut shared = one.bytes().take(difference.unwrap_or(other.len()));
+    let first_difference = one.bytes().zip(other.bytes()).position(|(one, other)| one != other);
+    let mut shared = one.bytes().take(first_difference.unwrap_or(other.len()));
     let start = shared.rposition(|byte| matches!(byte, b'.' | b'[')).map_or(0, |end| end + 1);
 
     let segments = |field| path_segments(str::get(field, start..).unwrap_or_default());
@@ -114,6 +119,7 @@ fn compare_paths(one: &str, other: &str) -> Ordering {
 }
 
 /// Splits a field path so that list indices compare as numbers: `members[2]` before `members[10]`.
+/// Pairs each segment with its number, or with 0 if it is a name.
 fn path_segments(field: &str) -> impl Iterator<Item = (u64, &str)> {
     let path_segments = field.split_inclusive(['.', '[', ']']);
     path_segments.map(|segment| (segment.trim_end_matches(']').parse().unwrap_or(0), segment))

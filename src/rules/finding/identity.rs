@@ -3,7 +3,8 @@
 use std::fmt::{self, Debug, Display, Write};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The part of a violation's identity that its rule decides.
+/// A violation's identity consists of its rule's id, its field, and the values that are wrong. This
+/// key has the values, and what replaces the field, if anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ViolationKey {
     /// Replaces the field if the violation can be reported at one of several fields.
@@ -70,8 +71,10 @@ fn hash_text(earlier: u64, text: impl Display) -> u64 {
     digest.0.finish()
 }
 
-/// Removes list indices from a field path, because a value may move within its list. A key of a map
-/// may look like an index, so a rule about a map's value adds the key to the identity.
+/// Removes list indices from a field path, because a value may move within its list.
+///
+/// A numeric key of a map, as in `spec.labels[7]`, is removed too. So a rule about a map's value
+/// adds the key to the identity, with `Finding::depends_on`.
 fn without_indices(field: &str) -> String {
     let mut out = String::with_capacity(field.len());
     let mut rest = field;
@@ -81,6 +84,7 @@ fn without_indices(field: &str) -> String {
             Some((index, behind)) if index.bytes().all(|byte| byte.is_ascii_digit()) => {
                 rest = behind;
             }
+            // A key of a map, which may itself contain brackets. The rest of the path stays.
             _ => return out + "[" + after,
         }
     }

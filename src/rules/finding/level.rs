@@ -1,4 +1,8 @@
 //! What a finding does to a request, and the levels that are in force for one Etcd.
+//!
+//! The administrator sets levels with `--rule-levels`: for an id, as in `ports=warn`, or for all
+//! ids, as in `*=warn`. A *safe default* is a check that rejects an Etcd of etcd-warden's
+//! controller unless the administrator has named its id, such as `require-tls`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,12 +51,12 @@ pub(crate) struct EffectiveLevels(Option<Arc<SetLevels>>);
 pub(crate) struct SetLevels {
     /// The levels that differ from the defaults.
     pub(crate) changed: BTreeMap<&'static str, RuleLevel>,
-    /// The ids that a setting names, with their levels.
+    /// The ids that a setting names, with their levels, even if those are the defaults.
     pub(crate) named: BTreeMap<&'static str, RuleLevel>,
-    /// The level to which `*` lowers all others.
+    /// The level to which `*` lowers the ids. `Reject` if there is no setting for `*`.
     pub(crate) highest: RuleLevel,
-    /// The levels without the entries that lower something for one Etcd or until a date, if there
-    /// are such entries.
+    /// The levels without the *exemptions*: the settings of `warn` or `off` for one Etcd or until a
+    /// date. `None` if there are none.
     pub(crate) without_exemptions: Option<EffectiveLevels>,
 }
 
@@ -77,7 +81,8 @@ impl EffectiveLevels {
         self.0.iter().flat_map(|set| &set.changed).map(|(id, level)| (*id, *level))
     }
 
-    /// Lists the ids that aren't off, with their levels. Returns `None` unless `*` is off.
+    /// Lists the ids that are named as exceptions to `*=off`, with their levels. Returns `None`
+    /// without that setting.
     pub(crate) fn exceptions_from_off(
         &self,
     ) -> Option<impl Iterator<Item = (&'static str, RuleLevel)>> {
@@ -101,8 +106,8 @@ impl EffectiveLevels {
         Self::new(set)
     }
 
-    /// Returns the level of a safe default of our controller, or `None` if the administrator has
-    /// named the id.
+    /// Returns the level that an id has as a safe default: `Reject`, unless `*` lowers it. Returns
+    /// `None` if the administrator has named the id, whose own level then counts.
     pub(crate) fn of_safe_default(&self, id: &str) -> Option<RuleLevel> {
         let Some(set) = &self.0 else { return Some(RuleLevel::Reject) };
         (!set.named.contains_key(id)).then_some(set.highest)

@@ -1,4 +1,8 @@
 //! Prints a finding. Responses, the audit log and `lint` all get their words from here.
+//!
+//! A message has the cause, the value, the problem, the fix and the id:
+//! `Invalid value: "x": must be z; write z [some-rule]`. A warning has no cause, unless the
+//! administrator has *raised* it to the level `reject`.
 
 use super::sentences::{split_fix, split_problem};
 use super::{Cause, Finding, FindingOrigin, RuleLevel};
@@ -9,7 +13,7 @@ pub(super) const MESSAGE_MAX: usize = 700;
 /// Maximum length of a warning in a response, in characters. The API server may truncate longer
 /// warnings.
 pub(crate) const WARNING_MAX: usize = 256;
-/// Length to which a problem is shortened so that its fix stays whole, in characters.
+/// Least length to which a problem is shortened so that its fix stays whole, in characters.
 const PROBLEM_MIN: usize = 16;
 /// Length of a problem if its fix must be shortened anyway.
 const PROBLEM_FALLBACK_LENGTH: usize = 48;
@@ -55,18 +59,19 @@ impl Finding {
     /// then the fix.
     pub(crate) fn split_warning(&self, prefix: &str) -> Vec<String> {
         let room = WARNING_MAX.saturating_sub(self.id.len() + " []".len());
-        let mut head = escaped(&self.begin_warning(prefix));
-        let whole = self.describe_problem();
+        let start = escaped(&self.begin_warning(prefix));
+        let problem_with_value = self.describe_problem();
         let problem = printable(self.problem.as_str().to_owned());
 
-        let mut parts = if head.chars().count() + whole.chars().count() <= room {
-            vec![head + &whole]
-        } else if self.is_plain_warning() || problem.is_empty() {
-            let head_bytes = head.len() + whole.rfind(&problem).unwrap_or_default();
-            split_problem(&(head + &whole), head_bytes, room)
+        let mut parts = if start.chars().count() + problem_with_value.chars().count() <= room {
+            vec![start + &problem_with_value]
+        } else if self.is_unraised_warning() || problem.is_empty() {
+            // The head is all that precedes the problem itself, and is never split off.
+            let head_bytes = start.len() + problem_with_value.rfind(&problem).unwrap_or_default();
+            split_problem(&(start + &problem_with_value), head_bytes, room)
         } else {
-            // The field has to stand for the value.
-            head = escaped(&self.append_origin(head));
+            // Omits the cause and the value to make room. The field in `start` shows what is meant.
+            let head = escaped(&self.append_origin(start));
             split_problem(&format!("{head}{problem}"), head.len(), room)
         };
 
@@ -79,13 +84,13 @@ impl Finding {
     fn begin_warning(&self, prefix: &str) -> String {
         let mut start = String::with_capacity(WARNING_MAX);
         start.push_str(prefix);
-        if !self.is_plain_warning() {
+        if !self.is_unraised_warning() {
             start.extend([&self.field, ": "]);
         }
         start
     }
 
-    fn is_plain_warning(&self) -> bool {
+    fn is_unraised_warning(&self) -> bool {
         self.origin == FindingOrigin::Warning && self.level == RuleLevel::Warn
     }
 
@@ -110,11 +115,13 @@ impl Finding {
         text
     }
 
-    /// Appends why a violation is tolerated, and where it was found.
+    /// Appends a note if ratcheting tolerates the violation, and its original field if it was
+    /// moved.
     fn append_origin(&self, mut text: String) -> String {
         if self.origin == FindingOrigin::Ratcheted {
-            let is_stored = !self.value.is_empty() && !self.identity.may_move();
-            text.push_str(if is_stored { STORED_PREFIX } else { NO_WORSE_PREFIX });
+            // If the stored violation may be at another field, its value may be another one too.
+            let shows_stored_value = !self.value.is_empty() && !self.identity.may_move();
+            text.push_str(if shows_stored_value { STORED_PREFIX } else { NO_WORSE_PREFIX });
         }
         if let Some(field) = &self.found_at {
             text.extend(["the Etcd's ", field, ": "]);
@@ -123,7 +130,7 @@ impl Finding {
     }
 
     fn append_problem(&self, mut text: String) -> String {
-        if self.is_plain_warning() {
+        if self.is_unraised_warning() {
             if self.names_field {
                 text.extend([&self.field, " "]);
             }
@@ -134,7 +141,7 @@ impl Finding {
         }
 
         text = self.append_origin(text);
-        // "Forbidden" would contradict the acceptance.
+        // Omits the cause "Forbidden", since a ratcheted violation is accepted.
         if self.origin == FindingOrigin::Ratcheted
             && self.cause == Cause::Forbidden
             && !self.problem.is_empty()
@@ -166,10 +173,10 @@ fn fit_message(start: &str, problem: &str, fix: &str) -> String {
     let start = shortened(start, MESSAGE_MAX / 2);
     let room = MESSAGE_MAX - length(&start);
 
-    let before_fix = room.saturating_sub(length(fix));
+    let room_for_problem = room.saturating_sub(length(fix));
     let problem = shortened(
         problem,
-        if before_fix < PROBLEM_MIN { PROBLEM_FALLBACK_LENGTH } else { before_fix },
+        if room_for_problem < PROBLEM_MIN { PROBLEM_FALLBACK_LENGTH } else { room_for_problem },
     );
     let fix = shortened(fix, room.saturating_sub(length(&problem)));
 

@@ -45,7 +45,7 @@ pub(crate) struct Finding {
     pub(crate) level: RuleLevel,
     /// Kubernetes field path, without the credentials in a key.
     pub(crate) field: String,
-    /// The whole path, if `field` has lost a part.
+    /// The original path, if a possible credential was removed from `field`.
     written_field: Option<String>,
     pub(crate) cause: Cause,
     /// The value as the message shows it. Empty if the message shows no value.
@@ -54,7 +54,7 @@ pub(crate) struct Finding {
     pub(crate) problem: Phrase,
     /// What to do. Empty only in a warning that announces the effect of a request.
     pub(crate) fix: Phrase,
-    /// Whether `value` has lost a part that may be a credential.
+    /// Whether a possible credential was removed from `value`.
     pub(crate) hides_value: bool,
     /// Whether the mistake is in the key of the field, and not in its value.
     pub(crate) is_at_key: bool,
@@ -67,7 +67,7 @@ pub(crate) struct Finding {
     /// steps.
     pub(super) fix_if_kept: Option<&'static str>,
     /// The other fields that the finding depends on. `lint` omits the finding if one of these
-    /// fields has a placeholder.
+    /// fields has a template's placeholder, such as `${NAME}`, whose value isn't known.
     ///
     /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything
     /// within.
@@ -129,17 +129,19 @@ impl Finding {
         Self { is_at_key: true, ..self }
     }
 
-    /// Makes a warning reject an Etcd of our controller.
+    /// Makes a warning reject an Etcd of our controller, unless the administrator sets its level.
     pub(super) fn unsafe_if(self, is_unsafe: bool) -> Self {
         Self { is_unsafe, ..self }
     }
 
-    /// Makes a violation only warn.
-    pub(super) fn inherited_if(self, is_inherited: bool) -> Self {
+    /// Turns a violation into a warning if the Etcd inherits the value from the source of its join,
+    /// unless the administrator has given the rule a level.
+    pub(super) fn only_warns_if(self, is_inherited: bool) -> Self {
         Self { is_inherited, ..self }
     }
 
-    /// Says that the fix is only for a new Etcd.
+    /// Says that the fix is only for a new Etcd. An update gets the advice to put the stored value
+    /// back instead.
     pub(super) fn or_stored_value(self) -> Self {
         Self { prefers_stored_value: true, ..self }
     }
@@ -173,8 +175,9 @@ impl Finding {
         self
     }
 
-    /// Makes the finding the same for ratcheting, at whichever field of a relation the finding is
-    /// reported. `value` combines the values of all these fields.
+    /// Makes ratcheting compare `place` and `value` instead of the finding's field and value. This
+    /// is for a mistake that may be reported at one of several fields. `value` combines the values
+    /// of these fields, or is empty if they don't count.
     pub(super) fn same_at(mut self, place: &'static str, value: impl Display) -> Self {
         self.identity = ViolationKey::at_place(place, value);
         self

@@ -1,4 +1,4 @@
-//! Collects the findings of one rule or warning after the other.
+//! Collects the findings while the engine runs the rules and the warnings, one at a time.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -10,16 +10,18 @@ use crate::etcd::Operator;
 /// response has room for, and prevents a manifest from filling gigabytes of memory.
 const KEPT_VIOLATIONS_MAX: usize = 2000;
 
-/// Collects the violations of one rule after the other.
+/// Collects the violations of all rules, and gives each the id and the level of the current rule.
 #[derive(Debug, Default)]
 pub struct Report {
+    /// The id of the current rule.
     rule: &'static str,
     levels: EffectiveLevels,
     pub(crate) found: Findings,
     /// How many violations of each class there are. Each class has its own limit, so that no class
     /// displaces another.
     counts: BTreeMap<FindingClass, usize>,
-    /// The identities of all violations, whether kept or not.
+    /// The identities of all violations, whether kept or not: hashes of rule, field and value, by
+    /// which ratcheting recognizes a violation of the old object.
     identities: Vec<u64>,
     /// The identities of the old object's violations, and how often each may still occur.
     tolerated: HashMap<u64, usize>,
@@ -40,7 +42,8 @@ impl Report {
         Self { tolerated, ..Self::with_levels(&old.levels) }
     }
 
-    /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
+    /// Whether a rule has the level `reject` for this Etcd. Only then may another rule leave a
+    /// mistake to that rule.
     pub(crate) fn rejects(&self, rule: &str) -> bool {
         self.levels.of_rule(rule) == RuleLevel::Reject
     }
@@ -52,6 +55,7 @@ impl Report {
 
     /// Whether the administrator has given the current rule a level.
     pub(crate) fn is_level_set(&self) -> bool {
+        // `of_safe_default` returns `None` exactly for the ids that a setting names.
         self.levels.of_safe_default(self.rule).is_none()
     }
 
@@ -101,6 +105,7 @@ impl Report {
 /// Collects warnings.
 #[derive(Debug, Default)]
 pub struct WarningCollector {
+    /// The id of the warning whose check is running.
     pub(crate) id: &'static str,
     pub(crate) operator: Operator,
     /// The warnings so far.

@@ -2,27 +2,29 @@
 
 use crate::base::text::shortened;
 
-/// Each of these marks begins with a punctuation mark and a space.
+// Each separator begins with a punctuation mark and a space. A split drops these two characters,
+// and keeps a word such as "or".
 const SENTENCE_ENDS: &[&str] = &[". ", "; "];
-/// Begin a clause that only explains the words before it.
+/// The separators before a clause that only explains the words before it.
 const EXPLANATIONS: &[&str] = &[": ", ", so ", ", and ", ", but ", ", since ", ", which "];
-/// Begin another way or a further step.
+/// The separators before an alternative or a further step of a fix.
 const STEPS: &[&str] = &[", or ", ", and ", ", then "];
 /// Length to which a value or a path may be shortened, in characters.
 const WORD_MIN: usize = 24;
 
 /// Splits a problem into texts of at most `room` characters. A sentence that is too long loses its
-/// last explanations, and then its parentheses. The first `head` bytes have the field and the
-/// value, and stay with the problem.
-pub(super) fn split_problem(text: &str, mut head: usize, room: usize) -> Vec<String> {
+/// last explanations, and then its parentheses. The first `head_bytes` have the field and the
+/// value, and are never split off.
+pub(super) fn split_problem(text: &str, mut head_bytes: usize, room: usize) -> Vec<String> {
     let mut parts = Vec::new();
     let mut rest = text;
     while !rest.is_empty() {
-        let (sentences, after) = take_fitting(rest, head, room, SENTENCE_ENDS);
-        let (clauses, _) = take_fitting(sentences, head, room, EXPLANATIONS);
-        parts.push(shorten_words(&drop_parentheses(clauses, head, room), room));
+        let (sentences, after) = take_fitting(rest, head_bytes, room, SENTENCE_ENDS);
+        let (clauses, _dropped_explanations) =
+            take_fitting(sentences, head_bytes, room, EXPLANATIONS);
+        parts.push(shorten_words(&drop_parentheses(clauses, head_bytes, room), room));
         rest = after;
-        head = 0;
+        head_bytes = 0;
     }
     parts
 }
@@ -44,11 +46,18 @@ pub(super) fn split_fix(text: &str, room: usize) -> Vec<String> {
     parts
 }
 
-/// Splits a text that is too long at the last mark within `room`, or else at the first mark.
-fn take_fitting<'t>(text: &'t str, head: usize, room: usize, marks: &[&str]) -> (&'t str, &'t str) {
+/// Returns the start of a text that fits into `room`, and the rest. Splits at the last separator
+/// that fits, or else at the first one, so the start may still be too long. Separators in the first
+/// `head_bytes` don't count.
+fn take_fitting<'t>(
+    text: &'t str,
+    head_bytes: usize,
+    room: usize,
+    separators: &[&str],
+) -> (&'t str, &'t str) {
     let Some((limit, _)) = text.char_indices().nth(room) else { return (text, "") };
-    let mut places = find_marks(text, marks);
-    places.retain(|at| *at > head);
+    let mut places = find_separators(text, separators);
+    places.retain(|at| *at > head_bytes);
 
     let Some(at) = places.iter().rfind(|at| **at <= limit).or_else(|| places.first()) else {
         return (text, "");
@@ -57,13 +66,15 @@ fn take_fitting<'t>(text: &'t str, head: usize, room: usize, marks: &[&str]) -> 
     (first, rest.get(". ".len()..).unwrap_or_default())
 }
 
-/// Drops the longest parentheses after `head` bytes, until a clause fits.
-fn drop_parentheses(clause: &str, head: usize, room: usize) -> String {
+/// Drops the longest parentheses after `head_bytes`, until a clause fits.
+fn drop_parentheses(clause: &str, head_bytes: usize, room: usize) -> String {
     let mut clause = clause.to_owned();
     while clause.chars().count() > room {
-        let ends = find_marks(&clause, &[" ", ",", ":"]);
+        // Separators within brackets aren't found, so the next one follows the closing parenthesis.
+        let ends = find_separators(&clause, &[" ", ",", ":"]);
         let find_end = |start| ends.iter().copied().find(|end| *end > start);
-        let starts = find_marks(&clause, &[" ("]).into_iter().filter(|start| *start > head);
+        let starts =
+            find_separators(&clause, &[" ("]).into_iter().filter(|start| *start > head_bytes);
         let ranges = starts.map(|start| start..find_end(start).unwrap_or(clause.len()));
         let Some(longest) = ranges.max_by_key(ExactSizeIterator::len) else { break };
         clause.replace_range(longest, "");
@@ -71,8 +82,8 @@ fn drop_parentheses(clause: &str, head: usize, room: usize) -> String {
     clause
 }
 
-/// Returns where the marks are, outside of quotes and brackets.
-fn find_marks(text: &str, marks: &[&str]) -> Vec<usize> {
+/// Returns where the separators are, outside of quotes and brackets.
+fn find_separators(text: &str, separators: &[&str]) -> Vec<usize> {
     let mut places = Vec::new();
     let mut depth = 0_usize;
     let mut is_quoted = false;
@@ -84,7 +95,9 @@ fn find_marks(text: &str, marks: &[&str]) -> Vec<usize> {
             _ if is_quoted => {}
             '(' | '[' | '{' => depth += 1,
             ')' | ']' | '}' => depth = depth.saturating_sub(1),
-            _ if depth == 0 && marks.iter().any(|mark| rest.starts_with(mark)) => places.push(at),
+            _ if depth == 0 && separators.iter().any(|separator| rest.starts_with(separator)) => {
+                places.push(at);
+            }
             _ => {}
         }
         previous = character;

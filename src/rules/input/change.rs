@@ -23,9 +23,9 @@ pub struct Change<'a> {
     pub settings: &'a Settings,
     /// The user who sent the request.
     pub user: &'a str,
-    /// The levels of the object.
+    /// The levels of the rules for this Etcd.
     pub(crate) levels: &'a EffectiveLevels,
-    /// Runs the rules about an object.
+    /// Runs the rules about an object. The engine passes it in, since this module can't import it.
     validate_object: ValidateObject,
     /// The violations of the old object, computed on first use.
     old_report: OnceCell<Report>,
@@ -62,7 +62,8 @@ impl<'a> Change<'a> {
         })
     }
 
-    /// Whether a rule rejects here. Only then may another rule leave a mistake to that rule.
+    /// Whether a rule has the level `reject` for this Etcd. Only then may another rule leave a
+    /// mistake to that rule.
     pub(crate) fn rejects(&self, rule: &str) -> bool {
         self.levels.of_rule(rule) == RuleLevel::Reject
     }
@@ -80,14 +81,15 @@ impl<'a> Change<'a> {
         Some(violation.id)
     }
 
-    /// Whether a controller removes the members that the spec no longer has from the cluster. That
-    /// is etcd-warden's controller, or another controller that reports such changes in the status.
+    /// Whether the operator removes a member from the cluster when the spec drops it. etcd-warden's
+    /// controller does. Another one does if its status has the condition `ScaleOperationComplete`.
     pub(crate) fn takes_members_out(&self) -> bool {
         self.settings.operator() == Operator::Warden
             || self.old.status().is_some_and(Status::can_scale_in)
     }
 
-    /// Whether etcd-druid runs the cluster. The release of etcd-druid isn't known.
+    /// Whether etcd-druid runs the cluster, according to both the settings and the stored object.
+    /// The release of etcd-druid isn't known.
     pub(crate) fn is_run_by_druid(&self) -> bool {
         self.settings.operator() == Operator::Druid && self.old.is_run_by_druid()
     }
@@ -129,8 +131,9 @@ impl<'a> Change<'a> {
         Some(effects(&edit, &cluster))
     }
 
-    /// Returns the source members of a complete join. If the status has no record of the join, as
-    /// in Git, the stored spec names the members.
+    /// Returns the source members of a complete join, until they have left. They come from
+    /// `status.bootstrapWithExistingCluster`, or from the stored spec if the status lacks that
+    /// field.
     fn recorded_sources(&self) -> Vec<&'a str> {
         let Some(status) = self.old.status() else { return Vec::new() };
         if !status.bootstrapped() || status.sources_left() {

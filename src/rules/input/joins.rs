@@ -1,5 +1,8 @@
 //! Finds the stored Etcds that share a cluster with an Etcd. etcd-druid's status of a source
-//! doesn't show who has joined it.
+//! doesn't show who has joined it, so the peer URLs that other Etcds list as their source are
+//! matched against the source's own.
+//!
+//! The *record* of a join is `status.bootstrapWithExistingCluster`, written when it is complete.
 
 use super::replicas::hibernated_size;
 use super::view::{Joiner, View, items};
@@ -33,7 +36,7 @@ impl Service {
             [_, name, namespace, "svc"] | [_, name, namespace, "svc", "cluster", "local"] => {
                 (name, namespace)
             }
-            // Without `svc`, any other name may be that of a machine.
+            // Without `svc`, only the suffix `-peer` tells a pod's name from that of a machine.
             [_, name, namespace] if name.ends_with("-peer") => (name, namespace),
             [_, name] if name.ends_with("-peer") => (name, from),
             _ => return None,
@@ -85,7 +88,7 @@ pub struct Join {
 }
 
 impl Join {
-    /// Returns the join of an Etcd, unless its source has left or its own members are going.
+    /// Returns the join of an Etcd, unless its source has left or the Etcd is being deleted.
     pub fn from_etcd(etcd: &Etcd<'_>, namespace: &str) -> Option<Self> {
         let view = View::new(etcd, namespace);
         let sources = source_peers(&view);
@@ -93,29 +96,36 @@ impl Join {
             return None;
         }
 
-        // Members count only during the join, while the spec's list is frozen.
-        let listed = view.status().map_or(0, Status::member_count);
+        // Anyone can write a spec that names a source, so only the status proves a join. Without a
+        // record, members in the status prove it only during the join, while the source is frozen.
+        let members_in_status = view.status().map_or(0, Status::member_count);
         let has_record =
             view.status().is_some_and(|status| status.bootstrap_with_existing_cluster.is_set());
-        let is_proved = has_record || (listed > 0 && view.is_joining());
+        let is_proved = has_record || (members_in_status > 0 && view.is_joining());
         let replicas = usize::try_from(view.replicas()?).ok()?;
         if replicas == 0 && !is_proved {
             return None;
         }
 
-        // The fewest voters that it may have, since the source's quorum must not count on more.
-        let voters = match (replicas, listed) {
-            (0, _) => usize::try_from(hibernated_size(&view)).unwrap_or(0).max(listed).max(1),
-            (_, 0) => replicas,
-            _ => replicas.min(listed),
+        let is_hibernated = replicas == 0;
+        let voters = if is_hibernated {
+            // Stopped members keep their votes.
+            usize::try_from(hibernated_size(&view)).unwrap_or(0).max(members_in_status).max(1)
+        } else if members_in_status == 0 {
+            replicas
+        } else {
+            // The lower number, since the source's quorum must not rely on voters that may not
+            // exist.
+            replicas.min(members_in_status)
         };
         let joiner = Joiner {
             namespace: namespace.to_owned(),
             name: view.name().to_owned(),
             voters,
-            is_hibernated: replicas == 0,
+            is_hibernated,
             is_proved,
             is_run_by_controller: view.has_finalizer(LEAVE_FINALIZER),
+            // `as_joiner_of` counts them for each source.
             named_members: 0,
         };
         Some(Self { joiner, sources })
@@ -162,8 +172,9 @@ impl<'a> PeerUrls<'a> {
         Self { etcd: (view.namespace, view.name()), others }
     }
 
-    /// Whether a source member is one of this Etcd's. Its name proves nothing, since another
-    /// namespace may have an Etcd of the same name, with a copy of the advertised URLs.
+    /// Whether a source member is one of this Etcd's. If the member has a pod's DNS name, that
+    /// alone decides. Another namespace may have an Etcd with the same member names, and with a
+    /// copy of the advertised URLs.
     fn has_member(&self, peer: &SourcePeer) -> bool {
         if let Some(etcd) = peer.etcd() {
             return etcd == self.etcd;

@@ -1,4 +1,6 @@
-//! A value within one of Kubernetes' own types.
+//! A JSON value within a field of the spec that has one of Kubernetes' own types, such as a volume.
+//!
+//! No accessor fails: an absent field is `null`, and a value of another type reads as empty.
 
 use serde_json::Value;
 

@@ -8,7 +8,8 @@ use crate::etcd::annotations::HIBERNATED_REPLICAS;
 /// The field that a Scale changes.
 pub(crate) const REPLICAS: &str = "spec.replicas";
 
-/// Returns the number of members that the annotation has noted, or 0.
+/// Returns the number of members in the annotation `hibernated-replicas`, or 0 without it.
+/// `/mutate` writes it when a cluster of etcd-druid is scaled in, or hibernated (scaled to 0).
 pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
     view.annotation(HIBERNATED_REPLICAS).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
@@ -21,8 +22,11 @@ pub(crate) struct KnownSize {
     pub(crate) source: &'static str,
 }
 
-/// Returns the size of the cluster. Until etcd-druid has applied the spec, that is the largest size
-/// on record, since its member list may be too short.
+/// Returns the size of the cluster, which is usually the length of `status.members`.
+///
+/// etcd-druid derives that list from the spec, even before it has applied the spec. So the list is
+/// empty during a hibernation, and too short before a scale-in. The largest size on record then
+/// counts.
 pub(crate) fn known_size(view: &View<'_>) -> KnownSize {
     let listed = view.status().map_or(0, Status::member_count);
     let listed = i64::try_from(listed).unwrap_or(i64::MAX);
@@ -44,7 +48,8 @@ pub(crate) fn known_size(view: &View<'_>) -> KnownSize {
     size
 }
 
-/// Counts the pods that the status reports. During a rollout, either number lacks some.
+/// Counts the pods that the status reports. During a rollout, both `currentReplicas` and
+/// `readyReplicas` omit some, so the higher number counts.
 fn count_pods(view: &View<'_>) -> i64 {
     let Some(status) = view.status() else { return 0 };
     status.current_replicas.number().max(status.ready_replicas.number()).unwrap_or(0)
@@ -59,8 +64,9 @@ pub(crate) fn present_size(view: &View<'_>) -> i64 {
 
 /// Whether the members are stopped: the Etcd is hibernated, or etcd-druid hasn't woken it yet.
 ///
-/// The status doesn't tell, since it lists the Leases of stopped members too. But the annotation
-/// stays next to as many replicas only during a wake-up.
+/// The status doesn't tell, since it lists the Leases of stopped members too. But only during a
+/// wake-up does an Etcd still have the annotation `hibernated-replicas`, and at least that many
+/// replicas.
 pub(crate) fn is_asleep(view: &View<'_>) -> bool {
     let Some(replicas) = view.replicas() else { return false };
     replicas == 0 || (view.awaits_druid() && (1..=replicas).contains(&hibernated_size(view)))
@@ -87,8 +93,8 @@ pub(crate) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
     (new != old && !is_rejected).then_some((old, new))
 }
 
-/// Returns the new number of replicas. A missing number that no rule rejects counts as 0, as for an
-/// operator.
+/// Returns the new number of replicas. If no rule rejects a missing number, it counts as 0, which
+/// is how an operator would read it.
 fn new_replicas(change: &Change<'_>) -> Option<i64> {
     match change.new.spec() {
         None if !change.rejects("required") => Some(0),
@@ -97,7 +103,7 @@ fn new_replicas(change: &Change<'_>) -> Option<i64> {
     }
 }
 
-/// Whether `bootstrap-replicas-frozen` rejects every other number.
+/// Whether the rule `bootstrap-replicas-frozen` rejects any change of `spec.replicas`.
 pub(crate) fn is_size_frozen(change: &Change<'_>) -> bool {
     change.old.is_joining()
         && change.old.replicas() != Some(0)

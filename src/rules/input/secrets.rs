@@ -7,11 +7,12 @@ use crate::etcd::{Field, SecretRef, Tls};
 pub(crate) struct SecretReference<'a> {
     pub(crate) path: String,
     pub(crate) field: &'a Field<SecretRef<'a>>,
-    /// What the Secret holds, if a pod needs the Secret to start.
+    /// What the Secret holds, in words for a message. `None` if a pod can start without the Secret.
     pub(crate) holds: Option<&'static str>,
 }
 
-/// Lists the references that a spec has, or that its TLS blocks may have.
+/// Lists a spec's references to Secrets. Each TLS block that is set has all three of its references
+/// listed, even the absent ones.
 pub(crate) fn secret_references<'a>(view: &View<'a>) -> Vec<SecretReference<'a>> {
     let mut found = Vec::new();
     if let Some(etcd) = view.config() {
@@ -58,6 +59,8 @@ fn add_if_set<'a>(
     }
 }
 
+/// Adds the references of a TLS block. `client_secret_holds` is `None` if the block's
+/// `clientTLSSecretRef` is optional.
 fn add_tls<'a>(
     found: &mut Vec<SecretReference<'a>>,
     block: &str,

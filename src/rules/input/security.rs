@@ -1,4 +1,9 @@
 //! What a spec says about TLS and authentication.
+//!
+//! A port's certificates have one of three sources, in this order of precedence:
+//! - *own*: the user's Secrets, in `spec.etcd.peerUrlTls` or `clientUrlTls`
+//! - *automatic*: each member signs its own certificate
+//! - *issued*: the controller or cert-manager issues them for both ports, with `spec.security.tls`
 
 use serde_json::Value;
 
@@ -31,7 +36,8 @@ pub(crate) struct TlsUse {
 }
 
 impl TlsUse {
-    /// Returns the field that decides whether the port has TLS.
+    /// Returns the field that switches the port's TLS on. Without TLS, that is the field for the
+    /// user's own Secrets.
     pub(crate) fn field(self) -> &'static str {
         self.port.field(self.source.unwrap_or(TlsSource::Own))
     }
@@ -81,7 +87,8 @@ impl<'a> View<'a> {
         sources.into_iter().filter(|source| self.sets_tls(port, *source, self.security())).count()
     }
 
-    /// Whether any URL for a port has this scheme, in the source or among the advertised URLs.
+    /// Whether any URL for a port has the scheme `https`, or `http` if `https` is false. The URLs
+    /// of a join's source and the advertised URLs count.
     pub(crate) fn uses_scheme(&self, port: Port, https: bool) -> bool {
         let lists = match port {
             Port::Peers => [self.peer_urls.as_slice(), &self.advertised_urls],
@@ -97,7 +104,7 @@ impl<'a> View<'a> {
         self.tls(port).source == Some(TlsSource::Issued)
     }
 
-    /// Whether clients may use either scheme.
+    /// Whether the client port has TLS, and `plainClients` allows `http` too.
     pub(crate) fn has_both_schemes(&self) -> bool {
         self.tls(Port::Clients).source.is_some()
             && self.security().is_some_and(|security| security.plain_clients.is_true())

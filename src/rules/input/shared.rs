@@ -1,4 +1,8 @@
 //! The shared cluster that an Etcd is part of, and how a deletion affects that cluster.
+//!
+//! An Etcd shares its cluster if it has joined a source, or if other Etcds, its *joiners*, have
+//! joined it. The *record* of a join is `status.bootstrapWithExistingCluster`, which lists the
+//! source's members.
 
 use super::joins::{are_sources_removed, source_peers};
 use super::replicas::known_size;
@@ -12,15 +16,15 @@ use crate::etcd::{
 /// The numbers of voters in a shared cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SharedCluster {
-    /// Number of members that don't belong to this Etcd, and aren't known to stop.
+    /// Number of other members that aren't known to be stopped: a source's, and also the joiners'.
     pub(crate) sources: usize,
-    /// Number of members of hibernated Etcds, which still count in the quorum.
+    /// Number of other members whose Etcds are hibernated. They still count in the quorum.
     pub(crate) stopped: usize,
-    /// Number of this Etcd's own members.
+    /// Number of this Etcd's own members, even if it is itself the source.
     pub(crate) targets: usize,
     /// Whom the other members belong to.
     pub(crate) others: OtherVoters,
-    /// Whether the status allows several sizes, of which these are the worst for the quorum.
+    /// Whether the real numbers are uncertain, and these are the worst case for the quorum.
     pub(crate) is_worst_case: bool,
 }
 
@@ -49,6 +53,7 @@ impl SharedCluster {
             own_join?
         };
 
+        // The source's members whose Etcd is hibernated move from `sources` to `stopped`.
         let hibernated = if own_join.is_some() { view.hibernated_sources } else { 0 };
         shared.stopped += hibernated.min(shared.sources);
         shared.sources = shared.sources.saturating_sub(hibernated);
@@ -63,17 +68,19 @@ impl SharedCluster {
 
         let own_sources = if own_join.is_some() { source_peers(view) } else { Vec::new() };
         for joiner in view.proved_joiners() {
-            // After a migration there and back, each Etcd may have the other in its record.
+            // After a migration there and back, a joiner may also be this Etcd's source. Its
+            // members must not count twice.
             let etcd = Some((joiner.namespace.as_str(), joiner.name.as_str()));
-            let counted = own_sources.iter().filter(|peer| peer.etcd() == etcd).count();
-            let voters = joiner.voters.saturating_sub(counted);
+            let already_counted = own_sources.iter().filter(|peer| peer.etcd() == etcd).count();
+            let voters = joiner.voters.saturating_sub(already_counted);
             if joiner.is_hibernated {
                 shared.stopped += voters;
             } else {
                 shared.sources += voters;
             }
 
-            // A member that the joiner doesn't name has left, or was added later.
+            // If the joiner lists fewer source members than this Etcd has, the others have left the
+            // cluster, or were added after the join. Which of the two isn't known.
             shared.is_worst_case |= joiner.named_members < shared.targets;
         }
         shared
@@ -84,8 +91,10 @@ impl SharedCluster {
         // cluster.
         let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
         let listed = replicas.max(view.status().map_or(0, Status::member_count));
-        let unlisted = if view.awaits_druid() { known_size(view).members } else { 0 };
-        let targets = listed.max(usize::try_from(unlisted).unwrap_or(0));
+
+        // Until etcd-druid has applied the spec, both of those numbers may be too low.
+        let earlier_size = if view.awaits_druid() { known_size(view).members } else { 0 };
+        let targets = listed.max(usize::try_from(earlier_size).unwrap_or(0));
         Self { sources, stopped: 0, targets, others, is_worst_case: targets > listed }
     }
 
@@ -96,6 +105,7 @@ impl SharedCluster {
     fn from_status(view: &View<'_>) -> Option<Self> {
         let status = view.status()?;
         let record = status.bootstrap_with_existing_cluster.get();
+        // `while_joining` covers this case.
         if record.is_none() && view.is_joining() {
             return None;
         }
@@ -107,13 +117,13 @@ impl SharedCluster {
             None => record.and_then(|record| record.members.get()).map_or(0, Vec::len),
         };
 
+        let rests_on_record_alone =
+            status.other_voters.is_absent() && Self::while_joining(view).is_none();
         let others = match status.other_voters.get() {
             Some(voters) if !voters.iter().all(|voter| is_recorded_source(record, voter)) => {
                 OtherVoters::Joiners
             }
-            _ if status.other_voters.is_absent() && Self::while_joining(view).is_none() => {
-                OtherVoters::PerhapsRemoved
-            }
+            _ if rests_on_record_alone => OtherVoters::PerhapsRemoved,
             _ => OtherVoters::Joined,
         };
         if sources == 0 {
@@ -125,13 +135,14 @@ impl SharedCluster {
             return Some(shared);
         }
 
-        // etcd-druid prunes the record only after it has removed the last of the members that the
-        // spec no longer lists.
+        // etcd-druid may be removing the source members that the spec no longer lists, and prunes
+        // the record only after the last one. So as few as the spec lists may be left.
         let staying = view.members.len().clamp(1, sources);
         let during_removal = Self { sources: staying, is_worst_case: true, ..shared };
         Some(if during_removal.loses_quorum() { during_removal } else { shared })
     }
 
+    /// Returns the shared cluster of an incomplete join, once the Etcd's status lists members.
     fn while_joining(view: &View<'_>) -> Option<Self> {
         let targets = view.status().map_or(0, Status::member_count);
         if !view.is_joining() || targets == 0 {
@@ -142,9 +153,11 @@ impl SharedCluster {
         Some(Self { sources, stopped: 0, targets, others, is_worst_case: false })
     }
 
-    /// Returns the cluster as the deletion of the Etcd's namespace leaves it: the other members in
-    /// that namespace go like its own. Returns `None` if the whole cluster is in the namespace.
+    /// Returns the numbers for a deletion of the Etcd's whole namespace. The other members in that
+    /// namespace are deleted too, and so count as `targets`. Returns `None` if the whole cluster is
+    /// in the namespace.
     pub(crate) fn without_namespace(self, view: &View<'_>) -> Option<Self> {
+        // `status.otherVoters` has only names, which don't show a namespace.
         if view.status().is_some_and(|status| status.other_voters.is_set()) {
             return Some(self);
         }
@@ -164,6 +177,7 @@ impl SharedCluster {
         (outside > 0).then_some(Self { sources, stopped, targets: self.targets + inside, ..self })
     }
 
+    /// Returns half of all voters, rounded down, plus one.
     pub(crate) fn quorum(self) -> usize {
         usize::midpoint(self.sources + self.stopped, self.targets) + 1
     }
@@ -173,8 +187,8 @@ impl SharedCluster {
         self.sources + self.targets > self.quorum()
     }
 
-    /// Whether the other members alone would be fewer than the quorum of the shared cluster. If all
-    /// of them are hibernated, they need that quorum to wake.
+    /// Whether the other members lose their quorum if this Etcd's members stop without leaving the
+    /// cluster. If all others are hibernated, the question is whether they have a quorum on waking.
     pub(crate) fn loses_quorum(self) -> bool {
         let others = if self.sources > 0 { self.sources } else { self.stopped };
         self.targets > 0 && others < self.quorum()
@@ -186,11 +200,13 @@ fn is_recorded_source(record: Option<&Snapshot<'_>>, voter: &Field<Text<'_>>) ->
     items(&record.members).any(|(_, member)| member.name.text() == voter.text())
 }
 
-/// Whether the members of the source have left after the join, whatever the spec still lists.
-/// etcd-warden's controller sees that by itself, and ignores the annotation.
+/// Whether the members of the source have left after the join, whatever the spec still lists. Under
+/// etcd-druid, the annotation `sources-removed` can say so. etcd-warden's controller sees it by
+/// itself, and ignores the annotation.
 pub(crate) fn are_sources_gone(view: &View<'_>, operator: Operator) -> bool {
-    let is_said = operator == Operator::Druid && view.is_complete() && are_sources_removed(view);
-    is_said || view.status().is_some_and(Status::sources_left)
+    let is_annotated =
+        operator == Operator::Druid && view.is_complete() && are_sources_removed(view);
+    is_annotated || view.status().is_some_and(Status::sources_left)
 }
 
 pub(crate) fn allows_quorum_loss(view: &View<'_>) -> bool {
@@ -211,8 +227,8 @@ pub(crate) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<Shared
     if leaves_first(view, settings) { None } else { SharedCluster::from_view(view) }
 }
 
-/// Whether the controller removes the members from the cluster before the Etcd is deleted. The
-/// members of a source stay.
+/// Whether the controller removes the Etcd's members from the cluster before the Etcd is deleted.
+/// It does that only for an Etcd that joins or has joined a source, and not for the source itself.
 pub(crate) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
     settings.operator() == Operator::Warden
         && view.has_finalizer(LEAVE_FINALIZER)
@@ -229,7 +245,8 @@ fn is_target(view: &View<'_>) -> bool {
 
 /// Whether an Etcd is protected from deletion.
 pub(crate) fn is_protected(view: &View<'_>, settings: &Settings) -> bool {
-    // A value such as "True" may have been stored before a rule checked this annotation.
+    // Every value but "false" protects, since one such as "True" may have been stored before a rule
+    // checked this annotation.
     view.annotation(DELETION_PROTECTION)
         .map_or(settings.deletion_protection, |value| value != "false")
 }

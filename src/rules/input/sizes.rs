@@ -16,8 +16,9 @@ pub(crate) const QUOTA: &str = "spec.etcd.quota";
 pub(crate) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
 pub(crate) const CAPACITY: &str = "spec.storageCapacity";
 
-/// The resources of which a container can be limited to more than it requests.
-pub(crate) const USUAL_RESOURCES: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+/// A container's standard resources. Unlike huge pages and extended resources, they may have a
+/// limit above their request.
+pub(crate) const STANDARD_RESOURCES: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 pub(crate) const HUGE_PAGES: &str = "hugepages-";
 
 /// A field with a size that has a default.
@@ -73,7 +74,8 @@ pub(crate) fn advised_capacity(view: &View<'_>, quota: Quantity) -> Phrase {
     plain(quantity(capacity_for(quota.rounded_up().unwrap_or_default(), wal_bytes(view))))
 }
 
-/// Whether a StatefulSet of etcd-druid has the capacity already, and can't get another.
+/// Whether `storageCapacity` can't change any more: etcd-druid already runs the Etcd, and has put
+/// the capacity into an immutable field of the StatefulSet.
 pub(crate) fn has_fixed_capacity(view: &View<'_>, operator: Operator) -> bool {
     operator == Operator::Druid && view.is_run_by_druid()
 }

@@ -35,8 +35,8 @@ pub struct View<'a> {
     pub(crate) client_endpoints: Vec<UrlAt<'a>>,
     /// The further peer URLs of the Etcd's own members.
     pub(crate) advertised_urls: Vec<UrlAt<'a>>,
-    /// Another Etcd whose backups are already at this Etcd's backup place, if the caller has looked
-    /// for such an Etcd.
+    /// The name of another Etcd that already has its backups in the same bucket and under the same
+    /// prefix, if the caller has looked for such an Etcd.
     pub(crate) backup_place_of: Option<String>,
     /// Whether a deletion asks to keep the objects of the Etcd.
     pub(crate) is_orphaning: bool,
@@ -58,11 +58,12 @@ pub(crate) struct Joiner {
     /// Number of its own members.
     pub(crate) voters: usize,
     pub(crate) is_hibernated: bool,
-    /// Whether its status shows the join. Anyone can write a spec that names another's Etcd.
+    /// Whether its status shows the join. Its spec proves nothing, since anyone can name any
+    /// source.
     pub(crate) is_proved: bool,
     /// Whether etcd-warden's controller runs it.
     pub(crate) is_run_by_controller: bool,
-    /// Number of the other Etcd's members that it names.
+    /// Number of the source Etcd's members that the joiner lists.
     pub(crate) named_members: usize,
 }
 
@@ -281,7 +282,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns that field. The newer block counts as soon as it is there, even without addresses.
+    /// Returns the list of external addresses. If `externallyManagedMembers` is set, its list
+    /// counts instead of the deprecated field, even if it is empty or absent.
     pub(crate) fn external_addresses_list(&self) -> Option<&'a Field<Vec<Field<Text<'a>>>>> {
         match self.external_members() {
             Some(members) => Some(&members.addresses),
@@ -334,16 +336,17 @@ impl<'a> View<'a> {
             || labels.is_some_and(|labels| labels.value("velero.io/restore-name").is_some())
     }
 
-    /// Whether etcd-druid has taken charge of the object. `kubectl replace` removes its finalizer,
-    /// but keeps its status.
+    /// Whether etcd-druid has taken charge of the object. Its status counts as well as its
+    /// finalizer, since `kubectl replace` removes finalizers. `LEAVE_FINALIZER` is that of
+    /// etcd-warden.
     pub(crate) fn is_run_by_druid(&self) -> bool {
         self.has_finalizer(DRUID_FINALIZER)
             || (self.status().is_some_and(is_written_by_druid)
                 && !self.has_finalizer(LEAVE_FINALIZER))
     }
 
-    /// Whether etcd-druid has yet to apply the spec. Its `status.members` follows the spec all the
-    /// same, and so proves nothing.
+    /// Whether etcd-druid has yet to apply the spec. Meanwhile `status.members` may not be the real
+    /// members, since etcd-druid derives that list from the new spec.
     pub(crate) fn awaits_druid(&self) -> bool {
         let generation = self.etcd.metadata.get().and_then(|it| it.generation.number());
         let observed = self.status().and_then(|status| status.observed_generation.number());

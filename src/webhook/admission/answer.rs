@@ -12,9 +12,9 @@ use serde::Serialize;
 use std::borrow::Cow;
 use std::time::Duration;
 
-/// Maximum size of all violations in bytes of JSON. Each violation counts as a cause and once more
-/// in the message. With warnings of 4,000 characters of four bytes and two names, a response stays
-/// below 64 KiB.
+/// Maximum size of all violations in bytes of JSON. Each violation counts twice, since it is both
+/// in `details.causes` and in `message`. The limit keeps a response below 64 KiB, with up to 16,000
+/// bytes of warnings, and with the object's name in two places.
 const VIOLATIONS_MAX: usize = 40 * 1024;
 /// Maximum length of all warnings together, in characters. Beyond 4,096, the API server truncates
 /// each warning to 256 characters, and drops the warnings that still don't fit.
@@ -56,8 +56,8 @@ impl Rejection {
         }
     }
 
-    /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as
-    /// `Retry-After`, and Kubernetes' clients retry by themselves.
+    /// Rejects an update of `etcds/scale` until the server knows the stored Etcd. The API server
+    /// passes `retry_after` on as `Retry-After`, and Kubernetes' clients retry by themselves.
     pub(super) fn not_yet(why: String) -> Self {
         let why = InputFinding::new(
             phrase!("the Scale can't be validated yet: {}", plain(why)),
@@ -193,7 +193,8 @@ impl<'a> Answer<'a> {
         self.status.as_ref().map_or(200, |status| status.code)
     }
 
-    /// Returns the body of the response. The hint comes after the warnings.
+    /// Returns the body of the response. `hint` is a last warning that says where the broken rules
+    /// are explained.
     pub(super) fn into_body(
         self,
         uid: &'a str,
@@ -231,8 +232,9 @@ pub(super) fn distinct(ids: impl Iterator<Item = &'static str>) -> Vec<&'static 
     ids
 }
 
-/// Returns the violations that fit, and a cause that counts the others.
-fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<StatusCause<'a>> {
+/// Returns the rejecting violations that fit, and a cause that counts the others. `not_kept` is the
+/// number of further violations, which the rules have only counted.
+fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], not_kept: usize) -> Vec<StatusCause<'a>> {
     let rejecting =
         violations.iter().filter(|violation| violation.finding.level == RuleLevel::Reject);
     let mut causes = Vec::new();
@@ -244,7 +246,7 @@ fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<St
         causes.push(StatusCause { reason: cause.name(), message: message.into(), field });
     }
 
-    let left_out = rejecting.count() - causes.len() + more;
+    let left_out = rejecting.count() - causes.len() + not_kept;
     if left_out > 0 {
         let message =
             format!("{left_out} more violations found no room in this answer; fix these first");
@@ -260,8 +262,8 @@ fn fit_causes<'a>(violations: &'a [PrintedViolation<'_>], more: usize) -> Vec<St
 /// Number of bytes that JSON adds to each cause.
 const ENTRY_OVERHEAD: usize = 80;
 
-/// Returns the length of a text in JSON. Quotes and backslashes take two bytes. All other special
-/// characters are already escaped.
+/// Returns the length of a text in JSON. Quotes and backslashes take two bytes. A finding's text
+/// has no control characters, which would take more.
 fn json_length(text: &str) -> usize {
     text.len() + memchr::memchr2_iter(b'"', b'\\', text.as_bytes()).count()
 }

@@ -1,16 +1,21 @@
 //! Chooses the one call that records a request, and the mark that tells the next [`Call`] so.
 //!
-//! `/validate` records each of its own rejections. For a tolerated request, it believes no mark but
-//! the one for this very request and its findings.
+//! A *mark* is a value in `metadata.selfLink`. A request is *tolerated* if it has violations that
+//! only warn: its decision is `Warned`. The decision `Found` means that `/mutate` has found
+//! violations, and leaves the rejection to a later step.
+//!
+//! `/validate` records each of its own rejections. It skips a tolerated request only if the mark
+//! has the hash of this very request and its findings.
 //!
 //! If a controller writes the Etcd during a rejected update, the API server tries that update again
 //! on the new version. Each attempt is recorded, with its own `resourceVersion`.
 //!
-//! A tolerated request has a second record in three cases. `/validate` finds a further mistake,
-//! which a generated name or another webhook has added. The request is a Scale or a status update,
-//! which `/mutate` records as `found`. Or the sender has written a mark, or a server of 0.7.0 has
-//! answered one of the calls. Without `--audit-after-mutation`, each invalid request has a record
-//! `found`.
+//! A tolerated request has a second record in these cases:
+//! - `/validate` finds a further mistake, which a generated name or another webhook has added.
+//! - The request is a Scale or a status update, which `/mutate` records as `found`.
+//! - The sender has written a mark, or a server of release 0.7.0 has answered one of the calls.
+//!
+//! Without `--audit-after-mutation`, `/mutate` records each invalid request as `found`.
 
 use json_patch::{AddOperation, PatchOperation, RemoveOperation};
 use jsonptr::PointerBuf;
@@ -61,6 +66,7 @@ impl AuditStep {
         };
 
         match (context.call, decision) {
+            // This call can't know whether another mutating webhook follows, and uses no marks.
             (Call::Mutate, _) => keep_mark(AuditAction::RecordProvisionally),
             (Call::First { .. }, Decision::Found) => write_mark(FOUND_MARK, AuditAction::Skip),
             (Call::First { is_marked: false }, _) => keep_mark(AuditAction::Skip),
@@ -77,18 +83,22 @@ impl AuditStep {
             (Call::Last, Decision::Rejected) | (Call::Validate, _) => {
                 keep_mark(AuditAction::Record)
             }
+            // No mistake is left: the mark is the sender's, or another webhook has made a repair.
             (Call::First { is_marked: true } | Call::Last, _) => remove_mark(AuditAction::Skip),
         }
     }
 }
 
+/// Leaves the record to `/validate`, unless the CRD or the API server enforces a broken rule too,
+/// and so may reject the request first.
 fn choose_subresource_action(found: &Findings, policy: &Policy) -> AuditAction {
     let mut enforcers = found.violations().flat_map(|one| list_enforcers(one.id, &policy.rules));
     if enforcers.next().is_some() { AuditAction::RecordAsFound } else { AuditAction::Skip }
 }
 
-/// Returns the mark of a request that has its record. The mark in a dry run's output fits no real
-/// request, and no mark fits once a later webhook has added a mistake.
+/// Returns the mark which says that a request is recorded. Its hash covers `dry_run`, so a mark
+/// that is copied from a dry run's output fits no real request. It also covers the broken rules, so
+/// the mark no longer fits once a later webhook has broken another one.
 fn recorded_mark(context: &ReviewContext<'_>, found: &Findings) -> String {
     let request = json!([
         context.operation,

@@ -5,7 +5,7 @@
 //! The API server calls a webhook once more, after all others, if a later one has changed the
 //! object. So `/mutate` is registered twice, and for a request with a mistake the second entry
 //! makes such a change. Each call may reach another replica, so the object itself carries the
-//! progress, in `metadata.selfLink`: Kubernetes neither reads nor stores that field.
+//! progress, as a *mark* in `metadata.selfLink`: Kubernetes neither reads nor stores that field.
 //!
 //! | call | mark before | result |
 //! |---|---|---|
@@ -14,11 +14,11 @@
 //! | `/mutate`, first entry again | `deferred` | rejects, or marks a tolerated request `recorded` |
 //! | `/validate`, unless the CRD rejects the request | `recorded` | writes no second record |
 //!
-//! The sender can write a mark too. That only shifts the calls, since each call replaces the mark
-//! that it gets.
+//! The sender can write a mark too. Then the calls only begin further down in the table, since each
+//! call replaces the mark that it gets.
 //!
-//! A dry run's output shows the mark if a mistake is tolerated. An update of an outdated
-//! `resourceVersion` gets the API server's conflict, as usual.
+//! If a mistake only warns, a dry run's output shows the mark `recorded`. The marks don't affect
+//! conflicts: the API server rejects an update of an outdated `resourceVersion` as usual.
 
 use serde::Deserialize;
 
@@ -32,7 +32,8 @@ pub(super) const DEFERRED_MARK: &str = "etcd-warden.dev/deferred";
 /// The place of a call among those for one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Call {
-    /// A call of `/mutate` that can't know whether another mutating webhook follows.
+    /// A call of `/mutate` where no marks are used, as without `--audit-after-mutation`. It can't
+    /// know whether another mutating webhook follows.
     Mutate,
     /// The first call of `/mutate`.
     First {
@@ -48,11 +49,12 @@ pub(super) enum Call {
 }
 
 impl Call {
-    /// Identifies a call. `is_reinvoked` says whether `/mutate` is registered twice.
-    pub(super) fn identify(stage: Stage, body: &str, is_reinvoked: bool) -> Self {
+    /// Identifies a call. `uses_marks` says whether `/mutate` is registered twice, and can write a
+    /// mark into this object.
+    pub(super) fn identify(stage: Stage, body: &str, uses_marks: bool) -> Self {
         match stage {
             Stage::Validate => Self::Validate,
-            Stage::Mutate if !is_reinvoked => Self::Mutate,
+            Stage::Mutate if !uses_marks => Self::Mutate,
             Stage::Mutate => match read_mark(body).as_deref() {
                 Some(FOUND_MARK) => Self::Second,
                 Some(DEFERRED_MARK) => Self::Last,
@@ -89,7 +91,7 @@ pub(super) fn read_mark(body: &str) -> Option<String> {
         self_link: String,
     }
 
-    // Spares nearly all reviews a second parse.
+    // Nearly all reviews have no such key, and return here without being parsed a second time.
     memchr::memmem::find(body.as_bytes(), b"\"selfLink\"")?;
     let review: Review = serde_json::from_str(body).ok()?;
     Some(review.request.object.metadata.self_link)

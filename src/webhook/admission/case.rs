@@ -202,6 +202,8 @@ fn shown_or(field: &Field<Text<'_>>, expected: &str) -> Phrase {
     }
 }
 
+/// Returns the fix for a wrong kind. The kind Scale suggests that the review lacks its
+/// `subResource`. Any other kind gets the fix `otherwise`.
 fn fix_kind(found: &Field<Text<'_>>, otherwise: Phrase) -> Phrase {
     if found.text() == Some(SCALE.name) {
         "write \"subResource\": \"scale\" for a Scale of autoscaling/v1".into()
@@ -210,8 +212,8 @@ fn fix_kind(found: &Field<Text<'_>>, otherwise: Phrase) -> Phrase {
     }
 }
 
-/// Converts a Scale to an Etcd with nothing but `spec.replicas`. An absent number counts as 0 in a
-/// Scale.
+/// Reduces a Scale, which was parsed as an Etcd, to its metadata and `spec.replicas`. An absent
+/// number counts as 0 in a Scale.
 fn scale_to_etcd(scale: Etcd<'_>) -> Etcd<'_> {
     let replicas = match scale.spec {
         Field::Set(spec) if !spec.replicas.is_absent() => spec.replicas,

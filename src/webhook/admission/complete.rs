@@ -1,5 +1,5 @@
-//! Completes a review that a person has typed with what an API server would have added. No value is
-//! ever replaced.
+//! Fills in the fields that an API server always sends, but that a hand-written review may lack. No
+//! value is ever replaced.
 
 use super::review::Request;
 use crate::etcd::{Field, GROUP, KIND, Metadata, RESOURCE, Text, VERSION};
@@ -18,6 +18,8 @@ pub(super) fn complete(request: &mut Request<'_>) {
     );
 }
 
+/// Completes `kind` and `resource`: first from `requestKind` and `requestResource`, which are the
+/// `original_` fields here, and then with the values for an Etcd.
 fn complete_resource(request: &mut Request<'_>) {
     if let Some(original) = request.original_kind.get()
         && let Some(kind) = get_or_insert(&mut request.kind)

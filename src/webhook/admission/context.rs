@@ -22,13 +22,16 @@ const CHECK_NAME: &str = "etcd-warden-check";
 
 /// The object of a review, and the user who sent the request.
 pub(super) struct ReviewContext<'a> {
+    /// The text that the client sent.
     pub(super) body: &'a str,
-    /// The text that the request was parsed from. See [`Body`].
+    /// The text that the request was parsed from: `body` without large parts that no rule reads.
+    /// See [`Body`].
     pub(super) parsed_text: &'a str,
-    /// The whole objects, which most reviews don't need.
+    /// The whole old and new object, parsed on first use, since most reviews don't need them.
     pub(super) manifests: OnceCell<Manifests<'a>>,
     pub(super) stage: Stage,
     pub(super) call: Call,
+    /// The operation and the resource, such as UPDATE of `etcds/status`.
     pub(super) target: RequestTarget,
     pub(super) operation: String,
     pub(super) subresource: Option<String>,
@@ -60,16 +63,18 @@ impl<'a> ReviewContext<'a> {
         policy: &Policy,
     ) -> Result<(Request<'a>, Self), NoReview> {
         let mut request = Request::read(body)?;
-        // Without `metadata`, the API server fails a request whose patch writes a mark.
+        // An object without `metadata` gets no mark, since the API server couldn't apply that
+        // patch. `complete` may add the block, so this is read first.
         let has_metadata = request.object.get().is_some_and(|object| object.metadata.is_set());
-        let is_reinvoked = policy.audits_after_mutation && has_metadata;
+        let uses_marks = policy.audits_after_mutation && has_metadata;
         complete(&mut request);
 
         let object = request.object.get().or_else(|| request.old_object.get());
         let no_metadata = Metadata::default();
         let metadata = object.and_then(|object| object.metadata.get()).unwrap_or(&no_metadata);
         let namespace = first_text(&[&request.namespace]).unwrap_or_default();
-        // Never `generateName`, which would lend its exemptions to every Etcd that begins so.
+        // Levels are never looked up by `generateName`: those for the Etcd `main` would then apply
+        // to every Etcd with `generateName: main`.
         let own_name = metadata.name.text().unwrap_or_default();
         let mut levels = policy.levels.of_etcd(&namespace, own_name);
         if request.dry_run.is_true() && own_name == CHECK_NAME {
@@ -81,7 +86,7 @@ impl<'a> ReviewContext<'a> {
             parsed_text: &body.abridged,
             manifests: OnceCell::new(),
             stage,
-            call: Call::identify(stage, &body.abridged, is_reinvoked),
+            call: Call::identify(stage, &body.abridged, uses_marks),
             target: RequestTarget::from_request(&request),
             operation: request.operation.text().unwrap_or_default().to_owned(),
             subresource: first_text(&[&request.subresource]),

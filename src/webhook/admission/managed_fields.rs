@@ -14,7 +14,7 @@ pub(super) struct SkippedList {
     pub(super) bytes: usize,
     /// Maximum nesting depth, including the list itself.
     pub(super) depth: usize,
-    /// Number of commas, arrays and objects.
+    /// Number of commas, arrays and objects, which counts toward a body's limit of JSON values.
     pub(super) values: usize,
 }
 
@@ -22,9 +22,10 @@ pub(super) struct SkippedList {
 /// server's form.
 pub(super) fn skip_list(json: &[u8]) -> Option<SkippedList> {
     let mut list = SkippedList { bytes: 0, depth: 1, values: 1 };
+    let item_depth = list.depth + 1;
     let mut rest = json.strip_prefix(b"[")?;
     loop {
-        match list.skip_object(rest.strip_prefix(b"{")?, 2)? {
+        match list.skip_object(rest.strip_prefix(b"{")?, item_depth)? {
             [b',', next @ ..] => {
                 list.values += 1;
                 rest = next;
@@ -69,7 +70,8 @@ impl SkippedList {
     }
 }
 
-/// Returns what follows a string. `json` begins after the opening quote.
+/// Returns what follows a string. `json` begins after the opening quote. Returns `None` for an
+/// escape other than `\"`, `\\` and `\n`, which is left to the parser.
 #[inline]
 pub(super) fn skip_string(mut json: &[u8]) -> Option<&[u8]> {
     loop {
@@ -86,7 +88,10 @@ pub(super) fn skip_string(mut json: &[u8]) -> Option<&[u8]> {
 pub(super) fn skip_plain_bytes(mut json: &[u8]) -> &[u8] {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
 
-    // A subtraction sets the high bit of the first of eight bytes that is below the subtrahend.
+    // Tests eight bytes at once. Subtracting N from each byte sets the high bit of a byte below N.
+    // The XOR turns a quote or a backslash into 0, which is below 1. `!word` excludes the bytes
+    // beyond ASCII, whose high bit was set before. A borrow can flag later bytes by mistake, so
+    // only the first flag counts.
     while let Some((word, rest)) = json.split_first_chunk() {
         let word = u64::from_le_bytes(*word);
         let controls = word.wrapping_sub(ONES * 0x20);

@@ -17,6 +17,7 @@ pub(super) fn backup_periods(view: &View<'_>, settings: &Settings, report: &mut 
     let Some(delta) = Duration::read(delta_text) else { return };
     let Some(garbage) = Duration::read(garbage_text) else { return };
 
+    // A period of 0 switches garbage collection off. etcd-druid's CRD makes no exception for that.
     let is_too_short = !garbage.is_zero() && garbage <= delta;
     let is_too_short_for_druid = garbage.whole_seconds() <= delta.whole_seconds();
     let why = if is_too_short {
@@ -50,8 +51,8 @@ pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
         report.add(required(STORE_PREFIX).fix(fix));
     }
 
-    if let Some(prefix) =
-        store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == ".."))
+    if let Some(prefix) = store.prefix.text()
+        && prefix.split('/').any(|part| part == "..")
     {
         report.add(
             invalid(STORE_PREFIX, prefix)
@@ -67,22 +68,23 @@ pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
 
 /// Checks that no other Etcd has its backups at the same place.
 pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let Some(other) = &view.backup_place_of else { return };
+    let Some(other_etcd) = &view.backup_place_of else { return };
     let prefix = view.store().and_then(|store| store.prefix.text()).unwrap_or_default();
-    let own = format!("{}/{}", view.namespace, view.name());
-    let is_own_free =
-        !view.namespace.is_empty() && !view.name().is_empty() && own != prefix.trim_matches('/');
-    let fix = if is_own_free {
-        phrase!("write another prefix, such as {}", value(quote(&own).if_removed("NAMESPACE/NAME")))
+    let suggested_prefix = format!("{}/{}", view.namespace, view.name());
+    let has_full_name = !view.namespace.is_empty() && !view.name().is_empty();
+    let fix = if has_full_name && suggested_prefix != prefix.trim_matches('/') {
+        let example = value(quote(&suggested_prefix).if_removed("NAMESPACE/NAME"));
+        phrase!("write another prefix, such as {}", example)
     } else {
         "write another prefix".into()
     };
 
     let draft = invalid(STORE_PREFIX, prefix)
-        .because(phrase!("the backups of {} are there already", bare(other)));
+        .because(phrase!("the backups of {} are there already", bare(other_etcd)));
     report.add(draft.fix(fix).reads(&["spec.backup.store.**"]));
 }
 
+/// Warns if a period of 0 switches delta snapshots or garbage collection off.
 pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(backup) = view.backup() else { return };
 
@@ -106,6 +108,7 @@ pub(super) fn store_without_provider(view: &View<'_>, warnings: &mut WarningColl
     if view.store().is_some_and(|store| store.provider.is_absent()) {
         let draft = field_warning(STORE, "has no provider: no backups are taken");
         let finding = draft.fix("write its provider, such as \"aws\", and its container");
+        // Under etcd-warden's controller, an unsafe warning rejects the Etcd by default.
         warnings.add(finding.unsafe_if(true));
     }
 }

@@ -1,4 +1,5 @@
-//! The bounds of autoscaling, and the room for the quota on volumes that the controller changes.
+//! Checks the bounds in `spec.autoscaling`. If the controller may grow or replace the volumes, also
+//! checks that `storageCapacity` is above etcd's quota.
 
 use serde_json::Value;
 
@@ -33,8 +34,9 @@ pub(super) fn bounds(view: &View<'_>, _: &Settings, report: &mut Report) {
     if let Some(storage) = storage {
         check_storage(view, storage, report);
     }
-    if storage.is_some() || spec.replace_volumes.is_true() {
-        report.add(check_room(view));
+    let may_change_volumes = storage.is_some() || spec.replace_volumes.is_true();
+    if may_change_volumes {
+        report.add(check_capacity_above_quota(view));
     }
     if let Some(compute) = autoscaling.and_then(|autoscaling| autoscaling.compute.get()) {
         check_compute(view, compute, report);
@@ -62,6 +64,7 @@ fn read_bound(
 
 fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Report) {
     let quota = WrittenSize::read(&quota(view).text());
+    // The example for `maxQuota` must not be below the present quota.
     let example = match &quota {
         Some(quota) if quota.amount > Quantity::gibibytes(8) => bare(&quota.text),
         _ => "8Gi".into(),
@@ -78,7 +81,9 @@ fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Repo
         if most.amount > QUOTA_MAX {
             report.add(invalid(MAX_QUOTA, &most.text).explain(above_quota_max()));
         }
-        if let Some(quota) = quota.filter(|quota| most.amount < quota.amount) {
+        if let Some(quota) = quota
+            && most.amount < quota.amount
+        {
             let problem = phrase!("is below {} ({})", QUOTA, bare(quota.text));
             report.add(
                 invalid(MAX_QUOTA, &most.text)
@@ -90,7 +95,7 @@ fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Repo
     }
 }
 
-fn check_room(view: &View<'_>) -> Option<Finding> {
+fn check_capacity_above_quota(view: &View<'_>) -> Option<Finding> {
     let quota = WrittenSize::read(&quota(view).text())?;
     let capacity = WrittenSize::read(&capacity(view, Operator::Warden).text())?;
     if capacity.amount > quota.amount {
@@ -106,23 +111,24 @@ fn check_room(view: &View<'_>) -> Option<Finding> {
     Some(draft.fix(fix).reads(&[QUOTA]))
 }
 
-/// A resource that is scaled.
-struct BoundedResource {
+/// A container resource whose request the controller scales: CPU or memory.
+struct ScaledResource {
     name: &'static str,
+    /// Selects this resource in `minAllowed` or `maxAllowed`.
     bound: for<'b, 'a> fn(&'b Compute<'a>) -> &'b Field<IntOrText<'a>>,
     example: &'static str,
     /// The other fields that a finding about the upper bound depends on.
     reads: &'static [&'static str],
 }
 
-const SCALED_RESOURCES: [BoundedResource; 2] = [
-    BoundedResource {
+const SCALED_RESOURCES: [ScaledResource; 2] = [
+    ScaledResource {
         name: "cpu",
         bound: |bounds| &bounds.cpu,
         example: "500m",
         reads: &["../../minAllowed.cpu"],
     },
-    BoundedResource {
+    ScaledResource {
         name: "memory",
         bound: |bounds| &bounds.memory,
         example: "2Gi",
@@ -130,7 +136,7 @@ const SCALED_RESOURCES: [BoundedResource; 2] = [
     },
 ];
 
-impl BoundedResource {
+impl ScaledResource {
     fn bound_in<'b, 'a>(&self, bounds: &'b Field<Compute<'a>>) -> &'b Field<IntOrText<'a>> {
         bounds.get().map_or(&Field::Absent, self.bound)
     }
@@ -145,18 +151,18 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
 
     let resources = view.config().map_or(&Value::Null, |config| config.resources.value());
     for scaled in &SCALED_RESOURCES {
-        let least = scaled.bound_in(&compute.min_allowed);
-        let most = scaled.bound_in(&compute.max_allowed);
+        let least_field = scaled.bound_in(&compute.min_allowed);
+        let most_field = scaled.bound_in(&compute.max_allowed);
         let least_path = format!("{COMPUTE_FIELD}.minAllowed.{}", scaled.name);
         let most_path = format!("{COMPUTE_FIELD}.maxAllowed.{}", scaled.name);
 
-        if most.is_absent() && !least.is_absent() {
+        if most_field.is_absent() && !least_field.is_absent() {
             let draft = required(&most_path).because("only what has an upper bound is scaled");
             report.add(draft.fix("write one").reads(scaled.reads));
         }
 
-        let least = read_bound(&least_path, least, scaled.example.into(), report);
-        let Some(most) = read_bound(&most_path, most, scaled.example.into(), report) else {
+        let least = read_bound(&least_path, least_field, scaled.example.into(), report);
+        let Some(most) = read_bound(&most_path, most_field, scaled.example.into(), report) else {
             continue;
         };
         if let Some(why) = explain_upper_bound(scaled.name, least, most.amount, resources) {
@@ -165,6 +171,8 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
     }
 }
 
+/// Explains what is wrong with `most`, the `maxAllowed` of a resource. `None` if it is valid.
+/// `resources` is `spec.etcd.resources`.
 fn explain_upper_bound(
     name: &'static str,
     least: Option<WrittenSize>,
@@ -182,6 +190,7 @@ fn explain_upper_bound(
             let problem = phrase!("is below minAllowed.{} ({})", name, bare(least.text));
             Some(InputFinding::new(problem, "write more, or lower that"))
         }
+        // Without `minAllowed`, the container's request is the lower bound.
         None if request.is_some_and(|request| most < request) => {
             let problem = phrase!("is below spec.etcd.resources.requests.{}", name);
             Some(InputFinding::new(problem, phrase!("write more, or add minAllowed.{}", name)))

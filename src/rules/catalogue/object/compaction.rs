@@ -48,21 +48,29 @@ fn default_retention(operator: Operator) -> Phrase {
 }
 
 fn check_period(retention: &str) -> Option<Finding> {
-    let finding = if !is_whole_number(retention) && Duration::read(retention).is_none() {
+    if is_period(retention) && is_usable_period(retention) {
+        return None;
+    }
+
+    let finding = if is_period(retention) {
+        let draft = invalid(RETENTION, retention)
+            .because("must be at least 1s and below 1000000h, or etcd can crash");
+        draft.fix(phrase!("write a duration such as {}", string("30m")))
+    } else {
         let fix = phrase!(
             "write a duration such as {}, or whole hours such as {}",
             string("30m"),
             string("1")
         );
         invalid(RETENTION, retention).because("is no period, which mode periodic needs").fix(fix)
-    } else if is_usable_period(retention) {
-        return None;
-    } else {
-        let draft = invalid(RETENTION, retention)
-            .because("must be at least 1s and below 1000000h, or etcd can crash");
-        draft.fix(phrase!("write a duration such as {}", string("30m")))
     };
+    // With the mode in the finding, ratcheting tolerates a stored value only in the same mode.
     Some(finding.depends_on("periodic"))
+}
+
+/// Whether a text is a whole number of hours, or a duration with a unit.
+fn is_period(text: &str) -> bool {
+    is_whole_number(text) || Duration::read(text).is_some()
 }
 
 /// Whether a text is a whole number that etcd can parse: at most 63 bits.
@@ -71,7 +79,7 @@ fn is_whole_number(text: &str) -> bool {
 }
 
 /// Whether etcd's compactor can calculate with a period: the compactor divides by a tenth of the
-/// period, and counts in 63 bits.
+/// period, and counts in 63 bits. A period of 0 switches compaction off.
 fn is_usable_period(retention: &str) -> bool {
     const SECOND: Duration = Duration { nanoseconds: 1_000_000_000 };
     let period = Duration::read(retention).or_else(|| Duration::read(&format!("{retention}h")));
@@ -86,7 +94,8 @@ pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let is_zero = is_whole_number(retention) && retention.bytes().all(|byte| byte == b'0');
     if is_zero || Duration::read(retention).is_some_and(Duration::is_zero) {
         let fix = match mode {
-            // A new member that leads would compact the source's history.
+            // During a migration, a new member that became the leader would compact the source
+            // cluster's history.
             _ if view.bootstrap().is_some() => "turn it on once the source has left".into(),
             CompactionMode::Periodic => removal("remove the field for the default"),
             CompactionMode::Revision => {

@@ -31,7 +31,9 @@ pub(super) fn druid_probe_tls(view: &View<'_>, warnings: &mut WarningCollector) 
 pub(super) fn druid_image(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(image) = view.image() else { return };
     let name = short_name(image);
-    if name == "etcd" || (Minor::of_image(image).is_some() && !name.contains("wrapper")) {
+    let has_etcd_version = Minor::of_image(image).is_some();
+    let is_plain_etcd = name == "etcd" || (has_etcd_version && !name.contains("wrapper"));
+    if is_plain_etcd {
         let fix = phrase!("write an image of etcd-wrapper, or {}", removal("remove the field"));
         warnings.add(warning(IMAGE, druid::NEEDS_WRAPPER).fix(fix));
     }
@@ -55,21 +57,28 @@ pub(super) fn druid_restore(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 }
 
+/// Warns if a cluster is hibernated (scaled to 0 replicas) or woken without a record of its size.
+/// etcd-druid forgets the size, so only the annotation `hibernated-replicas` keeps it.
 pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningCollector) {
-    let Some(old) = change.old.replicas() else { return };
-    let Some(new) = change.new.replicas() else { return };
+    let Some(old_replicas) = change.old.replicas() else { return };
+    let Some(new_replicas) = change.new.replicas() else { return };
     if !change.is_run_by_druid() {
         return;
     }
 
-    // A join can't be hibernated, and the first generation has never had more replicas.
+    // An Etcd with 0 replicas has never had members if it is still joining, since a join can't be
+    // hibernated, or if its spec has never changed (generation 1).
     let generation = change.old.etcd.metadata.get().and_then(|it| it.generation.number());
-    let has_run = !change.old.is_joining() && generation != Some(1);
+    let may_have_run = !change.old.is_joining() && generation != Some(1);
     let members = present_size(change.old);
 
-    // After `kubectl scale`, the annotation may still have an earlier size.
-    let is_noted = hibernated_size(change.new).max(1) == members;
-    if old > 0 && new == 0 && !is_noted {
+    // The value counts, since the annotation may still have an earlier size after `kubectl scale`.
+    // A single member needs no annotation: it can't wake with fewer.
+    let is_size_annotated = hibernated_size(change.new).max(1) == members;
+    let is_size_unknown = members == 0;
+    let hibernates = old_replicas > 0 && new_replicas == 0;
+    let wakes = old_replicas == 0 && new_replicas > 0;
+    if hibernates && !is_size_annotated {
         let problem = phrase!(
             "{} {} members, and it has no quorum if it wakes with fewer",
             druid::FORGETS_SIZE,
@@ -82,11 +91,11 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
             HIBERNATED_REPLICAS,
             size
         )));
-    } else if old == 0 && new > 0 && members == 0 && has_run {
+    } else if wakes && is_size_unknown && may_have_run {
         let problem = phrase!(
             "the size before the hibernation isn't known: if the cluster had more members than {}, \
              it may have no quorum",
-            new
+            new_replicas
         );
         let fix = phrase!("first annotate the Etcd {} with that size", HIBERNATED_REPLICAS);
         warnings.add(warning(REPLICAS, problem).fix(fix));
@@ -112,6 +121,8 @@ pub(super) fn druid_statefulset(change: &Change<'_>, warnings: &mut WarningColle
         warnings.add(field_warning(CAPACITY, problem).fix(fix));
     }
 
+    // With this annotation, etcd-druid creates no pods and no Services. Its removal would set the
+    // StatefulSet's immutable `serviceName`.
     let has_no_pods = |view: &View<'_>| view.annotation(WITHOUT_RUNTIME).is_some();
     if has_no_pods(change.old) && !has_no_pods(change.new) {
         let field = format_args!("metadata.annotations[{WITHOUT_RUNTIME}]");

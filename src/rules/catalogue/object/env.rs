@@ -1,5 +1,5 @@
-//! Further environment variables. The API server checks most of their rules only when a pod is
-//! created, and by then the old pod is gone.
+//! Checks the environment variables in `spec.etcd.env` and `spec.backup.env`. The API server checks
+//! most of their rules only when a pod is created, and by then the old pod is gone.
 
 use std::sync::LazyLock;
 
@@ -87,11 +87,14 @@ fn is_variable_name(name: &str) -> bool {
 
 fn check_memory_limit(limit: &JsonNode<'_, '_>) -> Option<Finding> {
     let text = limit.text();
-    // The kubelet replaces $(NAME).
-    if ["", "off"].contains(&text) || text.contains("$(") || parse_go_bytes(text).is_some() {
+    let is_unlimited = ["", "off"].contains(&text);
+    // The kubelet replaces $(NAME), so the final value isn't known here.
+    let refers_to_variable = text.contains("$(");
+    if is_unlimited || refers_to_variable || parse_go_bytes(text).is_some() {
         return None;
     }
 
+    // Guesses the intended value: 2G, 2Gi and 2gb all become 2GiB.
     let meant = format!("{}iB", text.to_uppercase().trim_end_matches(['I', 'B']));
     let example = if parse_go_bytes(&meant).is_some() {
         value(quote(&meant).if_removed("\"1536MiB\""))

@@ -1,4 +1,6 @@
-//! etcd's further settings, and the settings of the health check.
+//! Checks `spec.etcd.settings`, which has options of etcd itself, and `spec.healthCheck`.
+
+use std::ops::RangeInclusive;
 
 use serde_json::Value;
 
@@ -15,11 +17,11 @@ use crate::rules::input::{Settings, View};
 
 /// Maximum length of a setting's name in a field path, in characters.
 const NAME_MAX: usize = 80;
-/// What a finding about the cipher suites depends on.
+/// The fields that a finding about the cipher suites depends on, relative to that setting.
 const CIPHER_DEPENDENCIES: &[&str] = &["./**", "../tls-min-version"];
 
-/// Checks name, type and range of each setting for the image's minor, and the ranges of the health
-/// check.
+/// Checks name, type and range of each setting against the etcd version of the image, such as 3.6,
+/// and the ranges of the health check.
 pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) {
     match view.config().map(|config| config.settings.value()) {
         None | Some(Value::Null) => {}
@@ -34,9 +36,9 @@ pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) 
     }
 
     if let Some(check) = view.spec().and_then(|spec| spec.health_check.get()) {
-        report.add(check_health("periodSeconds", &check.period_seconds, 60));
-        report.add(check_health("timeoutSeconds", &check.timeout_seconds, 60));
-        report.add(check_health("failureThreshold", &check.failure_threshold, 10));
+        report.add(check_health_range("periodSeconds", &check.period_seconds, 1..=60));
+        report.add(check_health_range("timeoutSeconds", &check.timeout_seconds, 1..=60));
+        report.add(check_health_range("failureThreshold", &check.failure_threshold, 1..=10));
     }
 }
 
@@ -50,13 +52,19 @@ fn check_each_setting(all: &settings::Settings, view: &View<'_>, report: &mut Re
     }
 }
 
+/// Finds a list of cipher suites that has neither of the two suites of which HTTP/2 requires one.
 fn check_http2(view: &View<'_>) -> Option<Finding> {
     // Only a client port with TLS negotiates a cipher suite.
-    view.tls(Port::Clients).source?;
+    let has_client_tls = view.tls(Port::Clients).source.is_some();
+    if !has_client_tls {
+        return None;
+    }
     let suites = cipher_suites(view)?;
 
+    let has_http2_suite = suites.split(',').any(|suite| OF_HTTP2.contains(&suite));
     // `check_each_setting` reports an unknown suite.
-    if suites.split(',').any(|suite| !SUITES.contains(&suite) || OF_HTTP2.contains(&suite)) {
+    let has_unknown_suite = suites.split(',').any(|suite| !SUITES.contains(&suite));
+    if has_http2_suite || has_unknown_suite {
         return None;
     }
 
@@ -66,8 +74,16 @@ fn check_http2(view: &View<'_>) -> Option<Finding> {
     Some(draft.fix(phrase!("add {} or {}", one, other)).reads(CIPHER_DEPENDENCIES))
 }
 
-fn check_health(name: &str, field: &Field<Int32>, most: i64) -> Option<Finding> {
-    let number = field.number().filter(|number| !(1..=most).contains(number))?;
+fn check_health_range(
+    name: &str,
+    field: &Field<Int32>,
+    valid: RangeInclusive<i64>,
+) -> Option<Finding> {
+    let number = field.number()?;
+    if valid.contains(&number) {
+        return None;
+    }
+
     let draft = invalid_number(format_args!("spec.healthCheck.{name}"), number);
-    Some(draft.fix(phrase!("write {}", describe_range(1..=most))))
+    Some(draft.fix(phrase!("write {}", describe_range(valid))))
 }

@@ -1,4 +1,5 @@
-//! Members that run outside of pods, in either of etcd-druid's fields.
+//! Checks the members that run outside of pods. etcd-druid has two fields for their addresses: the
+//! deprecated `spec.externallyManagedMemberAddresses`, and `spec.etcd.externallyManagedMembers`.
 
 use std::net::Ipv6Addr;
 
@@ -28,7 +29,8 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
     let Some(spec) = view.spec() else { return };
     let deprecated = &spec.externally_managed_member_addresses;
     let members = view.external_members();
-    // The controller leaves such an Etcd of etcd-druid alone, and no takeover accepts it.
+    // etcd-warden's controller doesn't support external members. An Etcd that etcd-druid still runs
+    // may have them, since the controller leaves it alone and doesn't take it over.
     if settings.operator() == Operator::Warden && !view.is_run_by_druid() {
         report.add(forbid_for_controller(DEPRECATED_ADDRESSES, deprecated));
         report.add(members.and_then(|members| forbid_for_controller(MEMBERS, &members.addresses)));
@@ -57,7 +59,7 @@ fn forbid_for_controller<T>(field: &str, addresses: &Field<Vec<T>>) -> Option<Fi
 
 fn check_addresses(view: &View<'_>, report: &mut Report) {
     let Some(list) = view.external_addresses_list() else { return };
-    let Some(listed) = list.get().map(Vec::len) else { return };
+    let Some(count) = list.get().map(Vec::len) else { return };
     let path = view.external_addresses_field();
 
     let mut seen = HashSet::default();
@@ -80,10 +82,10 @@ fn check_addresses(view: &View<'_>, report: &mut Report) {
     }
 
     if let Some(replicas) = view.replicas()
-        && usize::try_from(replicas) != Ok(listed)
+        && usize::try_from(replicas) != Ok(count)
     {
-        let problem = phrase!("etcd-druid requires the length of {}, which is {}", path, listed);
-        let fix = if listed == 0 {
+        let problem = phrase!("etcd-druid requires the length of {}, which is {}", path, count);
+        let fix = if count == 0 {
             let remove = removal("create the Etcd without that field").at(path);
             phrase!("{}, or {}", LIST_ADDRESSES_FIX, remove)
         } else {
@@ -139,31 +141,37 @@ fn check_discovery(members: &ExternalMembers<'_>, report: &mut Report) {
 /// Rejects adding or removing a field that etcd-druid's CRD allows only when the Etcd is created.
 pub(super) fn external_members_frozen(change: &Change<'_>, report: &mut Report) {
     let is_druids = change.settings.operator() == Operator::Druid || change.old.is_run_by_druid();
-    if !is_druids || change.old.has_finalizer(LEAVE_FINALIZER) {
+    // Only etcd-warden's controller adds this finalizer.
+    let is_run_by_controller = change.old.has_finalizer(LEAVE_FINALIZER);
+    if !is_druids || is_run_by_controller {
         return;
     }
 
-    let Some(old) = change.old.spec() else { return };
-    let Some(new) = change.new.spec() else { return };
-    report.add(check_presence(
+    let Some(old_spec) = change.old.spec() else { return };
+    let Some(new_spec) = change.new.spec() else { return };
+    report.add(forbid_adding_or_removing(
         DEPRECATED_ADDRESSES,
-        &old.externally_managed_member_addresses,
-        &new.externally_managed_member_addresses,
+        &old_spec.externally_managed_member_addresses,
+        &new_spec.externally_managed_member_addresses,
     ));
 
-    let Some(old) = change.old.config() else { return };
-    let Some(new) = change.new.config() else { return };
-    let old = &old.externally_managed_members;
-    let new = &new.externally_managed_members;
-    report.add(check_presence(MEMBERS, old, new));
+    let Some(old_config) = change.old.config() else { return };
+    let Some(new_config) = change.new.config() else { return };
+    let old_block = &old_config.externally_managed_members;
+    let new_block = &new_config.externally_managed_members;
+    report.add(forbid_adding_or_removing(MEMBERS, old_block, new_block));
 
-    let Some(old) = old.get() else { return };
-    let Some(new) = new.get() else { return };
-    report.add(check_presence(ADDRESSES, &old.addresses, &new.addresses));
+    let Some(old_members) = old_block.get() else { return };
+    let Some(new_members) = new_block.get() else { return };
+    report.add(forbid_adding_or_removing(
+        ADDRESSES,
+        &old_members.addresses,
+        &new_members.addresses,
+    ));
 
-    let Some(old) = endpoints_file(old) else { return };
-    let Some(new) = endpoints_file(new) else { return };
-    report.add(check_presence(FILE, old, new));
+    let Some(old_file) = endpoints_file(old_members) else { return };
+    let Some(new_file) = endpoints_file(new_members) else { return };
+    report.add(forbid_adding_or_removing(FILE, old_file, new_file));
 }
 
 /// Returns `endpointsFilePath`, or `None` if its block has the wrong type.
@@ -175,7 +183,7 @@ fn endpoints_file<'m, 'a>(members: &'m ExternalMembers<'a>) -> Option<&'m Field<
     }
 }
 
-fn check_presence<T>(field: &str, old: &Field<T>, new: &Field<T>) -> Option<Finding> {
+fn forbid_adding_or_removing<T>(field: &str, old: &Field<T>, new: &Field<T>) -> Option<Finding> {
     let (edit, fix) = match (old, new) {
         (Field::Absent, Field::Set(_)) => ("added", removal("remove the field again")),
         (Field::Set(_), Field::Absent) => ("removed", "put the field back".into()),

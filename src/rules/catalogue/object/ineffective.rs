@@ -24,12 +24,14 @@ use crate::rules::input::{STORE, STORE_PROVIDER, View};
 pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
     let provider = view.store().and_then(|store| store.provider.text());
     for (field, why) in ignored_fields(|names| written_value(view, names), provider) {
-        let fix = if field == STORE_PROVIDER {
+        // Without a supported provider no backups are taken, so this warning rejects by default.
+        let is_unsupported_provider = field == STORE_PROVIDER;
+        let fix = if is_unsupported_provider {
             "write aws, azure, gcp or Local".into()
         } else {
             removal("remove the field")
         };
-        warnings.add(warn_of_ignored(field, why, fix).unsafe_if(field == STORE_PROVIDER));
+        warnings.add(warn_of_ignored(field, why, fix).unsafe_if(is_unsupported_provider));
     }
 
     check_reserved(view, VARIABLES, "name", reserved_name, warnings);
@@ -42,7 +44,8 @@ fn written_value(view: &View<'_>, names: &[&str]) -> Value {
     field.map_or_default(Walk::json)
 }
 
-/// Warns of the entries that the controller leaves out because of their field `key`.
+/// Warns of the variables or mounts that the controller leaves out because their field `key`, such
+/// as `mountPath`, has a reserved value.
 fn check_reserved(
     view: &View<'_>,
     lists: &'static [EmbeddedField],
@@ -68,6 +71,7 @@ fn warn_of_ignored(field: impl Display, why: Phrase, fix: Phrase) -> Finding {
     warning(&field, phrase!("the controller ignores {}: {}", plain(&field), why)).fix(fix)
 }
 
+/// Warns of fields that have no effect because another field is missing or takes precedence.
 pub(super) fn needs_field(view: &View<'_>, warnings: &mut WarningCollector) {
     check_backups(view, warnings);
     check_certificates(view, warnings);
@@ -118,13 +122,15 @@ fn check_certificates(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
-    if Port::ALL.into_iter().all(|port| view.tls(port).is_on == Some(false)) {
-        warn_if_set(view, CIPHERS, ISSUED, TLS_FIELDS, warnings);
-        warn_if_set(view, TLS_MINIMUM, ISSUED, TLS_FIELDS, warnings);
+    let has_no_tls = Port::ALL.into_iter().all(|port| view.tls(port).is_on == Some(false));
+    if has_no_tls {
+        // `ISSUED` is `spec.security.tls`, which switches TLS on for both ports.
+        warn_if_set_without(view, CIPHERS, ISSUED, TLS_FIELDS, warnings);
+        warn_if_set_without(view, TLS_MINIMUM, ISSUED, TLS_FIELDS, warnings);
     }
 
     if setting(view, HASH_CHECK).is_some_and(|enabled| enabled == "false") {
-        warn_if_set(
+        warn_if_set_without(
             view,
             "compact-hash-check-time",
             HASH_CHECK,
@@ -134,8 +140,9 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 }
 
-/// Warns if the setting `name` is present, although the setting or field `needed` is missing.
-fn warn_if_set(
+/// Warns if the setting `name` is present. The caller has found that the setting or field `needed`
+/// is off. `reads` lists the fields that decide that.
+fn warn_if_set_without(
     view: &View<'_>,
     name: &'static str,
     needed: &'static str,

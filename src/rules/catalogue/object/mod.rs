@@ -1,4 +1,10 @@
-//! The rest of the object.
+//! The tables of the rules and warnings about an Etcd's fields, apart from those about joins, the
+//! cluster's size and life, and the status.
+//!
+//! A row has the id, the checks, and the summary for the manual. `Object`, `Created` and `Frozen`
+//! say when a check runs, and `Field` stands for the checks of single fields in `etcd::checks`.
+//! `beyond_crd` says why the CRD, the "it" of those texts, can't enforce the whole rule. A warning
+//! with `On::Elsewhere` has no check in the table: other code reports it under this id.
 
 mod advertised;
 mod allowances;

@@ -1,4 +1,4 @@
-//! The names of further volumes, and their mounts.
+//! Checks the names in `spec.volumes`, and the `volumeMounts` of the etcd and backup containers.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -20,7 +20,7 @@ use crate::rules::input::{Settings, View};
 pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut Report) {
     static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::from_schema(&VolumeMount::schema()));
 
-    let names = check_names(view, report);
+    let volume_names = check_names(view, report);
     for list in nodes(MOUNTS, view) {
         report.add(check_length_for_druid(&list, settings));
 
@@ -28,7 +28,8 @@ pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut R
         for mount in list.named_items() {
             check_shape(&mount, &SHAPE, settings, report);
             let name = mount.given("name");
-            if name.fails(|name| names.contains(name)) {
+            let names_unknown_volume = name.fails(|name| volume_names.contains(name));
+            if names_unknown_volume {
                 let draft = name.invalid().because("spec.volumes has no such volume");
                 report.add(draft.fix("add it").reads(&["spec.volumes[*].name"]));
             }
@@ -73,12 +74,13 @@ fn check_options(mount: &JsonNode<'_, '_>, report: &mut Report) {
 
     let propagation = mount.given("mountPropagation");
     let recursive = mount.given("recursiveReadOnly");
-    // Bidirectional needs a privileged container.
+    // Bidirectional isn't allowed, since it needs a privileged container.
     report.add(propagation.check_word(&["None", "HostToContainer"]));
     report.add(recursive.check_word(&["Disabled", "IfPossible", "Enabled"]));
 
-    let is_possible = mount.value["readOnly"] == true && propagation.text() != "HostToContainer";
-    if matches!(recursive.text(), "IfPossible" | "Enabled") && !is_possible {
+    let can_be_recursive =
+        mount.value["readOnly"] == true && propagation.text() != "HostToContainer";
+    if matches!(recursive.text(), "IfPossible" | "Enabled") && !can_be_recursive {
         let draft = recursive.forbidden().because("needs readOnly: true, and no mountPropagation");
         report.add(
             draft

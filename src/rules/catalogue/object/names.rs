@@ -14,8 +14,8 @@ const NAME_MAX: usize = 52;
 const DRUID_NAME_MAX: usize = LABEL_MAX - ROLE_LABEL_PREFIX.len();
 /// Number of characters that the API server appends to `generateName`.
 const GENERATED_SUFFIX_LENGTH: usize = 5;
-/// Minimum number of members that a prefix must leave room for, however few replicas there are now:
-/// ordinals have at least one digit.
+/// Number of members that a prefix must leave room for, however few replicas there are now. The
+/// ordinals 0 to 9 all give names of the same length.
 const ORDINALS_MIN: i64 = 10;
 
 /// Checks that the name is valid for all objects that are named after the Etcd.
@@ -54,7 +54,7 @@ fn check_namespace(namespace: &str) -> Option<Finding> {
     Some(draft.fix("write 1 to 63 of a-z, 0-9 and -"))
 }
 
-/// Checks a name to which the API server appends `appended` characters.
+/// Checks a name to which the API server appends `appended` characters: 0 for `metadata.name`.
 fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
     let characters = written.chars().count() + appended;
     if characters > NAME_MAX {
@@ -69,7 +69,8 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
             invalid(field, written).because(problem).fix(advise_length(NAME_MAX, appended)),
         );
     }
-    if is_dns1035_label(&format!("{written}{}", "x".repeat(appended))) {
+    let with_sample_suffix = format!("{written}{}", "x".repeat(appended));
+    if is_dns1035_label(&with_sample_suffix) {
         return None;
     }
 
@@ -138,11 +139,14 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
         ));
         return;
     }
-    let Some(names) = view.member_names().filter(|names| names.name.len() <= NAME_MAX) else {
+    let Some(names) = view.member_names() else { return };
+    // An Etcd's name that is too long by itself is left to the rule `name`.
+    if names.name.len() > NAME_MAX {
         return;
-    };
+    }
 
     let replicas = view.replicas().unwrap_or(0);
+    // `names` displays as the part of a member's name before its ordinal.
     let longest = format!("{names}-{}", replicas.max(ORDINALS_MIN) - 1);
     if longest.len() <= LABEL_MAX {
         return;

@@ -1,5 +1,8 @@
-//! The rules that require TLS, authentication or backups. They count only what the operator that
-//! runs the cluster acts on. Only TLS for an Etcd of our controller is required by default.
+//! The rules that require TLS, authentication or backups. A field satisfies them only if the
+//! cluster's operator acts on it: etcd-druid, for example, ignores `spec.security`.
+//!
+//! The rules are off until the administrator gives them a level. The exception is the *default
+//! check* of `require-tls`, which applies to the Etcds of etcd-warden's controller.
 
 use crate::base::text::phrase::{Phrase, choice, phrase, removal, string, value};
 use crate::etcd::annotations::ALLOW_INSECURE;
@@ -13,8 +16,9 @@ use crate::rules::input::{CLIENT_TLS, PEER_TLS, STORE, STORE_PROVIDER, Settings,
 
 const ALLOW_INSECURE_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-insecure]";
 const RESTORE_LABEL_FIELD: &str = "metadata.labels[velero.io/restore-name]";
-/// The fields that decide whether the default demands TLS.
-const DEFAULT_FIELDS: &[&str] = &[
+/// The fields that the default check depends on. The engine waives that check for an Etcd with the
+/// annotation, and only warns for one that Velero restores.
+const FIELDS_OF_DEFAULT_CHECK: &[&str] = &[
     PEER_TLS,
     CLIENT_TLS,
     ISSUED,
@@ -37,68 +41,86 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
         return;
     }
 
-    let is_demanded = report.is_level_set();
-    if !is_demanded && settings.operator() == Operator::Druid {
+    let is_default_check = !report.is_level_set();
+    if is_default_check && settings.operator() == Operator::Druid {
         return;
     }
 
-    let is_wide_open = Port::ALL.into_iter().all(|port| view.tls(port).source.is_none());
+    let reads = if is_default_check { FIELDS_OF_DEFAULT_CHECK } else { TLS_FIELDS };
     for port in Port::ALL {
-        let found = check_tls(view, port, settings.operator());
-        let open = (!is_wide_open).then_some(port);
-        let found =
-            if is_demanded { found } else { found.map(|it| explain_default(it, view, open)) };
-        // A stored Etcd without TLS may take the steps that lead to TLS.
-        let reads = if is_demanded { TLS_FIELDS } else { DEFAULT_FIELDS };
-        report.add(found.map(|it| it.same_at(port.field(TlsSource::Own), "").reads(reads)));
+        let Some(mut finding) = check_tls(view, port, settings.operator()) else { continue };
+        if is_default_check {
+            finding = explain_default_check(finding, view, port);
+        }
+
+        // Ratcheting compares only the port, and neither the field nor a value. So a stored Etcd
+        // without TLS may take an intermediate step, such as TLS with `plainClients`.
+        report.add(finding.same_at(port.field(TlsSource::Own), "").reads(reads));
     }
 }
 
-/// Says what an open port means, and offers the annotation. `None` stands for both ports.
-fn explain_default(mut finding: Finding, view: &View<'_>, port: Option<Port>) -> Finding {
+/// Rewrites a finding for the default check: names the risk, and offers the annotation
+/// `allow-insecure`. If the source of a join dictates the TLS settings, the finding only warns.
+fn explain_default_check(mut finding: Finding, view: &View<'_>, port: Port) -> Finding {
+    let lacks_tls = |port: Port| view.tls(port).source.is_none();
     finding.problem = match port {
-        Some(Port::Peers) => "the controller would let any pod act as a member",
-        Some(Port::Clients) => "the controller would let any pod connect as a client",
-        None => "the controller would let any pod read and write all data",
+        _ if Port::ALL.into_iter().all(lacks_tls) => {
+            "the controller would let any pod read and write all data"
+        }
+        Port::Peers => "the controller would let any pod act as a member",
+        Port::Clients => "the controller would let any pod connect as a client",
     }
     .into();
 
-    // A join must match its source, which needs plainClients only for endpoints with http.
-    let is_absent = port.is_none_or(|port| view.tls(port).source.is_none());
-    let is_own_choice = finding.field == PLAIN_CLIENTS && !view.uses_scheme(Port::Clients, false);
-    let is_dictated = view.bootstrap().is_some() && !is_own_choice;
+    // A join must match its source's TLS, but needs `plainClients` only for endpoints with http.
+    let has_needless_plain_clients =
+        finding.field == PLAIN_CLIENTS && !has_http_url(view, Port::Clients);
+    let is_dictated_by_source = view.bootstrap().is_some() && !has_needless_plain_clients;
 
-    let close = match (is_absent, is_dictated) {
-        (true, true) => phrase!("set {}", ISSUED),
-        (true, false) => advise_closing(view),
-        (false, _) => finding.fix,
-    };
-    finding.fix = if is_dictated {
-        phrase!("{} once the source has left", close)
+    let secure_port = if !lacks_tls(port) {
+        finding.fix
+    } else if is_dictated_by_source {
+        phrase!("set {}", ISSUED)
     } else {
-        let open = string("true").at(ALLOW_INSECURE_FIELD);
-        phrase!("{}, or annotate the Etcd {}: {} to stay open", close, ALLOW_INSECURE, open)
+        advise_enabling_tls(view)
     };
-    finding.inherited_if(is_dictated)
+    finding.fix = if is_dictated_by_source {
+        phrase!("{} once the source has left", secure_port)
+    } else {
+        let allow = string("true").at(ALLOW_INSECURE_FIELD);
+        phrase!("{}, or annotate the Etcd {}: {} to stay open", secure_port, ALLOW_INSECURE, allow)
+    };
+    finding.only_warns_if(is_dictated_by_source)
 }
 
-fn advise_closing(view: &View<'_>) -> Phrase {
-    let has_plain_urls = view.uses_scheme(Port::Peers, false);
+fn has_http_url(view: &View<'_>, port: Port) -> bool {
+    let https = false;
+    view.uses_scheme(port, https)
+}
+
+fn advise_enabling_tls(view: &View<'_>) -> Phrase {
+    let has_plain_urls = has_http_url(view, Port::Peers);
     let urls = if has_plain_urls { " and use https in every peer URL" } else { "" };
     phrase!("add {}{}{} to the spec{}", "security: {tls: ", value("{}"), "}", urls)
 }
 
+/// Finds a port that accepts connections without a verified certificate.
 fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding> {
-    let own = port.field(TlsSource::Own);
+    // `peerUrlTls` or `clientUrlTls`, which name the user's own Secrets.
+    let own_field = port.field(TlsSource::Own);
     let tls = view.tls(port);
     // The rule `type` reports a TLS field of the wrong type.
-    tls.is_on?;
+    let has_wrong_type = tls.is_on.is_none();
+    if has_wrong_type {
+        return None;
+    }
     let problem = phrase!("TLS is required for {} here", port.name());
 
     match tls.source {
+        // etcd-druid supports only the user's own Secrets. These two arms cover all its cases.
         Some(TlsSource::Own) if operator == Operator::Druid => None,
         _ if operator == Operator::Druid => Some(
-            required(own)
+            required(own_field)
                 .because(problem)
                 .fix(phrase!("name its Secrets in {}", secret_fields(port))),
         ),
@@ -106,17 +128,17 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
         None if view.is_joining() => {
             let fix = phrase!(
                 "switch it on in the existing cluster first, then set {} and write its https URLs",
-                own
+                own_field
             );
             Some(required(ISSUED).because(problem).fix(fix))
         }
         None => {
-            let fix = phrase!("write \"tls: {}\", or set {}", value("{}"), own);
+            let fix = phrase!("write \"tls: {}\", or set {}", value("{}"), own_field);
             let finding = required(ISSUED).because(problem).fix(fix);
             let has_plain_clients = view.tls(Port::Clients).is_on == Some(false);
-            // TLS can't change next to a source.
-            let can_move = has_plain_clients && view.bootstrap().is_none();
-            Some(if can_move { finding.if_kept(MOVE_CLIENTS_TO_TLS_FIX) } else { finding })
+            // TLS can't change while the spec names a source.
+            let can_move_clients = has_plain_clients && view.bootstrap().is_none();
+            Some(if can_move_clients { finding.if_kept(MOVE_CLIENTS_TO_TLS_FIX) } else { finding })
         }
         Some(TlsSource::Automatic) => {
             let problem = phrase!("TLS that authenticates {} is required here", port.name());
@@ -163,7 +185,8 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
 
     let lacks_secret = view.config().is_none_or(|config| config.auth_secret_ref.is_absent());
     let lacks_block = view.security().is_none_or(|security| security.authentication.is_absent());
-    if !lacks_secret || !lacks_block {
+    let lacks_authentication = lacks_secret && lacks_block;
+    if !lacks_authentication {
         return;
     }
 
@@ -187,6 +210,7 @@ pub(super) fn require_backup(view: &View<'_>, settings: &Settings, report: &mut 
         return;
     }
     if let Some(finding) = check_store(view, settings.operator()) {
+        // Ratcheting treats a missing store and an unusable provider as the same violation.
         report.add(finding.same_at(STORE, ""));
     }
 }

@@ -13,13 +13,14 @@ const ADVISED_QUOTA_MAX: Quantity = Quantity::gibibytes(8);
 
 pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     let quota = quota(view);
-    let most = view.spec().and_then(|spec| spec.autoscaling.get()?.storage.get()?.max_quota.get());
+    let max_quota =
+        view.spec().and_then(|spec| spec.autoscaling.get()?.storage.get()?.max_quota.get());
     let (field, shown) = if quota.amount() > Some(ADVISED_QUOTA_MAX) {
         (QUOTA, bare(quota))
-    } else if let Some(most) =
-        most.filter(|most| Quantity::read(&most.as_text()) > Some(ADVISED_QUOTA_MAX))
+    } else if let Some(max_quota) = max_quota
+        && Quantity::read(&max_quota.as_text()) > Some(ADVISED_QUOTA_MAX)
     {
-        (MAX_QUOTA, bare(most.as_text()))
+        (MAX_QUOTA, bare(max_quota.as_text()))
     } else {
         return;
     };
@@ -27,6 +28,7 @@ pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     warnings.add(draft.fix(phrase!("write {}, unless the database is larger", value("8Gi"))));
 }
 
+/// Warns if a volume has no room for the WAL next to a database that has reached its quota.
 pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollector) {
     let quota = quota(view);
     let capacity = capacity(view, warnings.operator);

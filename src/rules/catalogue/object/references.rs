@@ -20,7 +20,9 @@ pub(super) fn tls_secret_refs(view: &View<'_>, _: &Settings, report: &mut Report
     }
 }
 
+/// Finds a reference without a name, if a pod needs that Secret to start.
 fn check_is_named(SecretReference { path, field, holds }: &SecretReference<'_>) -> Option<Finding> {
+    // `holds` describes the content, and is `None` for an optional Secret.
     let holds = (*holds)?;
     let name = match field {
         Field::Wrong(_) => return None,
@@ -46,6 +48,7 @@ fn check_namespace(
         return None;
     }
 
+    // A manifest in a file may have no namespace.
     let fix = match own {
         "" => removal("remove the namespace"),
         own => {
@@ -116,8 +119,10 @@ fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
     let image = image?;
     let error = image::check_image(image).err()?;
     let draft = invalid(field, image).because("is no reference to an image");
-    if after_login(image).is_some_and(|rest| rest.contains(['/', ':']) && !rest.starts_with("@sha"))
-    {
+    // As in `user:password@registry/etcd`. A mistyped digest, as in `etcd@sha265:…`, is no login.
+    let has_login = after_login(image)
+        .is_some_and(|rest| rest.contains(['/', ':']) && !rest.starts_with("@sha"));
+    if has_login {
         return Some(
             draft
                 .fix("remove the login before the @, and name its Secret in spec.imagePullSecrets"),

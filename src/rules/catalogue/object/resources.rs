@@ -8,7 +8,7 @@ use crate::etcd::is_qualified_name;
 use crate::etcd::raw::at;
 use crate::rules::finding::{Report, fingerprint, invalid};
 use crate::rules::input::embedded::{RESOURCES, nodes};
-use crate::rules::input::sizes::{HUGE_PAGES, ResourceAmount, USUAL_RESOURCES, visit_resources};
+use crate::rules::input::sizes::{HUGE_PAGES, ResourceAmount, STANDARD_RESOURCES, visit_resources};
 use crate::rules::input::{Settings, View};
 
 /// Below this limit of memory or disk, the container is killed before etcd has started.
@@ -22,8 +22,11 @@ enum ResourceFinding<'v> {
     HugePagesAlone,
     NotQuantity,
     LimitTooSmall,
+    /// A request is above this limit.
     AboveLimit(&'v Value),
+    /// The amount isn't a multiple of this unit: the size of a huge page, or else 1.
     NotMultipleOf(i128),
+    /// Huge pages or an extended resource lack a limit that equals the request.
     LimitDiffers,
 }
 
@@ -78,10 +81,9 @@ impl ResourceFinding<'_> {
 pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
     for resources in nodes(RESOURCES, view) {
         visit_resources(&resources, |resource| {
-            let why = check_name(resource.name, resources.value);
-            let Some(why) = why.or_else(|| check_amount(&resource, resources.value)) else {
-                return;
-            };
+            let why = check_name(resource.name, resources.value)
+                .or_else(|| check_amount(&resource, resources.value));
+            let Some(why) = why else { return };
 
             let finding =
                 invalid(resource.field, &resource.text).explain(why.explain(resource.name));
@@ -100,6 +102,8 @@ pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
     }
 }
 
+/// Lists the other fields that a finding about a resource depends on, relative to the finding's
+/// field. A name with `/` is that of an extended resource.
 fn fields_read_for(name: &str) -> &'static [&'static str] {
     if name.starts_with(HUGE_PAGES) {
         &["../../limits.**", "../../requests"]
@@ -111,12 +115,14 @@ fn fields_read_for(name: &str) -> &'static [&'static str] {
 }
 
 fn check_name(name: &str, resources: &Value) -> Option<ResourceFinding<'static>> {
+    // Such as `example.com/gpu`. Kubernetes reserves the prefix `requests.` for quotas.
     let is_extended =
         name.contains('/') && is_qualified_name(name) && !name.starts_with("requests.");
-    if USUAL_RESOURCES.contains(&name) || is_extended {
+    if STANDARD_RESOURCES.contains(&name) || is_extended {
         return None;
     }
-    if page_size(name).is_none() {
+    let is_huge_pages = page_size(name).is_some();
+    if !is_huge_pages {
         return Some(ResourceFinding::UnknownName);
     }
 
@@ -147,10 +153,12 @@ fn check_amount<'v>(
 
     let written_limit = at(resources, "limits").get(name).unwrap_or(&Value::Null);
     let limit = Quantity::of_json(written_limit);
-    if !USUAL_RESOURCES.contains(&name) {
+    if !STANDARD_RESOURCES.contains(&name) {
         return check_indivisible(name, amount, limit);
     }
-    if resource.is_limit && name != "cpu" && amount.is_positive() && amount < LIMIT_MIN {
+    // A limit of 0 means no limit.
+    let limits_bytes = resource.is_limit && name != "cpu" && amount.is_positive();
+    if limits_bytes && amount < LIMIT_MIN {
         return Some(ResourceFinding::LimitTooSmall);
     }
     if limit.is_some_and(|limit| amount > limit) {

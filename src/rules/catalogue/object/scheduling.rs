@@ -99,7 +99,7 @@ fn check_pod_affinity(affinity: &JsonNode<'_, '_>, report: &mut Report) {
 
 fn check_pod_term(term: &JsonNode<'_, '_>, report: &mut Report) {
     report.add(check_label_key(&term.field("topologyKey")));
-    check_counted_pods(term, report);
+    check_pod_selection(term, report);
     check_selector(&term.field("namespaceSelector"), report);
     for namespace in term.field("namespaces").items() {
         if namespace.fails(is_rfc1123_label) {
@@ -113,8 +113,8 @@ fn check_pod_term(term: &JsonNode<'_, '_>, report: &mut Report) {
     }
 }
 
-/// Checks which pods a term or a constraint counts.
-fn check_counted_pods(term: &JsonNode<'_, '_>, report: &mut Report) {
+/// Checks the fields with which an affinity term or a spread constraint selects pods.
+fn check_pod_selection(term: &JsonNode<'_, '_>, report: &mut Report) {
     let selector = term.field("labelSelector");
     let matching = term.field("matchLabelKeys");
     let mismatching = term.field("mismatchLabelKeys");
@@ -133,6 +133,7 @@ fn check_counted_pods(term: &JsonNode<'_, '_>, report: &mut Report) {
         return;
     }
 
+    // A key in `matchLabelKeys` must not occur anywhere else in the term.
     let mut used: HashSet<&str> = selector.field("matchLabels").set_fields().collect();
     used.extend(
         selector
@@ -166,7 +167,7 @@ fn check_spread(constraint: &JsonNode<'_, '_>, report: &mut Report) {
 
     report.add(constraint.field("nodeAffinityPolicy").check_word(&["Honor", "Ignore"]));
     report.add(constraint.field("nodeTaintsPolicy").check_word(&["Honor", "Ignore"]));
-    check_counted_pods(constraint, report);
+    check_pod_selection(constraint, report);
 }
 
 fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: &mut Report) {
@@ -188,7 +189,8 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: 
 
     report.add(check_label_key(&key));
     report.add(effect.check_word(&["NoSchedule", "PreferNoSchedule", "NoExecute"]));
-    if !matches!(operator.text(), "Lt" | "Gt") {
+    let compares_numbers = matches!(operator.text(), "Lt" | "Gt");
+    if !compares_numbers {
         report.add(operator.check_word(&TOLERATION_OPERATORS));
         report.add(check_label_value(&value));
     } else if settings.operator() == Operator::Druid {
@@ -215,9 +217,11 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: 
 
 /// Finds a value that `Lt` and `Gt` can't compare with that of a taint.
 fn check_compared_value(value: &JsonNode<'_, '_>) -> Option<Finding> {
-    let is_integer =
+    // Without a plus sign or leading zeros.
+    let is_plain_integer =
         |text: &str| text.parse::<i64>().is_ok_and(|number| number.to_string() == text);
-    if value.is_set() && !value.fails(is_integer) {
+    let is_invalid = !value.is_set() || value.fails(is_plain_integer);
+    if !is_invalid {
         return None;
     }
     let draft = value.invalid().because("Lt and Gt compare numbers in etcd-druid's pods");

@@ -1,7 +1,8 @@
 //! The types of values, and the fields that must be set.
 //!
-//! The API server checks Kubernetes' own types too, but before `/validate`, so that only these
-//! checks get its rejections into the audit log.
+//! The API server checks the fields that have one of Kubernetes' own types too, such as `affinity`.
+//! But it rejects a request before `/validate`, which leaves no audit record. So these checks
+//! repeat the API server's, and `/mutate` runs them.
 
 use std::sync::LazyLock;
 
@@ -82,14 +83,16 @@ fn visit_shape_findings(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, ShapeF
             .collect()
     });
 
+    // The rules `type` and `required` both call this. If the first call has found nothing, the
+    // second needn't check the values again.
     if view.fits_schemas.get() == Some(&true) {
         return;
     }
 
     let mut fits = true;
     for ((path, find), shape) in &*SHAPES {
-        // A value that can't be parsed is `null` here. Such a value has a number that no API server
-        // sends.
+        // `null` stands for an absent value, and for one that can't be parsed. The latter can be
+        // skipped too: it contains a number that no API server sends.
         if let Some(value) = find(view).map(Field::value).filter(|value| !value.is_null()) {
             shape.check_value(value, &Path::Field(&Path::Root, path), &mut |path, finding| {
                 fits = false;

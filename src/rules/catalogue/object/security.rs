@@ -19,11 +19,15 @@ use crate::rules::input::security::{
 use crate::rules::input::{Settings, View, items};
 
 const PASSWORD_KEY: &str = "spec.security.authentication.passwordKey";
+const CA_LIFETIME_MINUTES_MIN: u64 = 30;
+/// An issuer's group within this edit distance of `cert-manager.io` counts as a typo.
+const TYPO_EDITS_MAX: usize = 2;
 
 pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(security) = view.security() else { return };
     for port in Port::ALL {
-        if is_automatic(security, port) && view.tls(port).source == Some(TlsSource::Own) {
+        let has_own_secrets = view.tls(port).source == Some(TlsSource::Own);
+        if is_automatic(security, port) && has_own_secrets {
             let problem =
                 phrase!("{} names certificates for the same port", port.field(TlsSource::Own));
             let draft = forbidden(port.field(TlsSource::Automatic)).because(problem);
@@ -77,6 +81,7 @@ fn check_password_key(key: &str) -> Option<Finding> {
     }
 }
 
+/// Checks `spec.security.tls`, with which the controller or cert-manager issues the certificates.
 fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
     report.add(check_name(CA_SECRET, &tls.ca_secret_name));
     if let Some(name) = tls.ca_secret_name.text().filter(|name| has_other_use(view, name)) {
@@ -94,14 +99,16 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
     }
 
     let has_issuer = tls.issuer_ref.is_set() || tls.peer_issuer_ref.is_set();
+    // cert-manager issues no certificate for less than an hour.
     let minutes_min = if has_issuer { 60 } else { 10 };
     report.add(check_lifetime("certificateLifetime", &tls.certificate_lifetime, minutes_min));
-    report.add(check_lifetime("caLifetime", &tls.ca_lifetime, 30));
+    report.add(check_lifetime("caLifetime", &tls.ca_lifetime, CA_LIFETIME_MINUTES_MIN));
 
-    let has_own_client_ca = tls.issuer_ref.is_absent() && view.is_issued(Port::Clients);
-    let has_own_peer_ca = tls.peer_issuer_ref.is_absent() && view.is_issued(Port::Peers);
-    if view.is_joining() && (has_own_client_ca || has_own_peer_ca) && tls.ca_secret_name.is_absent()
-    {
+    let controller_signs_clients = tls.issuer_ref.is_absent() && view.is_issued(Port::Clients);
+    let controller_signs_peers = tls.peer_issuer_ref.is_absent() && view.is_issued(Port::Peers);
+    let creates_new_ca =
+        (controller_signs_clients || controller_signs_peers) && tls.ca_secret_name.is_absent();
+    if view.is_joining() && creates_new_ca {
         let draft = required(CA_SECRET).because("the existing cluster doesn't trust a new CA");
         let finding =
             draft.fix("name the CA Secret of its Etcd, or set peerUrlTls and clientUrlTls instead");
@@ -118,6 +125,8 @@ fn check_name(field: &str, name: &Field<Text<'_>>) -> Option<Finding> {
 
 /// Whether the controller writes other things to a Secret, or pods mount the Secret.
 fn has_other_use(view: &View<'_>, secret: &str) -> bool {
+    // The names of the controller's Secrets depend only on the Etcd's name and on `spec.security`.
+    // `own` makes an owned copy.
     let security = view.security().and_then(|security| security.own(None)).unwrap_or_default();
     let spec = OwnedSpec { security, ..OwnedSpec::default() };
     let written = Desired { name: view.name(), spec: &spec }.own_secrets();
@@ -144,7 +153,7 @@ fn check_issuer(field: &str, issuer: &Field<IssuerRef<'_>>, report: &mut Report)
         report.add(
             draft.fix(phrase!("write one without a version, such as {}", value(CERT_MANAGER))),
         );
-    } else if group != CERT_MANAGER && count_edits(group, CERT_MANAGER) <= 2 {
+    } else if group != CERT_MANAGER && count_edits(group, CERT_MANAGER) <= TYPO_EDITS_MAX {
         let draft =
             invalid(format_args!("{field}.group"), group).because("no issuer has this group");
         report.add(draft.fix(phrase!("write {}", value(CERT_MANAGER))));

@@ -1,4 +1,7 @@
-//! The warning about constraints that are to keep members apart, and select other pods.
+//! Warns about scheduling constraints that don't keep the members apart: a pod affinity that puts
+//! them on one node, or anti-affinities and spread constraints that don't select their pods.
+//!
+//! The functions named `may_…` return `true` if the manifest doesn't decide the question.
 
 use std::collections::BTreeMap;
 
@@ -26,6 +29,7 @@ type Labels<'l> = BTreeMap<&'l str, &'l str>;
 pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(spec) = view.spec() else { return };
     let Some(constraints) = spec.scheduling_constraints.get() else { return };
+    // The members' labels contain the name, which the API server may not have generated yet.
     if view.name().is_empty() {
         return;
     }
@@ -36,19 +40,20 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
     labels.extend(member_labels(view.name(), warnings.operator));
     let selects_members = |term: &Value| may_select(term, &labels, view.namespace);
 
-    let together = items_of(at(&constraints.affinity.value()["podAffinity"], REQUIRED));
-
+    let affinity_terms = items_of(at(&constraints.affinity.value()["podAffinity"], REQUIRED));
     if view.replicas() > Some(1)
-        && together.iter().any(|term| is_for_one_node(term) && selects_members(term))
+        && affinity_terms.iter().any(|term| is_for_one_node(term) && selects_members(term))
     {
         let draft = warning(AFFINITY, "podAffinity puts all members on one node");
         warnings.add(draft.fix("did you mean podAntiAffinity?").reads(SELECTOR_DEPENDENCIES));
     }
 
-    let apart = &constraints.affinity.value()["podAntiAffinity"];
+    let anti_affinity = &constraints.affinity.value()["podAntiAffinity"];
     let spreads = items_of(constraints.topology_spread_constraints.value());
-    let preferred = items_of(&apart[PREFERRED]).iter().map(|term| at(term, "podAffinityTerm"));
-    let mut terms = items_of(&apart[REQUIRED]).iter().chain(preferred).chain(spreads).peekable();
+    let preferred =
+        items_of(&anti_affinity[PREFERRED]).iter().map(|term| at(term, "podAffinityTerm"));
+    let mut terms =
+        items_of(&anti_affinity[REQUIRED]).iter().chain(preferred).chain(spreads).peekable();
     if terms.peek().is_some() && !terms.any(selects_members) {
         let field = if spreads.is_empty() { AFFINITY } else { SPREADS };
         let problem = "no labelSelector in spec.schedulingConstraints matches the members, so \
@@ -73,8 +78,10 @@ fn may_select(term: &Value, labels: &Labels<'_>, namespace: &str) -> bool {
 
 fn may_include_namespace(term: &Value, namespace: &str) -> bool {
     let listed = items_of(&term["namespaces"]);
-    listed.is_empty()
-        || namespace.is_empty()
+    let means_own_namespace = listed.is_empty();
+    let is_namespace_unknown = namespace.is_empty();
+    means_own_namespace
+        || is_namespace_unknown
         || term["namespaceSelector"].is_object()
         || listed.iter().any(|name| name == namespace)
 }
@@ -102,6 +109,7 @@ fn may_meet_requirement(requirement: &Value, labels: &Labels<'_>) -> bool {
         Some("In") => is_listed,
         Some("NotIn") => !is_listed,
         Some("DoesNotExist") => !labels.contains_key(key),
+        // `Exists`, or an operator that the rule `scheduling` rejects.
         _ => labels.contains_key(key),
     }
 }

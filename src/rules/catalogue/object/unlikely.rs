@@ -28,12 +28,12 @@ const REQUEST_BYTES_MAX: u64 = 10 << 20;
 const FIRST_UNPRIVILEGED_PORT: i64 = 1024;
 
 pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
-    if is_below(quota(view), 32) {
+    if is_below_mebibytes(quota(view), 32) {
         let draft = field_warning(QUOTA, "is less than 32Mi: etcd soon rejects all writes");
         warnings.add(draft.fix("did you mean Gi?"));
     }
 
-    if is_below(capacity(view, warnings.operator), 192) {
+    if is_below_mebibytes(capacity(view, warnings.operator), 192) {
         let draft = field_warning(CAPACITY, "is less than 192Mi, which etcd's WAL alone takes");
         let is_fixed = has_fixed_capacity(view, warnings.operator);
         let fix = if is_fixed { "expand the PVCs themselves" } else { "did you mean Gi?" };
@@ -65,8 +65,9 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
     check_ports(view, warnings);
 }
 
-/// Whether a size is below `mebibytes`. The rule `quantities` rejects a size below a megabyte.
-fn is_below(size: SizeField<'_>, mebibytes: i128) -> bool {
+/// Whether a size is below `mebibytes`. A size below a megabyte doesn't count, since the rule
+/// `quantities` rejects it.
+fn is_below_mebibytes(size: SizeField<'_>, mebibytes: i128) -> bool {
     let small = Quantity::units(1_000_000)..Quantity::mebibytes(mebibytes);
     size.amount().is_some_and(|amount| small.contains(&amount))
 }
@@ -102,6 +103,7 @@ fn check_bounds(path: &'static str, bounds: &Field<Compute<'_>>, warnings: &mut 
 
 fn check_resource(resource: &ResourceAmount<'_>, warnings: &mut WarningCollector) {
     let Some(amount) = resource.amount.filter(|amount| amount.is_positive()) else { return };
+    // The rule `resources` rejects a limit below 16Mi.
     let tight = Quantity::mebibytes(16)..Quantity::mebibytes(64);
     let InputFinding { problem, fix } = match resource.name {
         "cpu" if amount >= Quantity::units(100) => {
@@ -150,7 +152,9 @@ fn check_variables(view: &View<'_>, warnings: &mut WarningCollector) {
                 .is_some_and(|bytes| bytes < 16 << 20);
             let divisor =
                 Quantity::of_json(at(variable.value, "valueFrom.resourceFieldRef.divisor"));
-            if is_small || divisor > Some(Quantity::units(1)) {
+            // With the divisor 1Mi, a memory limit of 2Gi sets the variable to 2048.
+            let is_divided = divisor > Some(Quantity::units(1));
+            if is_small || is_divided {
                 let problem =
                     "GOMEMLIMIT counts bytes, and with so few Go collects garbage all the time";
                 warnings.add(
@@ -184,6 +188,8 @@ fn check_volume(volume: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
     }
 }
 
+/// Warns of a usual file mode that lacks its leading 0, such as 440 for 0440. The rule `volumes`
+/// rejects such a slip above 511, such as 644.
 fn check_mode(mode: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
     if let Some(number @ (400 | 440 | 444 | 500)) = mode.value.as_i64() {
         let problem =
@@ -195,6 +201,7 @@ fn check_mode(mode: &JsonNode<'_, '_>, warnings: &mut WarningCollector) {
 
 fn check_schedules(view: &View<'_>, warnings: &mut WarningCollector) {
     for (field, text) in schedules(view) {
+        // `* 2 * * *` is due sixty times from 2:00 on. With five stars, every minute is meant.
         if text.starts_with("* ") && text != "* * * * *" {
             let draft =
                 field_warning(field, phrase!("{} is due every minute of its hours", quote(text)));

@@ -22,11 +22,14 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
         }
     }
 
-    let has_block = view.security().is_some_and(|security| security.authentication.is_set());
+    // Passwords come from `spec.security.authentication` or from `spec.etcd.authSecretRef`.
+    let has_authentication_block =
+        view.security().is_some_and(|security| security.authentication.is_set());
     // etcd-druid doesn't act on authSecretRef.
-    let has_passwords = has_block || (operator == Operator::Warden && view.has_authentication());
+    let has_passwords =
+        has_authentication_block || (operator == Operator::Warden && view.has_authentication());
     if has_passwords && view.tls(Port::Clients).is_on == Some(false) {
-        let field = if has_block { AUTHENTICATION } else { AUTH_SECRET };
+        let field = if has_authentication_block { AUTHENTICATION } else { AUTH_SECRET };
         let draft =
             warning(field, "without TLS for clients, passwords and tokens are sent as plain text");
         add(draft.fix(phrase!("set {}", ISSUED)));
@@ -34,7 +37,7 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
 
     let Some(security) = view.security() else { return };
     if switches_nothing_on(security) {
-        // A joining Etcd has the protection of the existing cluster.
+        // A joining Etcd must match the existing cluster, so it can't just switch TLS on.
         let fix = if view.is_joining() {
             removal("remove it")
         } else {
@@ -48,7 +51,7 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
         add(draft.fix(removal("remove it once they have moved")));
     }
 
-    if has_one_issuer(view, security) {
+    if shares_issuer_between_ports(view, security) {
         let problem =
             "peers and clients have one issuer, so each client's certificate can act as a member";
         let fix = phrase!("name another issuer for peers, or {}", removal("remove peerIssuerRef"));
@@ -64,7 +67,7 @@ fn switches_nothing_on(security: &Security<'_>) -> bool {
         && security.client_auto_tls.is_absent()
 }
 
-fn has_one_issuer(view: &View<'_>, security: &Security<'_>) -> bool {
+fn shares_issuer_between_ports(view: &View<'_>, security: &Security<'_>) -> bool {
     let Some(tls) = security.tls.get() else { return false };
     let Some(client_issuer) = tls.issuer_ref.get() else { return false };
     let Some(peer_issuer) = tls.peer_issuer_ref.get() else { return false };

@@ -1,4 +1,7 @@
-//! The immutable parts of a completed join's status.
+//! The immutable parts of a completed join's status: the condition
+//! `BootstrappedWithExistingCluster`, and the *record* in `status.bootstrapWithExistingCluster`.
+//! The record has the time of the join and the source's members. Its type is `Snapshot`, which has
+//! nothing to do with etcd's snapshots.
 
 use std::collections::HashSet;
 
@@ -26,16 +29,17 @@ pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Repor
         return;
     }
 
-    let exception = match change.settings.operator() {
-        _ if !is_pruned(change) => "",
-        Operator::Druid => return,
-        Operator::Warden => " (only etcd-druid prunes it)",
-    };
+    let is_pruning = is_pruned(change);
+    if is_pruning && change.settings.operator() == Operator::Druid {
+        return;
+    }
+
+    let remark = if is_pruning { " (only etcd-druid prunes it)" } else { "" };
     let problem = phrase!(
         "can't be {}{}: it records which cluster was joined, and deletion and hibernation depend \
          on it",
         if new.is_absent() { "removed" } else { "changed" },
-        exception
+        remark
     );
 
     report.add(
@@ -51,16 +55,18 @@ fn is_pruned(change: &Change<'_>) -> bool {
     let Some(old) = join_record(change.old).get() else { return false };
     let recorded = members(old).filter_map(|member| member.name.text());
     let listed = change.old.members.iter().filter_map(|(_, member)| member.name.text());
-    let left: HashSet<&str> = leaving_sources(recorded, listed).into_iter().collect();
+    let unlisted: HashSet<&str> = leaving_sources(recorded, listed).into_iter().collect();
 
     match join_record(change.new) {
-        Field::Absent => members(old).all(|member| is_named_in(member, &left)),
+        Field::Absent => members(old).all(|member| is_named_in(member, &unlisted)),
         Field::Wrong(_) => false,
         Field::Set(new) => {
             let mut kept = members(new).peekable();
-            let is_subsequence = members(old)
-                .all(|member| kept.next_if_eq(&member).is_some() || is_named_in(member, &left));
-            is_subsequence && kept.next().is_none() && new.joined_at == old.joined_at
+            // Each old member must be the next one in the new record, or no longer be in the spec.
+            let drops_only_unlisted = members(old)
+                .all(|member| kept.next_if_eq(&member).is_some() || is_named_in(member, &unlisted));
+            let adds_member = kept.next().is_some();
+            drops_only_unlisted && !adds_member && new.joined_at == old.joined_at
         }
     }
 }
@@ -78,6 +84,7 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
     if !join_record(change.old).is_set() || !change.old.status().is_some_and(has_join_condition) {
         return;
     }
+    // When pruning removes the whole record, the condition may change too.
     if join_record(change.new).is_absent() && is_pruned(change) {
         return;
     }
@@ -90,6 +97,7 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
         report.add(forbidden("status.conditions").because(problem).fix("keep the condition"));
         return;
     };
+    // Only a condition that was `True` must stay so.
     if !change.old.is_complete() {
         return;
     }

@@ -1,5 +1,5 @@
-//! Says what else rejects the mistakes of a lowered rule. A level only changes the webhook's own
-//! answer.
+//! Says what else still rejects a mistake if its rule is *lowered*, that is, set to `warn` or
+//! `off`. A level only changes the webhook's own answer, and not that of a CRD or the API server.
 //!
 //! The scenarios in `tests/cluster/scenarios/levels.rs` compare the lists of the CRDs with a real
 //! API server.
@@ -57,7 +57,7 @@ const IN_DRUIDS_CRD: &[&str] = &[
 ];
 
 /// The rules that the schema of etcd-warden's structural CRD enforces without CEL, at least in
-/// part.
+/// part. That is the CRD made with `--validation structural`, which checks less than the full one.
 const IN_OWN_SCHEMA: &[&str] = &[
     "advertise-peer-urls",
     "bootstrap-client-endpoint-unique",
@@ -95,17 +95,17 @@ pub(crate) fn list_enforcers(
     id: &str,
     settings: &Settings,
 ) -> impl Iterator<Item = &'static str> + use<> {
-    let is_ours = settings.operator() == Operator::Warden;
+    let has_wardens_crd = settings.operator() == Operator::Warden;
     let crd = Enforcement::of(id);
     let in_structural = IN_OWN_SCHEMA.contains(&id) || crd.structural;
 
     [
-        ("etcd-warden's CRD", is_ours && in_structural),
+        ("etcd-warden's CRD", has_wardens_crd && in_structural),
         (
             "etcd-warden's CRD, if it was made with --validation full",
-            is_ours && !in_structural && (crd.schema || crd.cel),
+            has_wardens_crd && !in_structural && (crd.schema || crd.cel),
         ),
-        ("etcd-druid's CRD", !is_ours && IN_DRUIDS_CRD.contains(&id)),
+        ("etcd-druid's CRD", !has_wardens_crd && IN_DRUIDS_CRD.contains(&id)),
         ("the API server", IN_EVERY_OBJECT.contains(&id)),
         (
             "the API server, for the Etcd's pods, Services or PVCs",

@@ -1,5 +1,8 @@
 //! The level of each rule and warning: reject, warn or off. A level applies everywhere, in a
 //! namespace or to one Etcd, and may end on a date. Only the administrator sets levels.
+//!
+//! A *setting* is one entry of `--rule-levels`, such as `shop/ports=warn@2027-02-01`. Its *scope*
+//! is where it applies.
 
 mod backstop;
 mod scope;
@@ -23,14 +26,15 @@ pub(crate) use setting::{Setting, WILDCARD};
 /// The levels of the rules for all Etcds. Parse them from the text that `--rule-levels` takes,
 /// such as `ports=warn,prod/require-tls=reject`.
 ///
-/// Nothing here reads a clock. An entry with a date counts as ended until [`Levels::at`] says what
-/// time it is.
+/// Nothing here reads a clock. A setting with a date counts as ended until [`Levels::at`] says
+/// what time it is.
 #[derive(Clone, Debug)]
 pub struct Levels {
     settings: Arc<[Setting]>,
     /// Each scope that a setting names, sorted by key.
     scopes: Arc<[Scope]>,
-    /// The day in UTC.
+    /// The current day in UTC. `Date::MAX` until it is known, so that all dated settings have
+    /// ended.
     today: Date,
 }
 
@@ -65,8 +69,8 @@ impl Levels {
         Ok(Self { settings: settings.into(), scopes, today: Date::MAX })
     }
 
-    /// Returns the levels that are in force at a time. An entry ends when its date begins, at 00:00
-    /// UTC.
+    /// Returns the levels that are in force at a time. A setting ends when its date begins, at
+    /// 00:00 UTC.
     #[must_use]
     pub fn at(&self, time: SystemTime) -> Self {
         let time = Timestamp::try_from(time).ok();
@@ -78,7 +82,7 @@ impl Levels {
         Self { today, ..self.clone() }
     }
 
-    /// Returns what the administrator has set, including the entries that have ended.
+    /// Returns what the administrator has set, including the settings that have ended.
     pub(crate) fn settings(&self) -> &[Setting] {
         &self.settings
     }
@@ -92,7 +96,7 @@ impl Levels {
         setting.end().is_some_and(|end| end <= self.today)
     }
 
-    /// Lists the entries that have ended.
+    /// Lists the settings that have ended.
     pub(crate) fn ended(&self) -> impl Iterator<Item = &Setting> {
         self.settings.iter().filter(|setting| self.has_ended(setting))
     }
@@ -102,11 +106,13 @@ impl Levels {
         self.find_period(namespace, name).map_or_default(|period| period.levels.clone())
     }
 
-    /// Returns the next day on which an entry for this Etcd ends.
+    /// Returns the next day on which a setting for this Etcd ends.
     pub(crate) fn next_end(&self, namespace: &str, name: &str) -> Option<Date> {
         self.find_period(namespace, name)?.end
     }
 
+    /// Returns today's period in the narrowest scope that has a setting: the Etcd, its namespace,
+    /// or everywhere. A scope already includes the settings of the wider scopes.
     fn find_period(&self, namespace: &str, name: &str) -> Option<&Period> {
         if self.scopes.is_empty() {
             return None;
@@ -114,23 +120,26 @@ impl Levels {
 
         let keys = [(Some(namespace), Some(name)), (Some(namespace), None), (None, None)];
         let search = |key: ScopeKey<'_>| self.scopes.binary_search_by(|it| it.key().cmp(&key)).ok();
-        self.scopes.get(keys.into_iter().find_map(search)?)?.period_on(self.today)
+        let narrowest = keys.into_iter().find_map(search)?;
+        self.scopes.get(narrowest)?.period_on(self.today)
     }
 
     /// Returns the levels in the namespaces that no setting names.
     fn everywhere(&self) -> EffectiveLevels {
+        // No setting can name the empty namespace.
         self.of_etcd("", "")
     }
 
     /// Lists the namespace and the levels of each scope that has a namespace.
     fn in_namespaces(&self) -> impl Iterator<Item = (&str, &EffectiveLevels)> {
-        self.scopes
-            .iter()
-            .filter_map(|scope| Some((scope.key().0?, &scope.period_on(self.today)?.levels)))
+        self.scopes.iter().filter_map(|scope| {
+            let (namespace, _name) = scope.key();
+            Some((namespace?, &scope.period_on(self.today)?.levels))
+        })
     }
 
-    /// Lists the namespaces in which a rule or a warning rejects some Etcd, and doesn't reject
-    /// elsewhere, each with the ids of those rules and warnings.
+    /// Lists each namespace that is stricter than [`Self::everywhere`], with the ids that are
+    /// raised to `reject` there, for the whole namespace or for one of its Etcds.
     pub(crate) fn stricter_namespaces(&self) -> impl Iterator<Item = (&str, Vec<&'static str>)> {
         let mut raised = BTreeMap::<_, BTreeSet<_>>::new();
         for (namespace, levels) in self.in_namespaces() {

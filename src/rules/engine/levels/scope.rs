@@ -21,7 +21,7 @@ pub(super) struct Scope {
     periods: Vec<Period>,
 }
 
-/// The levels between the ends of two settings.
+/// A span of days in which the levels stay the same. It ends when a dated setting does.
 #[derive(Debug)]
 pub(super) struct Period {
     /// The first day after the period.
@@ -30,7 +30,8 @@ pub(super) struct Period {
 }
 
 impl Scope {
-    /// Resolves a scope. `settings` are sorted.
+    /// Resolves a scope from its own settings and those of the wider scopes. `settings` are sorted
+    /// from the general to the specific.
     pub(super) fn new((namespace, name): ScopeKey<'_>, settings: &[Setting]) -> Self {
         let enclosing = [(None, None), (namespace, None), (namespace, name)];
         let applicable: Vec<&Setting> =
@@ -56,14 +57,16 @@ impl Scope {
 
 impl Period {
     fn new(end: Option<Date>, settings: &[&Setting]) -> Self {
-        let lasts = |setting: &&Setting| match (setting.end(), end) {
+        let lasts_through_period = |setting: &&Setting| match (setting.end(), end) {
             (None, _) => true,
             (Some(_), None) => false,
-            (Some(own), Some(end)) => own >= end,
+            (Some(setting_end), Some(period_end)) => setting_end >= period_end,
         };
-        let in_force = settings.iter().copied().filter(lasts);
+        let in_force = settings.iter().copied().filter(lasts_through_period);
 
         let mut set = resolve_levels(in_force.clone());
+        // An exemption is a `warn` or `off` for one Etcd or until a date. The audit log shows what
+        // it has let pass, which takes the levels without it.
         if in_force.clone().any(Setting::is_exemption) {
             let others = resolve_levels(in_force.filter(|setting| !setting.is_exemption()));
             set.without_exemptions = Some(EffectiveLevels::new(others));
@@ -84,6 +87,7 @@ pub(super) fn default_levels() -> impl Iterator<Item = (&'static str, RuleLevel)
 
 /// Applies settings to the default levels. A later setting wins.
 fn resolve_levels<'s>(settings: impl Iterator<Item = &'s Setting>) -> SetLevels {
+    // Begins with all defaults. The levels that are still the defaults are removed at the end.
     let mut changed: BTreeMap<_, _> =
         default_levels().filter(|(id, _)| !WITHOUT_LEVEL.contains(id)).collect();
     let mut named = BTreeMap::new();
@@ -93,7 +97,9 @@ fn resolve_levels<'s>(settings: impl Iterator<Item = &'s Setting>) -> SetLevels 
             changed.extend(ids.iter().map(|id| (*id, setting.level)));
             named.extend(ids.iter().map(|id| (*id, setting.level)));
         } else {
-            // The respelling is no check, and without it a join freezes URLs that etcd rejects.
+            // The setting is `*`, which only ever lowers levels. It spares `canonical-url`: that id
+            // switches on the respelling of URLs in `/mutate`, without which a join would freeze
+            // URLs that etcd rejects.
             let all = changed.iter_mut().chain(named.iter_mut());
             for (_, level) in all.filter(|(id, _)| **id != CANONICAL_URL) {
                 *level = setting.level.min(*level);

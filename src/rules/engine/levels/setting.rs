@@ -25,7 +25,8 @@ pub(crate) struct Setting {
     /// `None` for every Etcd in the namespace.
     pub(crate) name: Option<String>,
     pub(super) subject: Subject,
-    /// The entry that ends first is the most specific.
+    /// The first day without effect. Reversed, so that the entry that ends first sorts last, and so
+    /// wins while it lasts.
     end: Option<Reverse<Date>>,
     /// The level.
     pub(crate) level: RuleLevel,
@@ -94,8 +95,11 @@ impl Setting {
     }
 
     fn parse(entry: &str) -> Result<Self, SettingError> {
-        let no_level = if entry.contains('.') { SettingError::File } else { SettingError::Form };
-        let (path, value) = entry.split_once('=').ok_or_else(|| no_level(entry.to_owned()))?;
+        let Some((path, value)) = entry.split_once('=') else {
+            let resembles_file_name = entry.contains('.');
+            let error = if resembles_file_name { SettingError::File } else { SettingError::Form };
+            return Err(error(entry.to_owned()));
+        };
         let (namespace, name, id) = match path.split('/').collect::<Vec<_>>()[..] {
             [id] => (None, None, id),
             [namespace, id] => (Some(namespace), None, id),
@@ -114,7 +118,7 @@ impl Setting {
             None => (value, None),
         };
         let level = match level {
-            // The word of --enforcement.
+            // `deny` is accepted too, since `--enforcement` uses that word.
             "reject" | "deny" => RuleLevel::Reject,
             "warn" => RuleLevel::Warn,
             "off" => RuleLevel::Off,
@@ -153,11 +157,13 @@ impl Setting {
 
     /// Whether both entries give the same rules different levels, in the same place and period.
     pub(super) fn contradicts(&self, other: &Self) -> bool {
-        self.level != other.level && *self == Self { level: self.level, ..other.clone() }
+        let is_equal_but_for_level = || *self == Self { level: self.level, ..other.clone() };
+        self.level != other.level && is_equal_but_for_level()
     }
 }
 
-/// Parses a day. jiff also accepts a time of day, which it would drop.
+/// Parses `YYYY-MM-DD`. The date must print as the same text, since jiff also accepts a time of
+/// day, and drops it.
 fn parse_date(text: &str) -> Result<Date, SettingError> {
     let date = text.parse::<Date>().ok().filter(|date| date.to_string() == text);
     date.ok_or_else(|| SettingError::Date(text.to_owned()))

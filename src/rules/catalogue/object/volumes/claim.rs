@@ -44,8 +44,9 @@ fn check_access_modes(spec: &JsonNode<'_, '_>, report: &mut Report) {
         ]));
     }
 
-    let for_one_pod = modes.items().filter(|mode| mode.text() == READ_WRITE_ONCE_POD).count();
-    if for_one_pod > 0 && for_one_pod < modes.len() {
+    let has_once_pod = modes.items().any(|mode| mode.text() == READ_WRITE_ONCE_POD);
+    let has_other_mode = modes.items().any(|mode| mode.text() != READ_WRITE_ONCE_POD);
+    if has_once_pod && has_other_mode {
         let draft = modes.forbidden().because("ReadWriteOncePod excludes the other modes");
         report.add(draft.fix("remove them").reads(&["./**"]));
     }
@@ -78,7 +79,7 @@ fn check_data_sources(spec: &JsonNode<'_, '_>, report: &mut Report) {
     }
 }
 
-/// Without a group, only a PVC can be a source.
+/// Finds a data source without `apiGroup` that isn't a PVC, the only core kind that is allowed.
 fn check_core_kind(source: &JsonNode<'_, '_>) -> Option<Finding> {
     if source.given("apiGroup").is_set() {
         return None;

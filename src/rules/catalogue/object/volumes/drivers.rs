@@ -1,32 +1,39 @@
-//! What the API server demands of the volumes outside of a pod, beyond their schema.
+//! Checks the volume sources whose storage is outside of the pod, such as `nfs` and `csi`, for what
+//! the API server demands beyond their schema.
 
 use crate::base::text::phrase::phrase;
 use crate::etcd::is_rfc1123_subdomain;
-use crate::rules::common::nodes::has_no_parent;
+use crate::rules::common::nodes::has_no_dot_dot;
 use crate::rules::finding::{Finding, Report};
 use crate::rules::input::node::JsonNode;
 
-/// What a field of a source must be.
+/// What a field of a volume source must be.
 enum FieldDemand {
     Required,
     /// Required if the named field is set, and isn't `false`.
     RequiredBy(&'static str),
     /// Either this field or the named field must be set, but not both.
     Or(&'static str),
+    /// One of these words.
     Word(&'static [&'static str]),
     /// A text that passes a check, with the fix for a text that fails.
     Text(fn(&str) -> bool, &'static str),
+    /// A number from 0 to 255.
     Byte,
+    /// A valid object name.
     Name,
     /// A reference with a valid object name.
     Reference,
+    /// A relative path without `..`.
     Relative,
 }
 
 use FieldDemand::{Byte, Name, Or, Reference, Relative, Required, RequiredBy, Text, Word};
 
-const ABSOLUTE_PATH: FieldDemand =
-    Text(|path| path.starts_with('/') && has_no_parent(path), "write an absolute path, without ..");
+const ABSOLUTE_PATH: FieldDemand = Text(
+    |path| path.starts_with('/') && has_no_dot_dot(path),
+    "write an absolute path, without ..",
+);
 const ISCSI_NAME: FieldDemand = Text(
     |name| {
         (name.starts_with("iqn.") && name.contains(':'))
@@ -36,6 +43,7 @@ const ISCSI_NAME: FieldDemand = Text(
     "write an iSCSI name, such as iqn.2001-04.com.example:disk",
 );
 
+/// The kind of volume source, one of its fields, and what that field must be.
 const DEMANDS: &[(&str, &str, FieldDemand)] = &[
     ("awsElasticBlockStore", "partition", Byte),
     ("azureDisk", "cachingMode", Word(&["None", "ReadOnly", "ReadWrite"])),
@@ -56,7 +64,7 @@ const DEMANDS: &[(&str, &str, FieldDemand)] = &[
     ("flocker", "datasetName", Text(|name| !name.contains('/'), "write it without /")),
     ("gcePersistentDisk", "partition", Byte),
     ("gitRepo", "directory", Relative),
-    ("hostPath", "path", Text(has_no_parent, "write a path without ..")),
+    ("hostPath", "path", Text(has_no_dot_dot, "write a path without ..")),
     (
         "hostPath",
         "type",
@@ -113,6 +121,8 @@ fn check_demand(
     match demand {
         Required => source.require(name),
         RequiredBy(other) if is_switched_on(source, other) => {
+            // The finding depends on the values of these two booleans. Of `targetWWNs`, only the
+            // presence counts.
             Some(source.require(name)?.reads(&["../chapAuthDiscovery", "../chapAuthSession"]))
         }
         Or(other) if is_switched_on(source, name) == is_switched_on(source, other) => Some(
@@ -140,7 +150,8 @@ fn is_switched_on(source: &JsonNode<'_, '_>, name: &'static str) -> bool {
 fn check_azure_disk(disk: &JsonNode<'_, '_>) -> Option<Finding> {
     let start = if disk.value["kind"] == "Managed" { "/subscriptions/" } else { "https://" };
     let uri = disk.given("diskURI");
-    if !uri.fails(|uri| uri.starts_with(start)) {
+    let has_wrong_start = uri.fails(|uri| uri.starts_with(start));
+    if !has_wrong_start {
         return None;
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::base::text::phrase::{phrase, plain, string, value};
 use crate::etcd::Path;
 use crate::rules::common::downward;
-use crate::rules::common::nodes::has_no_parent;
+use crate::rules::common::nodes::has_no_dot_dot;
 use crate::rules::finding::{Finding, Report, duplicate};
 use crate::rules::input::node::JsonNode;
 
@@ -51,14 +51,18 @@ fn check_downward(file: &JsonNode<'_, '_>, report: &mut Report) {
 }
 
 fn check_file_name(path: &JsonNode<'_, '_>) -> Option<Finding> {
-    if !path.fails(|path| !path.starts_with('/') && !path.starts_with("..") && has_no_parent(path))
-    {
+    // The kubelet reserves the names that begin with `..`, such as `..data`.
+    let is_valid =
+        |path: &str| !path.starts_with('/') && !path.starts_with("..") && has_no_dot_dot(path);
+    if !path.fails(is_valid) {
         return None;
     }
     let fix = phrase!("write one such as {}, and the directory as the mountPath", string("ca.crt"));
     Some(path.invalid().because("must be a path within the volume").fix(fix))
 }
 
+/// Finds a file mode outside of 0 to 0777. The fix assumes that the digits were meant as octal: for
+/// 644, it suggests 0644 or 420.
 fn check_mode(mode: &JsonNode<'_, '_>) -> Option<Finding> {
     let draft = mode.outside(&(0..=MODE_MAX.into()))?;
     let as_octal = u16::from_str_radix(&mode.value.to_string(), 8).ok();
