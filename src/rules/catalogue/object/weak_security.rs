@@ -76,11 +76,12 @@ fn shares_issuer_between_ports(view: &View<'_>, security: &Security<'_>) -> bool
         && issuer_identity(client_issuer) == issuer_identity(peer_issuer)
 }
 
+/// Returns name, kind and group. cert-manager gives an empty kind or group its default.
 fn issuer_identity<'a>(issuer: &'a IssuerRef<'_>) -> [&'a str; 3] {
     [
         issuer.name.text().unwrap_or_default(),
-        issuer.kind.text().unwrap_or(DEFAULT_ISSUER_KIND),
-        issuer.group.text().unwrap_or(CERT_MANAGER),
+        issuer.kind.text().filter(|kind| !kind.is_empty()).unwrap_or(DEFAULT_ISSUER_KIND),
+        issuer.group.text().filter(|group| !group.is_empty()).unwrap_or(CERT_MANAGER),
     ]
 }
 
