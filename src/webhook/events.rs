@@ -22,7 +22,7 @@ use crate::base::text::{escaped, shortened};
 use crate::etcd::{GROUP, KIND, VERSION, is_rfc1123_label};
 use crate::webhook::audit::{Decision, Delivery, FairQueue, Recipient, Record, UNKNOWN_USER};
 
-/// The pause after each Event. The API server keeps an Event for an hour.
+/// The pause after each Event. It limits how many pile up, since each is stored for an hour.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long an equal rejection causes no further Event. Tools retry within seconds.
@@ -103,6 +103,7 @@ impl RejectionEvents {
         stop.run_until_cancelled(send_all).await;
     }
 
+    /// Waits for a notice. Namespaces with few rejections go first, so a flood doesn't delay them.
     async fn next(&self) -> Notice {
         loop {
             let next = self.waiting().pop_from_shortest();
@@ -130,7 +131,8 @@ impl RejectionEvents {
             Err(error) if error.is_forbidden() => {
                 self.delivery.fail("rejections leave no Events", error);
             }
-            // The server needs no attention if, for example, the namespace is being deleted.
+            // Only missing permissions count as a lasting failure. Other errors concern one Event,
+            // for example in a namespace that is being deleted.
             Err(error) => {
                 self.delivery.errors.inc();
                 tracing::warn!(%error, "a rejection leaves no Event");
@@ -146,7 +148,7 @@ impl RejectionEvents {
 }
 
 impl Notice {
-    /// Returns `None` unless the record is that of a real request which was rejected.
+    /// Returns `None` unless the request was rejected, is no dry run, and has a valid namespace.
     fn from_record(record: &Record) -> Option<Self> {
         let object = &record.object;
         let is_rejected = record.decision == Decision::Rejected && !record.dry_run;
@@ -207,9 +209,11 @@ fn write_note(record: &Record) -> String {
     let mut left_out = record.violations_left_out;
     let violations = record.violations.iter().map(|it| format!("{}: {}", it.field, it.message));
     for (index, reason) in record.message.iter().cloned().chain(violations).enumerate() {
-        let separator = if index == 0 { ": " } else { "; " };
+        let is_first = index == 0;
+        let separator = if is_first { ": " } else { "; " };
         let reason = format!("{separator}{}", escaped(&reason));
-        if index == 0 || note.len() + reason.len() + COUNT_BYTES <= NOTE_BYTES {
+        // The first reason is always shown, and is cut below if it is too long.
+        if is_first || note.len() + reason.len() + COUNT_BYTES <= NOTE_BYTES {
             note += &reason;
         } else {
             left_out += 1;

@@ -1,12 +1,13 @@
-//! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the
-//! canonical one. Mutation also notes the size of a cluster that etcd-druid hibernates, and keeps
-//! the deletion protection.
+//! Makes the changes of `/mutate`: normalizes URLs, notes the size of a cluster that etcd-druid
+//! hibernates, and restores the deletion protection that an update drops.
 //!
-//! A URL that has other errors stays as it is. The stored spelling is that of a URL with the same
-//! scheme and address, and members are matched by name, not by position. An update then loses the
-//! duplicates in `peerUrls` and `clientEndpoints`. They arise when server-side apply adds the
-//! manifest's spelling next to the stored one. If `canonical-url` is off, all URLs stay as they
-//! are.
+//! One URL has several *spellings*, such as `https://A:2380/` and the canonical `https://a:2380`.
+//! If the stored object has the same URL in the same list, the URL gets the stored spelling.
+//! Members are matched by name for that, not by position. A new URL gets the canonical spelling.
+//! A URL with other errors stays as it is, and so do all URLs if `canonical-url` is off.
+//!
+//! Server-side apply adds the manifest's spelling next to the stored one in `peerUrls` and
+//! `clientEndpoints`. On an update, the resulting duplicates are removed.
 
 use super::hibernation::note_size;
 use super::protection::keep_protection;
@@ -72,11 +73,12 @@ pub(crate) fn rewrite(
             config,
             stored.and_then(|old| old.bootstrap_with_existing_cluster.get()),
         );
-        mutation.mutate_advertised(config, stored);
-        mutation.mutate_additional(config, stored);
+        mutation.mutate_advertise_peer_urls(config, stored);
+        mutation.mutate_advertised_urls(config, stored);
     }
 
-    // Last, since another spelling of a URL is no change.
+    // This compares the new spec with the stored one. It comes after the URLs have got their stored
+    // spellings, so that another spelling doesn't count as a change.
     if let Some(old) = old
         && let Some((operation, warning)) = keep_protection(new, old)
     {
@@ -91,17 +93,17 @@ fn url_count(config: &EtcdConfig<'_>) -> usize {
     let members = bootstrap.and_then(|bootstrap| bootstrap.members.get());
     let length = |urls: &Field<Texts<'_>>| urls.get().map_or(0, Vec::len);
     let peers: usize = valid_entries(members).map(|member| length(&member.peer_urls)).sum();
-    let advertised: usize = valid_entries(config.additional_advertise_peer_urls.get())
+    let advertise_peer_urls: usize = valid_entries(config.additional_advertise_peer_urls.get())
         .map(|entry| length(&entry.urls))
         .sum();
-    let additional = config.additional_advertised_urls.get().into_iter();
-    let additional: usize = additional
+    let blocks = config.additional_advertised_urls.get().into_iter();
+    let advertised_urls: usize = blocks
         .flat_map(|all| [&all.client_urls, &all.peer_urls])
         .flat_map(|block| valid_entries(block.get().and_then(|block| block.members.get())))
         .map(|member| length(&member.urls))
         .sum();
     let endpoints = bootstrap.map_or(0, |bootstrap| length(&bootstrap.client_endpoints));
-    peers + advertised + additional + endpoints
+    peers + advertise_peer_urls + advertised_urls + endpoints
 }
 
 /// Returns the entries of a list that have the right type.
@@ -129,13 +131,19 @@ impl Rewrite {
         }
 
         let endpoints = stored.and_then(|stored| stored.client_endpoints.get());
-        let stored = StoredUrls { urls: endpoints, in_place: endpoints, port: PortRule::Optional };
+        let stored =
+            StoredUrls { urls: endpoints, at_same_index: endpoints, port: PortRule::Optional };
         let tokens = [BLOCK.into(), "clientEndpoints".into()];
         let list = UrlList { tokens: &tokens, is_set: true };
         self.respelled_endpoints = self.mutate_list(list, &mut bootstrap.client_endpoints, &stored);
     }
 
-    fn mutate_advertised(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&EtcdConfig<'_>>) {
+    /// Mutates `additionalAdvertisePeerURLs`, which has only peer URLs.
+    fn mutate_advertise_peer_urls(
+        &mut self,
+        new: &mut EtcdConfig<'_>,
+        stored: Option<&EtcdConfig<'_>>,
+    ) {
         let stored = stored
             .and_then(|stored| stored.additional_advertise_peer_urls.get())
             .into_iter()
@@ -156,17 +164,22 @@ impl Rewrite {
         }
     }
 
-    fn mutate_additional(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&EtcdConfig<'_>>) {
+    /// Mutates `additionalAdvertisedURLs`, which has a block of client URLs and one of peer URLs.
+    fn mutate_advertised_urls(
+        &mut self,
+        new: &mut EtcdConfig<'_>,
+        stored: Option<&EtcdConfig<'_>>,
+    ) {
         let Some(new) = new.additional_advertised_urls.get_mut() else { return };
         let stored = stored.and_then(|stored| stored.additional_advertised_urls.get());
 
         let clients = stored.and_then(|stored| stored.client_urls.get());
-        self.mutate_additional_block("clientURLs", &mut new.client_urls, clients);
+        self.mutate_advertised_urls_block("clientURLs", &mut new.client_urls, clients);
         let peers = stored.and_then(|stored| stored.peer_urls.get());
-        self.mutate_additional_block("peerURLs", &mut new.peer_urls, peers);
+        self.mutate_advertised_urls_block("peerURLs", &mut new.peer_urls, peers);
     }
 
-    fn mutate_additional_block(
+    fn mutate_advertised_urls_block(
         &mut self,
         name: &'static str,
         new: &mut Field<UrlsOfMembers<'_>>,
@@ -190,7 +203,8 @@ impl Rewrite {
         }
     }
 
-    /// Returns the new spellings by the former ones.
+    /// Changes the spellings in one list, and removes the duplicates from a set. Returns a map from
+    /// each changed spelling to the new one.
     fn mutate_list(
         &mut self,
         list: UrlList<'_>,
@@ -198,33 +212,34 @@ impl Rewrite {
         stored: &StoredUrls<'_>,
     ) -> HashMap<String, String> {
         let mut respelled = HashMap::new();
-        let Some(urls) = urls.get_mut().filter(|urls| !stored.equals(urls)) else {
+        let Some(urls) = urls.get_mut() else { return respelled };
+        if stored.equals(urls) {
             return respelled;
-        };
+        }
 
         let stored_texts: HashSet<&str> = stored.texts().collect();
         let by_address = stored.by_address();
-        let mut kept: HashSet<String> = HashSet::new();
+        let mut seen: HashSet<String> = HashSet::new();
         let mut dropped = Vec::new();
         for (index, url) in urls.iter_mut().enumerate() {
             let Some(text) = url.text() else { continue };
-            let written =
+            let new_spelling =
                 if stored_texts.contains(text) { None } else { rewrite_url(text, &by_address) };
-            if let Some(written) = &written {
-                self.warn(text, written, &list.path(index));
-                respelled.insert(text.to_owned(), written.clone());
+            if let Some(new_spelling) = &new_spelling {
+                self.warn(text, new_spelling, &list.path(index));
+                respelled.insert(text.to_owned(), new_spelling.clone());
             }
 
             let is_duplicate = self.is_update
                 && list.is_set
-                && !kept.insert(written.clone().unwrap_or_else(|| text.to_owned()));
+                && !seen.insert(new_spelling.clone().unwrap_or_else(|| text.to_owned()));
             if is_duplicate {
                 dropped.push(index);
-            } else if let Some(written) = written {
+            } else if let Some(new_spelling) = new_spelling {
                 let replace =
-                    ReplaceOperation { path: list.path(index), value: written.clone().into() };
+                    ReplaceOperation { path: list.path(index), value: new_spelling.clone().into() };
                 self.patch.push(PatchOperation::Replace(replace));
-                *url = Field::Set(Text(Cow::Owned(written)));
+                *url = Field::Set(Text(Cow::Owned(new_spelling)));
             }
         }
 
@@ -236,9 +251,9 @@ impl Rewrite {
         respelled
     }
 
-    fn warn(&mut self, from: &str, written: &str, place: &Pointer) {
+    fn warn(&mut self, from: &str, new_spelling: &str, place: &Pointer) {
         let shown = |text: &str| quote(&shortened(text, SPELLING_MAX));
-        let sentence = phrase!("{} is stored as {}", shown(from), shown(written));
+        let sentence = phrase!("{} is stored as {}", shown(from), shown(new_spelling));
         self.warnings
             .push(warning(to_field_path(place), sentence).without_fix().with_id(CANONICAL_URL));
     }
@@ -265,6 +280,7 @@ impl UrlList<'_> {
 
 /// Returns the new spelling of a URL that isn't stored, or `None` if the spelling doesn't change.
 fn rewrite_url(text: &str, by_address: &HashMap<Address, &str>) -> Option<String> {
+    // A shortcut without parsing: nothing is stored, and `canonical` wouldn't change the text.
     if by_address.is_empty() && has_usual_spelling(text) {
         return None;
     }
@@ -273,5 +289,5 @@ fn rewrite_url(text: &str, by_address: &HashMap<Address, &str>) -> Option<String
     let address = Address::read(canonical.as_deref().unwrap_or(text)).ok();
     let as_stored =
         address.and_then(|address| by_address.get(&address).map(|text| (*text).to_owned()));
-    as_stored.or(canonical).filter(|written| written != text)
+    as_stored.or(canonical).filter(|new_spelling| new_spelling != text)
 }

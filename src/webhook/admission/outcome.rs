@@ -1,4 +1,4 @@
-//! Decides a webhook call, and prints its findings as the response and the audit record.
+//! Decides a webhook call, and turns its findings into the response and the audit record.
 
 use std::time::Duration;
 
@@ -104,65 +104,67 @@ fn build_outcome(
     mut context: ReviewContext<'_>,
     policy: &Policy,
 ) -> Outcome {
-    let mut found = Findings::default();
+    let mut findings = Findings::default();
+    // A rejection that no rule has caused, such as a timeout.
     let mut rejection = None;
     match result {
-        Ok(findings) => found = findings,
+        Ok(of_rules) => findings = of_rules,
         // `/mutate` allows what it can't validate, and leaves that request to `/validate`.
         Err(_) if context.stage == Stage::Mutate => {}
         Err(error) => rejection = Some(error),
     }
 
-    let is_invalid = rejection.is_some() || found.rejects();
-    let decision = decide(context.call, is_invalid, &found, policy.enforcement);
-    let audit = AuditStep::choose(&context, decision, &found, policy);
+    let is_invalid = rejection.is_some() || findings.rejects();
+    let decision = decide(context.call, is_invalid, &findings, policy.enforcement);
+    let audit = AuditStep::choose(&context, decision, &findings, policy);
     if decision != Decision::Allowed {
-        // The response and the log line repeat the name, which can be any text if it is invalid.
+        // Removes credentials from the name. An invalid name can be any text, and the response and
+        // the log line repeat it.
         context.name = ANY.show(&context.name).into_owned();
     }
     if let Call::First { .. } = context.call {
-        // A later webhook may repair the mistakes.
-        found.all.clear();
+        // The first call reports nothing, since a later webhook may repair the mistakes.
+        findings.all.clear();
     }
 
     let not_validated = rejection.as_ref().map(not_validated_warning);
     let patch_warnings = std::mem::take(&mut context.patch_warnings);
-    let mut as_warnings = list_warnings(&found, not_validated.as_ref(), decision, policy);
-    as_warnings.extend(patch_warnings.iter().map(unprefixed));
-    let (as_warnings, warnings) = print_warnings(as_warnings);
+    let mut to_warn_of = list_warnings(&findings, not_validated.as_ref(), decision, policy);
+    to_warn_of.extend(patch_warnings.iter().map(unprefixed));
+    let (warned_findings, warnings) = print_warnings(to_warn_of);
     let violations: Vec<PrintedViolation<'_>> =
-        found.violations().map(PrintedViolation::from_finding).collect();
+        findings.violations().map(PrintedViolation::from_finding).collect();
 
     let patch: Vec<_> =
         context.patch.iter().chain(&context.ownership).cloned().chain(audit.patch).collect();
     let answer = match (decision, &rejection) {
         (Decision::Rejected, Some(rejection)) => Answer::rejected(&context.name, rejection),
-        (Decision::Rejected, None) => Answer::invalid(&context.name, &found, &violations),
+        (Decision::Rejected, None) => Answer::invalid(&context.name, &findings, &violations),
         _ => Answer::allowed(&patch),
     };
 
-    let mut facts = Facts::new(&context, decision, answer.code(), &found, &warnings);
+    let mut facts = Facts::new(&context, decision, answer.code(), &findings, &warnings);
     if context.stage == Stage::Mutate && decision != Decision::Rejected {
-        // The request goes on to `/validate`, which logs and counts it.
+        // The request goes on to `/validate`, which logs and counts the final decision and the
+        // rules' warnings. This call counts only the warnings about its own patch.
         facts.decision = if facts.rules.is_empty() { Decision::Allowed } else { Decision::Found };
         facts.warnings = distinct(patch_warnings.iter().map(|warning| warning.id));
     }
-    let hint = hint(decision, &rejecting_rules(&found), policy.docs_url.as_deref());
+    let hint = hint(decision, &rejecting_rules(&findings), policy.docs_url.as_deref());
     let body = answer.into_body(&context.uid, &warnings, hint);
 
+    let recorded_decision =
+        if audit.action == AuditAction::RecordAsFound { Decision::Found } else { decision };
     let decided = DecidedReview {
-        decision: if audit.action == AuditAction::RecordAsFound {
-            Decision::Found
-        } else {
-            decision
-        },
+        decision: recorded_decision,
+        // Unlike with `RecordAsFound`, another mutating webhook may still follow this call.
         is_provisional: decision == Decision::Found,
         is_invalid,
         rejection,
         violations,
-        left_out: found.left_out,
-        overrides: &found.overrides,
-        as_warnings,
+        left_out: findings.left_out,
+        overrides: &findings.overrides,
+        warned_findings,
         warnings: &warnings,
     };
     let record = if audit.action != AuditAction::Skip && is_audited(&decided, policy.audited) {
@@ -179,10 +181,12 @@ fn build_outcome(
     }
 }
 
-fn decide(call: Call, is_invalid: bool, found: &Findings, enforcement: Enforcement) -> Decision {
-    if !is_invalid && found.tolerated().next().is_none() {
+fn decide(call: Call, is_invalid: bool, findings: &Findings, enforcement: Enforcement) -> Decision {
+    let violates_warn_only_rule = findings.tolerated().next().is_some();
+    if !is_invalid && !violates_warn_only_rule {
         Decision::Allowed
     } else if !call.decides() {
+        // Another mutating webhook may still repair the object.
         Decision::Found
     } else if is_invalid && enforcement == Enforcement::Deny {
         Decision::Rejected
@@ -207,11 +211,12 @@ fn not_validated_warning(rejection: &Rejection) -> Finding {
 }
 
 /// Lists what the user gets as warnings, each with its prefix. Warnings that replace a rejection
-/// come first, because the last warnings are omitted first.
+/// come first, because a response without room for all warnings omits the last ones.
 ///
-/// Both webhooks word a violation alike, since the API server passes on each text only once.
+/// The prefixes don't depend on the webhook. So if `/mutate` and `/validate` both warn of a
+/// violation, the texts are equal, and the API server shows only one.
 fn list_warnings<'f>(
-    found: &'f Findings,
+    findings: &'f Findings,
     not_validated: Option<&'f Finding>,
     decision: Decision,
     policy: &Policy,
@@ -223,32 +228,35 @@ fn list_warnings<'f>(
             Enforcement::Deny => "",
         };
         list.extend(not_validated.map(unprefixed));
-        list.extend(found.rejecting().map(|finding| PrefixedFinding { finding, prefix }));
+        list.extend(findings.rejecting().map(|finding| PrefixedFinding { finding, prefix }));
     }
 
     list.extend(
-        found.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }),
+        findings.tolerated().map(|finding| PrefixedFinding { finding, prefix: ONLY_A_WARNING }),
     );
-    list.extend(found.warnings().map(unprefixed));
+    list.extend(findings.warnings().map(unprefixed));
     list
 }
 
-/// Prints the warnings, and returns each with its finding. A long one becomes several.
+/// Formats findings as warnings. Returns two lists of equal length: the finding of each warning,
+/// and the warnings. A long text is split into several warnings, each of which repeats the finding.
 fn print_warnings(findings: Vec<PrefixedFinding<'_>>) -> (Vec<PrefixedFinding<'_>>, Vec<Warning>) {
-    let mut printed = (Vec::new(), Vec::new());
+    let mut warned_findings = Vec::new();
+    let mut warnings = Vec::new();
     for PrefixedFinding { finding, prefix } in findings {
         let whole = Warning::from_finding(finding, prefix);
         if whole.text.len() <= WARNING_MAX {
-            printed.extend([(PrefixedFinding { finding, prefix }, whole)]);
+            warned_findings.push(PrefixedFinding { finding, prefix });
+            warnings.push(whole);
             continue;
         }
 
         for text in finding.split_warning(prefix) {
-            let part = Warning { text, ..whole.clone() };
-            printed.extend([(PrefixedFinding { finding, prefix }, part)]);
+            warned_findings.push(PrefixedFinding { finding, prefix });
+            warnings.push(Warning { text, ..whole.clone() });
         }
     }
-    printed
+    (warned_findings, warnings)
 }
 
 const fn unprefixed(finding: &Finding) -> PrefixedFinding<'_> {
@@ -260,7 +268,7 @@ impl Facts {
         context: &ReviewContext<'_>,
         decision: Decision,
         code: u16,
-        found: &Findings,
+        findings: &Findings,
         warnings: &[Warning],
     ) -> Self {
         let logged = |text: &str| {
@@ -274,7 +282,7 @@ impl Facts {
             decision,
             dry_run: context.dry_run,
             code,
-            rules: distinct(found.violations().map(|finding| finding.id)),
+            rules: distinct(findings.violations().map(|finding| finding.id)),
             warnings: distinct(warnings.iter().map(|warning| warning.id)),
             uid: logged(&context.uid),
             namespace: logged(&context.namespace),

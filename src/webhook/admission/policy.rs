@@ -11,7 +11,7 @@ pub enum Enforcement {
     /// The request is rejected.
     #[default]
     Deny,
-    /// The request is allowed with a warning for each violation, for a first rollout.
+    /// The request is allowed with a warning for each violation. This helps to try the webhook out.
     Warn,
 }
 
@@ -21,8 +21,8 @@ pub enum Audited {
     /// No review.
     #[default]
     Nothing,
-    /// Rejections, reviews that [`Enforcement::Deny`] would reject, violations that `/mutate`
-    /// found, and requests that get past a safeguard or lift one.
+    /// Every review that is rejected or has a violation, even a tolerated one. Also requests with
+    /// an override: an annotation or an exemption that lets a request pass a rule.
     Rejections,
     /// Every decision.
     All,
@@ -32,7 +32,7 @@ pub enum Audited {
 /// returns no audit records.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
-    /// What the rules read.
+    /// The settings that the rules read, such as which operator runs the clusters.
     pub rules: Settings,
     /// The level of each rule, as `--rule-levels` sets it.
     pub levels: Levels,
@@ -43,7 +43,7 @@ pub struct Policy {
     /// Address of the documentation for people whose request is rejected, without a slash at the
     /// end.
     pub docs_url: Option<String>,
-    /// What the controller allows, so that `not-allowed` doesn't report those settings.
+    /// What the administrator allows an Etcd's pods. Anything else gets the warning `not-allowed`.
     pub(crate) allowances: Allowances,
     /// Whether `/mutate` is registered twice, so that its decision can wait for the other mutating
     /// webhooks.
@@ -56,7 +56,7 @@ impl Policy {
         Self { rules, audited, ..Self::default() }
     }
 
-    /// Returns the policy with the levels that are in force at a time.
+    /// Returns the policy with the levels that are in force at a time. A level may end on a date.
     pub(crate) fn at(&self, time: SystemTime) -> Self {
         Self { levels: self.levels.at(time), ..self.clone() }
     }

@@ -1,5 +1,5 @@
-//! Creates the audit record of a review, within its limits. The findings have no credentials
-//! already, and the objects lose theirs here.
+//! Creates the audit record of a review, and limits its size. Credentials are removed from the
+//! objects here. The rules have already removed them from the findings.
 
 use json_patch::PatchOperation;
 
@@ -17,12 +17,11 @@ use crate::webhook::audit::{
 };
 
 /// Maximum number of violations in a record. People read records, and the size of files is limited.
-const RECORDED_MAX: usize = 1000;
+const RECORDED_VIOLATIONS_MAX: usize = 1000;
 /// Maximum number of warnings in a record.
 const RECORDED_WARNINGS_MAX: usize = 100;
-/// Maximum size of the manifest in a record, in bytes of JSON. The stored values and the violations
-/// have the same limit each. This is many times what an Etcd needs, but too little for a few
-/// untrusted users to fill the log with.
+/// Maximum size of each of a record's `manifest`, `before` and `violations`, in bytes of JSON. This
+/// is many times what an Etcd needs, but too little for a few untrusted users to fill the log with.
 const RECORDED_BYTES: usize = 256 * 1024;
 /// JSON writes one byte of a string as at most this many: `\u001f`.
 const ESCAPE_BYTES_MAX: usize = 6;
@@ -43,16 +42,18 @@ pub(super) struct PrefixedFinding<'f> {
 /// The decision on a review, with the violations and the warnings of its response.
 pub(super) struct DecidedReview<'f> {
     pub(super) decision: Decision,
+    /// Whether a later mutating webhook may still repair the violations.
     pub(super) is_provisional: bool,
     /// Whether the request is rejected, unless the whole server only warns.
     pub(super) is_invalid: bool,
+    /// A rejection that no rule has caused, such as a timeout.
     pub(super) rejection: Option<Rejection>,
     pub(super) violations: Vec<PrintedViolation<'f>>,
-    /// Number of further violations.
+    /// Number of violations that the rules have found, but left out of `violations`.
     pub(super) left_out: usize,
     pub(super) overrides: &'f [Override],
-    pub(super) as_warnings: Vec<PrefixedFinding<'f>>,
-    /// The text of each of `as_warnings`.
+    /// The finding behind each of `warnings`, in the same order.
+    pub(super) warned_findings: Vec<PrefixedFinding<'f>>,
     pub(super) warnings: &'f [Warning],
 }
 
@@ -66,32 +67,34 @@ pub(super) fn record(mut context: ReviewContext<'_>, decided: DecidedReview<'_>)
         violations,
         left_out,
         overrides,
-        as_warnings,
+        warned_findings,
         warnings,
     } = decided;
     let manifests =
         context.manifests.take().unwrap_or_else(|| Manifests::from_body(context.parsed_text));
     let objects = redact(manifests, &context.patch);
 
-    let found = violations.len() + left_out;
+    let violation_count = violations.len() + left_out;
     let violations = record_violations(violations);
     let warnings = warnings.iter().take(RECORDED_WARNINGS_MAX).map(|it| it.text.clone()).collect();
     let message = rejection.as_ref().map(|rejection| rejection.why.to_string());
 
-    // Key order and white space make no difference to the JSON and its hash. A hash that included
-    // the credentials would let a reader of the log test guesses.
+    // The hash is that of the filtered manifest: with the credentials in it, a reader of the log
+    // could test guesses. The JSON is written again, so key order and white space don't matter.
     let mut manifest = objects.manifest.as_ref().and_then(Manifest::from_serializable);
     let json = manifest.as_ref().map(Manifest::json);
     let hash = json.map_or_default(manifest::hash);
-    let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
+    let oversized_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
     let mut before = None;
-    if manifest_bytes.is_some() {
+    if oversized_bytes.is_some() {
+        // Only the size and the hash are recorded. `before` means nothing without the manifest.
         manifest = None;
     } else {
         before = objects.before.filter(|before| !exceeds_record_size(before, context.body));
     }
 
     let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
+    let is_spared_by_warn_mode = decision == Decision::Warned && is_invalid;
     let code = rejection.as_ref().map_or(INVALID, |rejection| rejection.code);
     Record {
         time: String::new(),
@@ -99,12 +102,13 @@ pub(super) fn record(mut context: ReviewContext<'_>, decided: DecidedReview<'_>)
         decision,
         provisional: is_provisional,
         uid: context.uid,
-        operation: name(context.operation),
-        subresource: context.subresource.map(name),
+        operation: limit_length(context.operation),
+        subresource: context.subresource.map(limit_length),
         levels: changed_levels(&context.levels, &violations),
         object: Object {
-            namespace: name(context.namespace),
-            name: name(ANY.filter(&context.name, REMOVED).unwrap_or(context.name)),
+            namespace: limit_length(context.namespace),
+            // In a rejected request, name and UID can be any text, even a credential.
+            name: limit_length(ANY.filter(&context.name, REMOVED).unwrap_or(context.name)),
             uid: context
                 .object_uid
                 .map(|uid| if OBJECT_NAME.accepts(&uid) { uid } else { REMOVED.to_owned() }),
@@ -112,37 +116,39 @@ pub(super) fn record(mut context: ReviewContext<'_>, decided: DecidedReview<'_>)
             hash,
         },
         user: record_user(context.user),
-        field_manager: context.field_manager.map(name),
+        field_manager: context.field_manager.map(limit_length),
         dry_run: context.dry_run,
-        enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
+        enforcement: is_spared_by_warn_mode.then_some("warn"),
         code: is_or_would_be_rejected.then_some(code),
         message,
-        violations_left_out: found - violations.len(),
+        violations_left_out: violation_count - violations.len(),
         violations,
         overrides: overrides.iter().map(record_override).collect(),
         warnings,
-        warning_details: as_warnings
+        warning_details: warned_findings
             .iter()
             .take(RECORDED_WARNINGS_MAX)
             .map(record_warning_details)
             .collect(),
         manifest,
-        manifest_bytes,
+        manifest_bytes: oversized_bytes,
         before,
         duration_micros: 0,
     }
 }
 
-fn name(text: String) -> String {
+fn limit_length(text: String) -> String {
     if text.len() <= RECORDED_NAME_MAX { text } else { shortened(&text, RECORDED_NAME_MAX) }
 }
 
 fn record_user(user: User) -> User {
     User {
-        name: name(user.name),
-        uid: user.uid.map(name),
-        groups: user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
-        pod: user.pod.map(|pod| Pod { name: name(pod.name), uid: pod.uid.map(name) }),
+        name: limit_length(user.name),
+        uid: user.uid.map(limit_length),
+        groups: user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(limit_length).collect(),
+        pod: user
+            .pod
+            .map(|pod| Pod { name: limit_length(pod.name), uid: pod.uid.map(limit_length) }),
     }
 }
 
@@ -174,8 +180,7 @@ fn apply_patch<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
 
 /// Whether the stored values that differ from the new ones are too large for a record.
 fn exceeds_record_size(before: &[Before], body: &str) -> bool {
-    // The stored values are never much longer than the body, so nearly no record needs to serialize
-    // them here.
+    // The stored values come from the body, so a short body spares serializing them.
     body.len() > RECORDED_BYTES
         && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
 }
@@ -185,9 +190,11 @@ fn record_warning_details(PrefixedFinding { finding, .. }: &PrefixedFinding<'_>)
 }
 
 fn record_violations(violations: Vec<PrintedViolation<'_>>) -> Vec<audit::Finding> {
-    let mut recorded = Vec::with_capacity(violations.len().min(RECORDED_MAX));
+    let mut recorded = Vec::with_capacity(violations.len().min(RECORDED_VIOLATIONS_MAX));
     let mut text_bytes = 0;
-    for PrintedViolation { finding, message } in violations.into_iter().take(RECORDED_MAX) {
+    for PrintedViolation { finding, message } in
+        violations.into_iter().take(RECORDED_VIOLATIONS_MAX)
+    {
         let violation = record_violation(finding, message);
         text_bytes += violation.text_bytes();
         if text_bytes > RECORDED_BYTES {
@@ -197,7 +204,8 @@ fn record_violations(violations: Vec<PrintedViolation<'_>>) -> Vec<audit::Findin
     }
 
     // Only a list that may be too long is serialized to measure it.
-    if text_bytes * ESCAPE_BYTES_MAX + recorded.len() * VIOLATION_SYNTAX_BYTES > RECORDED_BYTES {
+    let json_bytes_max = text_bytes * ESCAPE_BYTES_MAX + recorded.len() * VIOLATION_SYNTAX_BYTES;
+    if json_bytes_max > RECORDED_BYTES {
         recorded.truncate(count_fitting(&recorded));
     }
     recorded
@@ -226,9 +234,10 @@ fn record_violation(finding: &Finding, message: String) -> audit::Finding {
     }
 }
 
-/// Returns the changed levels that a record shows. A rule that is off has no violation, but may
-/// have let the request in.
+/// Returns the levels from `--rule-levels` that a record shows: those of the violated rules, and
+/// those that are off. A rule that is off reports no violation, but may have let the request in.
 fn changed_levels(levels: &EffectiveLevels, violations: &[audit::Finding]) -> RecordedLevels {
+    // Under `*=off`, the record has that entry and its exceptions instead of a list of all rules.
     if let Some(exceptions) = levels.exceptions_from_off() {
         let all = exceptions.chain([(WILDCARD, RuleLevel::Off)]);
         return all.map(|(rule, level)| (rule.to_owned(), level.word().to_owned())).collect();

@@ -1,6 +1,6 @@
 //! Parses an AdmissionReview v1, borrowing from the body.
 //!
-//! We define our own types because the common ones copy each object several times, silently accept
+//! We define our own types because the usual crates copy each object several times, silently accept
 //! v1beta1, and lose the uid of an unusual body. The contract is defined in `k8s.io/apiserver`,
 //! `pkg/admission/plugin/webhook/request`.
 
@@ -26,8 +26,9 @@ pub(super) const DEPTH_MAX: usize = 128;
 /// Maximum number of values in a body. Each takes up to 340 bytes during validation, so 7 MiB of
 /// zeros would take 1.2 GB. An Etcd with its labels, managed fields and status has a few thousand.
 pub(crate) const VALUES_MAX: usize = 100_000;
-/// In a body of this length, no annotations reach their limit, even with those that `/mutate` adds.
-const FITTING_ANNOTATIONS_BYTES: usize = ANNOTATION_BYTES_MAX / 2;
+/// In a body up to this length, the annotations can't exceed the API server's limit for their total
+/// size, even with those that `/mutate` adds.
+const SMALL_BODY_BYTES: usize = ANNOTATION_BYTES_MAX / 2;
 /// Maximum length of a uid that the response repeats, in bytes. The API server's own have 36.
 const UID_MAX: usize = 256;
 
@@ -168,7 +169,7 @@ read! {
     }
 }
 
-/// An object of a request. A parsed Etcd has kilobytes, which each move would otherwise copy.
+/// An object of a request. A parsed Etcd has kilobytes, which each move would copy without the box.
 pub(super) type Boxed<'a> = Box<Etcd<'a>>;
 
 impl<'de> Decode<'de> for Boxed<'de> {
@@ -222,8 +223,8 @@ read! {
 
 read! {
     impl 'a;
-    /// The pod that a ServiceAccount's token is bound to. An authenticator's other keys may hold
-    /// credentials.
+    /// The pod that a ServiceAccount's token is bound to. The other keys of `userInfo.extra` aren't
+    /// read, since they may hold credentials.
     pub(super) struct UserExtra<'a> = "an object" {
         "authentication.kubernetes.io/pod-name" => pod_name: Vec<Field<Text<'a>>>,
         "authentication.kubernetes.io/pod-uid" => pod_uid: Vec<Field<Text<'a>>>,
@@ -234,8 +235,9 @@ read! {
 pub(super) struct Body<'a> {
     /// The text that the client sent.
     pub(super) text: &'a str,
-    /// The text to parse. Each `metadata.managedFields` that is known to be valid JSON is an empty
-    /// list here, and the last-applied annotation is usually an empty string.
+    /// The text to parse, without the two bulkiest values, which only cost time. Each
+    /// `metadata.managedFields` that is known to be valid JSON is an empty list here, and the
+    /// last-applied annotation is usually an empty string.
     pub(super) abridged: Cow<'a, str>,
 }
 
@@ -258,10 +260,12 @@ impl<'a> Body<'a> {
             return Err(NoReview::Crowded);
         }
 
-        // The annotation's value counts for the size of all annotations, and where a review that a
-        // person has typed is searched for changes. Such a review has no managed fields.
+        // The last-applied annotation keeps its value in two cases. In a large body, it counts
+        // towards the size limit of all annotations. And a hand-written review, which has no
+        // managed fields, is searched for changes, including those of this annotation.
+        let is_from_api_server = !shape.managed_fields.is_empty();
         let mut unread = shape.managed_fields;
-        if !unread.is_empty() && bytes.len() <= FITTING_ANNOTATIONS_BYTES {
+        if is_from_api_server && bytes.len() <= SMALL_BODY_BYTES {
             unread.extend(shape.last_applied);
             unread.sort_unstable_by_key(|range| range.start);
         }
@@ -272,13 +276,14 @@ impl<'a> Body<'a> {
 impl<'a> Request<'a> {
     /// Returns the kind that the request names, or else the kind of one of the objects.
     pub(super) fn named_kind(&self) -> Option<&str> {
-        let own = match &self.kind {
+        let of_request = match &self.kind {
             Field::Set(kind) => kind.kind.text(),
-            // As in a manifest: "kind": "Etcd".
+            // A person may write a string, as in a manifest: "kind": "Etcd".
             Field::Wrong(wrong) => Some(wrong.shown.trim_matches('"')),
             Field::Absent => None,
         };
-        own.or_else(|| self.object.get()?.kind.text())
+        of_request
+            .or_else(|| self.object.get()?.kind.text())
             .or_else(|| self.old_object.get()?.kind.text())
     }
 
@@ -291,7 +296,7 @@ impl<'a> Request<'a> {
     pub(super) fn read(body: &'a Body<'_>) -> Result<Self, NoReview> {
         let parsed: Field<Review<'a>> = match serde_json::from_str(&body.abridged) {
             Ok(parsed) => parsed,
-            // An error's line and column must be those of the text that the client sent.
+            // Parses the original text, so that the error's line and column refer to that.
             Err(_) => serde_json::from_str(body.text)?,
         };
         let review = match parsed {
@@ -315,8 +320,8 @@ impl<'a> Request<'a> {
     }
 }
 
-/// Whether a body that is no review looks like a manifest, in JSON or in YAML. `curl -d` removes
-/// line breaks.
+/// Whether a body that is no review looks like a manifest, in JSON or in YAML. This only searches
+/// for words: `curl -d` removes line breaks, after which YAML can't be parsed.
 pub(crate) fn is_manifest(body: &[u8]) -> bool {
     let has = |word: &str| memchr::memmem::find(body, word.as_bytes()).is_some();
     let is_part_of_review =
@@ -324,7 +329,7 @@ pub(crate) fn is_manifest(body: &[u8]) -> bool {
     has("spec") && has("metadata") && !is_part_of_review
 }
 
-/// Returns a field for a message.
+/// Returns a field's value in quotes for a message, or `missing` if it is no string.
 pub(super) fn shown(field: &Field<Text<'_>>) -> String {
     match field.text() {
         Some(text) => crate::base::text::quoted(text),

@@ -1,5 +1,5 @@
-//! Checks a stored Etcd, which no request is about: returns the findings that creating the same
-//! Etcd would cause.
+//! Checks a stored Etcd outside of any request, for `scan` and the metrics. The findings are those
+//! that a request to create the same Etcd would get.
 
 use std::borrow::Borrow;
 use std::hash::Hash;
@@ -17,7 +17,7 @@ use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Finding, RuleLevel, 
 /// The other Etcds whose backups collide with those of the scanned Etcd, as `namespace/name`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Neighbours {
-    /// An Etcd with backups at the same place.
+    /// An Etcd with backups at the same place: the same store and prefix.
     pub(crate) same: Option<String>,
     /// An Etcd whose backup prefix overlaps, if the operator is etcd-druid.
     pub(crate) near: Option<String>,
@@ -40,15 +40,16 @@ impl Scanned {
 }
 
 impl Policy {
-    /// Finds the neighbours of the Etcd with this name, whose backups are at `place`.
+    /// Finds the neighbours of the Etcd whose backups are at `place`. `key` is its
+    /// `namespace/name`.
     pub(crate) fn neighbours<P: Borrow<BackupPlace> + Clone + Eq + Hash>(
         &self,
         place: &BackupPlace,
-        name: &str,
+        key: &str,
         all: &BackupPlaces<P>,
     ) -> Neighbours {
         let near = if self.rules.operator() == Operator::Druid { all.near(place) } else { None };
-        Neighbours { same: all.names_at(place).find(|other| *other != name).cloned(), near }
+        Neighbours { same: all.names_at(place).find(|other| *other != key).cloned(), near }
     }
 
     /// Returns the findings in an Etcd. Returns `None` if the Etcd can't be parsed, or has more
@@ -68,8 +69,11 @@ impl Policy {
         let etcd = Etcd::parse(json)?;
         let mut view = View::new(&etcd, namespace);
         view.backup_place_of = neighbours.same;
-        let more = neighbours.near.iter().map(|other| rules::overlapping_prefix(other)).collect();
-        let found = validate_write(&view, None, "", self, more);
+        let overlap_warnings =
+            neighbours.near.iter().map(|other| rules::overlapping_prefix(other)).collect();
+        let old = None;
+        let user = "";
+        let found = validate_write(&view, old, user, self, overlap_warnings);
         Some(found.all.into_iter().map(Scanned::from_finding).collect())
     }
 
@@ -82,13 +86,14 @@ impl Policy {
         neighbours: &Neighbours,
     ) -> impl Iterator<Item = (&'static str, RuleLevel)> {
         let levels = self.levels.of_etcd(namespace, name);
-        let same = neighbours
-            .same
-            .as_ref()
-            .map(|_| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
-        let near =
-            neighbours.near.as_ref().map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
-        same.into_iter().chain(near).filter(|(_, level)| *level != RuleLevel::Off)
+        let mut found = Vec::new();
+        if neighbours.same.is_some() {
+            found.push((BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
+        }
+        if neighbours.near.is_some() {
+            found.push((DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
+        }
+        found.into_iter().filter(|(_, level)| *level != RuleLevel::Off)
     }
 }
 

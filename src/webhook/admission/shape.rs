@@ -1,4 +1,6 @@
-//! Measures the depth and the size of unparsed JSON.
+//! Measures the depth and the number of values of unparsed JSON, so that a hostile body is rejected
+//! before it is parsed. The same pass finds two bulky values that the parser can leave out:
+//! `metadata.managedFields`, and kubectl's last-applied annotation.
 
 use std::ops::Range;
 
@@ -18,9 +20,10 @@ pub(super) struct ParseCost {
     pub(super) depth: usize,
     /// Minimum number of values: one for each comma, array and object.
     pub(super) values: usize,
-    /// For a review: the items of each `metadata.managedFields` that a parser needn't check again.
+    /// For a review: the bytes between the brackets of each `metadata.managedFields` that this pass
+    /// has found to be valid JSON.
     pub(super) managed_fields: Vec<Range<usize>>,
-    /// The same for the text of each last-applied annotation.
+    /// Likewise, the bytes between the quotes of each last-applied annotation.
     pub(super) last_applied: Vec<Range<usize>>,
 }
 
@@ -33,27 +36,29 @@ pub(super) fn shape(json: &[u8]) -> ParseCost {
     let mut rest = json;
     while let Some((byte, after)) = rest.split_first() {
         let start = json.len() - rest.len();
-        let (before, value) = json.split_at(start);
+        let (before, from_byte) = json.split_at(start);
         rest = after;
         match byte {
             b'"' if depth == ANNOTATIONS_DEPTH
                 && is_in_annotations
                 && ends_with_key(before, LAST_APPLIED)
-                && let Some(after) = skip_quoted_json(rest) =>
+                && let Some(after_annotation) = skip_quoted_json(rest) =>
             {
-                shape.last_applied.push(start + 1..json.len() - after.len() - 1);
-                rest = after;
+                let closing_quote = json.len() - after_annotation.len() - 1;
+                shape.last_applied.push(start + 1..closing_quote);
+                rest = after_annotation;
             }
             b'"' => rest = after_string(rest),
             b'[' if depth == METADATA_DEPTH
                 && is_in_metadata
                 && ends_with_key(before, "managedFields")
-                && let Some(list) = skip_list(value) =>
+                && let Some(list) = skip_list(from_byte) =>
             {
                 shape.depth = shape.depth.max(depth + list.depth);
                 shape.values += list.values;
-                shape.managed_fields.push(start + 1..start + list.bytes - 1);
-                rest = value.get(list.bytes..).unwrap_or_default();
+                let closing_bracket = start + list.bytes - 1;
+                shape.managed_fields.push(start + 1..closing_bracket);
+                rest = from_byte.get(list.bytes..).unwrap_or_default();
             }
             b'{' | b'[' => {
                 depth += 1;
@@ -74,8 +79,8 @@ pub(super) fn shape(json: &[u8]) -> ParseCost {
     shape
 }
 
-/// Whether JSON ends with this key and its colon. A key that only ends alike has a backslash before
-/// the quote.
+/// Whether JSON ends with `{"key":` or `,"key":`. The brace or comma rules out a longer key with an
+/// escaped quote, such as `"x\"key":`.
 fn ends_with_key(json: &[u8], key: &str) -> bool {
     let Some(json) = json.strip_suffix(b"\":") else { return false };
     matches!(json.strip_suffix(key.as_bytes()), Some([.., b'{' | b',', b'"']))

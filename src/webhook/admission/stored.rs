@@ -40,23 +40,26 @@ pub trait Stored: Debug + Send + Sync {
     }
 }
 
-/// Prepares a stored Etcd for the rules, with what the other Etcds of its cluster say.
-pub(super) fn with_others<'a>(mut view: View<'a>, stored: Option<&dyn Stored>) -> View<'a> {
+/// Adds to an Etcd's view what only the other stored Etcds show: which of them have joined this
+/// one, and how many of its source members belong to a hibernated Etcd.
+pub(super) fn with_joins<'a>(mut view: View<'a>, stored: Option<&dyn Stored>) -> View<'a> {
     let Some(stored) = stored else { return view };
-    // etcd-warden's controller reads the cluster's own member list, and reports it in the status.
-    if view.has_finalizer(LEAVE_FINALIZER) {
+    // Only our own controller sets this finalizer. It reports the cluster's real member list in the
+    // status, so the rules needn't infer anything from other Etcds.
+    let is_run_by_our_controller = view.has_finalizer(LEAVE_FINALIZER);
+    if is_run_by_our_controller {
         return view;
     }
 
-    // Most Kubernetes clusters have no join, and so need no URLs.
+    // The URLs are computed only if some Etcd names a source, which is rare.
     let urls = LazyCell::new(|| PeerUrls::from_view(&view));
     let mut joiners: Vec<Joiner> = Vec::new();
     stored.visit_joins(&mut |join| joiners.extend(join.as_joiner_of(&urls)));
 
     let sources = source_peers(&view);
-    let owners = sources.iter().filter_map(|peer| peer.etcd());
+    let source_etcds = sources.iter().filter_map(|peer| peer.etcd());
     view.hibernated_sources =
-        owners.filter(|(namespace, name)| stored.is_hibernated(namespace, name)).count();
+        source_etcds.filter(|(namespace, name)| stored.is_hibernated(namespace, name)).count();
     view.joiners = joiners;
     view
 }
@@ -88,35 +91,36 @@ pub enum Lookup {
 pub(super) fn validate_scale(
     change: &UpdatePair<'_>,
     namespace: &str,
-    stored: Option<&str>,
-    others: Option<&dyn Stored>,
+    etcd_json: Option<&str>,
+    stored: Option<&dyn Stored>,
     validate: impl Fn(&Request<'_>) -> Findings,
 ) -> Result<Findings, Rejection> {
-    let (Some(stored), Some(old), Some(new)) =
-        (stored, replicas(&change.old), replicas(&change.new))
+    let (Some(etcd_json), Some(old_replicas), Some(new_replicas)) =
+        (etcd_json, replicas(&change.old), replicas(&change.new))
     else {
         return Ok(validate_scale_alone(change, namespace, validate));
     };
-    let Some(etcd) = parse_stored(stored) else {
+    let Some(etcd) = parse_stored(etcd_json) else {
         let why =
             "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself";
         return Err(Rejection::not_yet(why.to_owned()));
     };
 
-    let old = with_replicas(etcd.clone(), old);
-    let new = with_replicas(etcd, new);
-    let old = with_others(View::new(&old, namespace), others);
-    let new = View::new(&new, namespace);
+    let old_etcd = with_replicas(etcd.clone(), old_replicas);
+    let new_etcd = with_replicas(etcd, new_replicas);
+    let old = with_joins(View::new(&old_etcd, namespace), stored);
+    let new = View::new(&new_etcd, namespace);
 
     let mut found = validate(&Request::Update { old: &old, new: &new });
-    // A Scale has no other field that the user could fix, and only the number has changed.
+    // Reports each rejection at `spec.replicas`, the only field of a Scale that the user can fix.
     for finding in found.all.iter_mut().filter(|finding| finding.level == RuleLevel::Reject) {
         finding.move_to(REPLICAS);
     }
     Ok(found)
 }
 
-/// Runs the few rules that need only the numbers, and warns that the others haven't run.
+/// Validates a Scale without its Etcd. Runs the few rules that need only the old and the new
+/// replica count, and warns that the others haven't run.
 fn validate_scale_alone(
     change: &UpdatePair<'_>,
     namespace: &str,
@@ -142,9 +146,9 @@ fn replicas<'a>(scale: &Etcd<'a>) -> Option<Field<Int32>> {
     scale.spec.get().map(|spec: &Spec<'a>| spec.replicas.clone())
 }
 
-/// Returns the Etcd that a Scale belongs to, or `None` if the Scale is validated alone. Returns an
-/// error if the Etcd isn't known yet.
-pub(super) fn look_up(
+/// Returns the Etcd that a Scale belongs to, as JSON. Returns `None` if the server knows no stored
+/// Etcds at all, or if the Scale's `spec` is malformed, and an error if the Etcd isn't known yet.
+pub(super) fn look_up_scaled_etcd(
     change: &UpdatePair<'_>,
     namespace: &str,
     stored: Option<&dyn Stored>,

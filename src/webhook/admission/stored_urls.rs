@@ -1,4 +1,5 @@
-//! The URLs of the stored object, whose spelling an update keeps.
+//! Looks up the URLs of the stored object for `/mutate`. If an update writes `https://A:2380/`
+//! where `https://a:2380` is stored, the stored spelling stays.
 
 use std::collections::HashMap;
 
@@ -14,7 +15,7 @@ pub(super) enum PortRule {
     Optional,
 }
 
-/// The stored peer URLs of one member.
+/// The stored URLs of one member. Both fields are `None` for an entry of the wrong type.
 #[derive(Default)]
 pub(super) struct StoredList<'s, 'a> {
     pub(super) member: Option<&'s str>,
@@ -50,26 +51,28 @@ impl<'s, 'a> StoredLists<'s, 'a> {
     /// `index`.
     pub(super) fn of_member(&self, index: usize, name: Option<&str>) -> StoredUrls<'_> {
         let urls = name.and_then(|name| self.by_name.get(name)).copied();
-        let in_place = match self.lists.get(index) {
+        let at_same_index = match self.lists.get(index) {
             Some(list) if list.member == name => list.urls,
             _ => None,
         };
-        StoredUrls { urls, in_place, port: PortRule::Required }
+        StoredUrls { urls, at_same_index, port: PortRule::Required }
     }
 }
 
 /// The stored URLs that one list is compared with.
 pub(super) struct StoredUrls<'s> {
+    /// The URLs whose spellings are kept: those of the stored member with the same name.
     pub(super) urls: Option<&'s Texts<'s>>,
-    /// The stored list at the same index, if that list's member has the same name or also has none.
-    pub(super) in_place: Option<&'s Texts<'s>>,
+    /// The URLs of the stored member at the same index, unless the two members' names differ. This
+    /// only serves to recognize an unchanged list, even that of a member without a name.
+    pub(super) at_same_index: Option<&'s Texts<'s>>,
     pub(super) port: PortRule,
 }
 
 impl<'s> StoredUrls<'s> {
-    /// Whether a list equals the stored list, so that no URL is new.
+    /// Whether a list equals the stored list at the same index, so that no URL is new.
     pub(super) fn equals(&self, urls: &Texts<'_>) -> bool {
-        self.in_place.is_some_and(|stored| stored == urls)
+        self.at_same_index.is_some_and(|stored| stored == urls)
     }
 
     /// Lists the stored URLs as they are written.

@@ -44,6 +44,7 @@ fn resource(request: &Request<'_>) -> &'static str {
         return "other";
     }
     match request.subresource.text().unwrap_or_default() {
+        // A value of the wrong type has no text either, but doesn't count as absent.
         "" if !request.subresource.is_wrong() => "etcds",
         "status" => "etcds/status",
         "scale" => "etcds/scale",
@@ -51,24 +52,28 @@ fn resource(request: &Request<'_>) -> &'static str {
     }
 }
 
-/// Explains a request with another operation or resource. The webhook configuration is only to
-/// blame for a request that an API server may have sent.
+/// Explains a request whose operation or resource the server doesn't validate. If an API server has
+/// sent it, the fix is to correct the webhook configuration. If a person has written the review,
+/// the fix says what to write instead.
 pub(super) fn explain_unknown_target(request: &Request<'_>, target: RequestTarget) -> InputFinding {
     if let Some(problem) = describe_missing_resource(request) {
         return InputFinding::new(problem, suggest_resource());
     }
-    if target.operation == "other" && request.operation.text() != Some("CONNECT") {
+    // `CONNECT` is no typo: Kubernetes has that operation, but this server doesn't validate it.
+    let is_mistyped = target.operation == "other" && request.operation.text() != Some("CONNECT");
+    if is_mistyped {
         return explain_operation(request);
     }
 
+    // An API server always sends `requestResource`, which a person hardly ever writes.
+    let is_from_api_server = request.original_resource.is_set();
     let fix = match target.resource {
-        _ if request.original_resource.is_set() => {
-            "correct the rules of the webhook configuration".into()
-        }
+        _ if is_from_api_server => "correct the rules of the webhook configuration".into(),
         "other" if is_about_etcds(request) => {
             "write \"subResource\": \"status\" or \"scale\", or remove it".into()
         }
         "other" => suggest_resource(),
+        // The resource is known, so the operation doesn't fit it. `UPDATE` fits all three.
         _ => "write \"operation\": \"UPDATE\"".into(),
     };
     InputFinding::new(plain(describe_target(request, target)), fix)
@@ -81,6 +86,7 @@ fn suggest_resource() -> Phrase {
     ))
 }
 
+/// Says why a request has no `resource.resource`. Returns `None` if it has one.
 fn describe_missing_resource(request: &Request<'_>) -> Option<Phrase> {
     let field = match &request.resource {
         Field::Set(resource) if resource.resource.is_set() => return None,
@@ -90,6 +96,8 @@ fn describe_missing_resource(request: &Request<'_>) -> Option<Phrase> {
         Field::Set(_) => "request.resource.resource",
         Field::Absent => "request.resource",
     };
+    // For an Etcd, `complete` has filled in an absent field. So either the request is about another
+    // kind, or the field has the wrong type.
     let Some(kind) = request.named_kind().filter(|kind| *kind != etcd::KIND) else {
         return Some(phrase!("{} is no string", field));
     };

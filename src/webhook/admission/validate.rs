@@ -10,7 +10,7 @@ use super::ownership::move_ownership;
 use super::policy::{Audited, Enforcement, Policy};
 use super::prepare::{is_conflict, prepare};
 use super::review::{Body, NoReview, Request};
-use super::stored::{Stored, look_up, validate_scale, with_others};
+use super::stored::{Stored, look_up_scaled_etcd, validate_scale, with_joins};
 use super::typed;
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use crate::rules::{self, EffectiveLevels, Finding, Findings, View};
@@ -19,7 +19,7 @@ use crate::webhook::audit::Stage;
 /// Why the rules have not run on a body.
 pub(crate) enum CheckError {
     NoReview(NoReview),
-    /// The review is rejected without a rule.
+    /// The request is rejected before any rule runs, for example because it isn't about an Etcd.
     Rejected(Rejection),
 }
 
@@ -43,6 +43,7 @@ pub(super) fn validate(
     policy: &Policy,
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
+    // The second entry of `/mutate` only changes the mark, which causes the next call.
     if context.call == Call::Second {
         return Ok(Findings::default());
     }
@@ -54,28 +55,34 @@ pub(super) fn validate(
         context.ownership = move_ownership(context.body, &respelled_endpoints);
         context.patch = patch;
         context.patch_warnings = warnings;
+        // The API server rejects an update of an outdated `resourceVersion` itself.
         if is_conflict(&case) {
             return Ok(Findings::default());
         }
+        // Resets the fields that the API server resets before `/validate`, such as the status.
         prepare(&mut case);
     }
     if let Case::UpdateScale(change) = &case {
-        context.scaled = look_up(change, &context.namespace, stored)?;
+        context.scaled = look_up_scaled_etcd(change, &context.namespace, stored)?;
     }
 
     let mut found = run_rules(&case, context, policy, stored)?;
     let has_violation = found.violations().next().is_some();
-    if context.stage == Stage::Mutate && !(context.call.decides() && has_violation) {
-        // The call that decides returns the other warnings, so that each is given once.
+    let decides_on_violation = context.call.decides() && has_violation;
+    if context.stage == Stage::Mutate && !decides_on_violation {
+        // Leaves the warnings and the overrides to a later call, so that each is reported once.
         found.all.retain(Finding::is_violation);
         found.overrides.clear();
         return Ok(found);
     }
 
+    // A ratcheted violation is one that the stored object already has. It is worth a warning only
+    // if the request changes the spec.
     if found.has_ratcheted() && context.keeps_spec() {
         found.remove_ratcheted();
     }
     if policy.enforcement == Enforcement::Deny {
+        // If the request is rejected, this drops the warnings about effects that it won't have.
         found.enforce();
     }
 
@@ -100,40 +107,42 @@ fn run_rules(
     stored: Option<&dyn Stored>,
 ) -> Result<Findings, Rejection> {
     let view = |etcd| View::new(etcd, &context.namespace);
-    let check_request = |request: &rules::Request<'_>| check_request(request, context, policy);
+    let check =
+        |request: &rules::Request<'_>| check_subresource_or_deletion(request, context, policy);
 
     Ok(match case {
         Case::Create(new) => check_write(view(new), None, context, policy, stored),
         Case::Update(UpdatePair { old, new }) => {
-            let old = with_others(view(old), stored);
+            let old = with_joins(view(old), stored);
             check_write(view(new), Some(&old), context, policy, stored)
         }
         Case::UpdateStatus(UpdatePair { old, new }) => {
-            check_request(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
+            check(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {
             let scaled = context.scaled.as_deref();
-            validate_scale(change, &context.namespace, scaled, stored, check_request)?
+            validate_scale(change, &context.namespace, scaled, stored, check)?
         }
         Case::Delete(old) => {
             let old = View { is_orphaning: context.is_orphaning, ..view(old) };
-            check_request(&rules::Request::Delete(&with_others(old, stored)))
+            check(&rules::Request::Delete(&with_joins(old, stored)))
         }
     })
 }
 
 /// Runs the rules on a deletion, or on an update of a subresource.
-fn check_request(
+fn check_subresource_or_deletion(
     request: &rules::Request<'_>,
     context: &ReviewContext<'_>,
     policy: &Policy,
 ) -> Findings {
     let warnings = Vec::from_iter(check_namespace(request, policy));
-    find(request, &context.levels, &context.user.name, policy, warnings)
+    run_catalogue(request, &context.levels, &context.user.name, policy, warnings)
 }
 
-/// Runs the catalogue, and looks for overrides if the audit log would record them.
-fn find(
+/// Runs the catalogue. If there is an audit log, also looks for *overrides*: the annotations and
+/// the exemptions in `--rule-levels` that let the request pass a rule.
+fn run_catalogue(
     request: &rules::Request<'_>,
     levels: &EffectiveLevels,
     user: &str,
@@ -145,10 +154,12 @@ fn find(
         return find_at(levels, more_warnings);
     }
 
-    let strict = levels.without_exemptions().map(|strict| find_at(strict, more_warnings.clone()));
+    // A second run without the exemptions shows which rules they have kept from rejecting.
+    let strict_levels = levels.without_exemptions();
+    let strict_findings = strict_levels.map(|strict| find_at(strict, more_warnings.clone()));
     let mut found = find_at(levels, more_warnings);
-    if let Some(strict) = strict {
-        let exempted = rules::find_exempted(&found, &strict);
+    if let Some(strict_findings) = strict_findings {
+        let exempted = rules::find_exempted(&found, &strict_findings);
         found.overrides.extend(exempted);
     }
     found.overrides.extend(rules::find_overrides(request, &policy.rules, user, levels));
@@ -165,8 +176,9 @@ fn check_write(
     stored: Option<&dyn Stored>,
 ) -> Findings {
     let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, policy));
-    let more_warnings = overlap.into_iter().chain(bare_keys(context.body)).collect();
-    find_in_write(&new, old, &context.levels, &context.user.name, policy, more_warnings)
+    let keys_without_value = bare_keys(context.body);
+    let more_warnings = overlap.into_iter().chain(keys_without_value).collect();
+    run_catalogue_on_write(&new, old, &context.levels, &context.user.name, policy, more_warnings)
 }
 
 /// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are the warnings
@@ -179,10 +191,10 @@ pub(crate) fn validate_write(
     more_warnings: Vec<Finding>,
 ) -> Findings {
     let levels = policy.levels.of_etcd(new.namespace, new.name());
-    find_in_write(new, old, &levels, user, policy, more_warnings)
+    run_catalogue_on_write(new, old, &levels, user, policy, more_warnings)
 }
 
-fn find_in_write(
+fn run_catalogue_on_write(
     new: &View<'_>,
     old: Option<&View<'_>>,
     levels: &EffectiveLevels,
@@ -197,10 +209,11 @@ fn find_in_write(
     let mut warnings = rules::not_allowed(new, old, &policy.rules, &policy.allowances);
     warnings.extend(check_namespace(&request, policy));
     warnings.extend(more_warnings);
-    find(&request, levels, user, policy, warnings)
+    run_catalogue(&request, levels, user, policy, warnings)
 }
 
-/// Warns of a request that waits for a controller, in a namespace that has none.
+/// Warns if no controller watches the namespace, and the request needs one: a creation, a change of
+/// the spec, or a deletion that waits for the controller's finalizer.
 fn check_namespace(request: &rules::Request<'_>, policy: &Policy) -> Option<Finding> {
     use rules::Request::{Create, Delete, Update, UpdateScale, UpdateStatus};
 

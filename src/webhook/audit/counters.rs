@@ -56,13 +56,14 @@ pub(crate) struct Counters {
     pub failed: Family<SinkErrorLabel, Counter>,
     /// Rotations of the file.
     pub rotations: Counter,
-    /// Number of the last record that is late; `written_through` is the number of the last written
-    /// one. Records are numbered from 1 in the order of the queue. With a flag instead of numbers,
-    /// a late report could set the flag after the write that should clear the flag, which would
-    /// then stay set.
-    behind: Arc<AtomicU64>,
-    written_through: Arc<AtomicU64>,
+    /// Number of the last record that wasn't written in time. Records are numbered from 1 in the
+    /// order of the queue.
+    last_late: Arc<AtomicU64>,
+    /// Number of the last record that is written.
+    last_written: Arc<AtomicU64>,
+    /// Why the last write has failed.
     write_failure: Arc<ArcSwapOption<String>>,
+    /// What is wrong although writes succeed.
     defect: Arc<ArcSwapOption<String>>,
 }
 
@@ -84,7 +85,9 @@ impl Counters {
 
     /// Whether a record failed and hasn't been written since.
     pub(crate) fn degraded(&self) -> bool {
-        self.behind.load(Ordering::SeqCst) > self.written_through.load(Ordering::SeqCst)
+        // Two numbers avoid a race that a flag would have: a review that times out could set the
+        // flag just after the writer has cleared it, and it would stay set.
+        self.last_late.load(Ordering::SeqCst) > self.last_written.load(Ordering::SeqCst)
     }
 
     /// Counts a failed record.
@@ -94,7 +97,7 @@ impl Counters {
 
     /// Marks the record `number` as late: the record should be in the log by now.
     pub(crate) fn mark_late(&self, number: u64) {
-        self.behind.fetch_max(number, Ordering::SeqCst);
+        self.last_late.fetch_max(number, Ordering::SeqCst);
     }
 
     /// Returns why the last write has failed, if it has.
@@ -112,7 +115,7 @@ impl Counters {
         self.defect.load_full()
     }
 
-    /// Like [`Counters::set_write_failure`], for a defect.
+    /// Sets or clears the [defect](Self::defect). Returns whether that begins or ends a defect.
     pub(super) fn set_defect(&self, cause: Option<String>) -> bool {
         replace_cause(&self.defect, cause)
     }
@@ -120,16 +123,17 @@ impl Counters {
     /// Counts `records` more written records, the last of which is `number`.
     pub(crate) fn count_written(&self, records: u64, number: u64) {
         self.written.inc_by(records);
-        self.written_through.fetch_max(number, Ordering::SeqCst);
+        self.last_written.fetch_max(number, Ordering::SeqCst);
     }
 }
 
-/// Only one thread at a time calls this.
+/// Stores a cause, and returns whether that changes `None` to `Some` or back. Load and store
+/// needn't be one atomic step, since only one thread at a time calls this.
 fn replace_cause(shared: &ArcSwapOption<String>, cause: Option<String>) -> bool {
-    let has_failed = shared.load().is_some();
-    let fails = cause.is_some();
-    if has_failed || fails {
+    let was_set = shared.load().is_some();
+    let is_set = cause.is_some();
+    if was_set || is_set {
         shared.store(cause.map(Arc::new));
     }
-    has_failed != fails
+    was_set != is_set
 }

@@ -34,8 +34,8 @@ impl Format {
         match self {
             Self::Json => {
                 serde_json::to_writer(&mut line, record)?;
-                if let Cow::Owned(escaped) = printable_json(&line) {
-                    line = escaped;
+                if let Cow::Owned(printable) = printable_json(&line) {
+                    line = printable;
                 }
             }
             Self::Text { coloured } => line = to_text(record, coloured).into_bytes(),
@@ -63,8 +63,8 @@ fn to_text(record: &Record, coloured: bool) -> String {
         escaped(if record.user.name.is_empty() { UNKNOWN_USER } else { &record.user.name }),
     );
 
-    // The violation of a rule with the level `warn` is among the warnings.
     for Finding { rule, field, message, .. } in &record.violations {
+        // The violation of a rule with the level `warn` is printed below, among the warnings.
         if record.levels.get(*rule).is_some_and(|level| level == "warn") {
             continue;
         }

@@ -73,15 +73,16 @@ impl<M: Medium> LineAppender<M> {
         };
 
         let (written, result) = self.write_all(&batch);
-        let (whole, rest) = whole_lines(lines, written);
-        if rest > 0 {
-            self.torn = TornTail::Bytes(rest);
+        let (whole, torn_bytes) = whole_lines(lines, written);
+        if torn_bytes > 0 {
+            self.torn = TornTail::Bytes(torn_bytes);
             // A repair that fails now is tried again before the next batch.
             let _ = self.repair_torn_line();
         }
         Appended { whole, rotated, result }
     }
 
+    /// Returns how many bytes were written, even if a write has failed.
     fn write_all(&mut self, batch: &[u8]) -> (usize, io::Result<()>) {
         let mut written = 0;
         while let Some(rest) = batch.get(written..).filter(|rest| !rest.is_empty()) {
@@ -96,6 +97,7 @@ impl<M: Medium> LineAppender<M> {
         (written, Ok(()))
     }
 
+    /// Removes the torn line. If the medium can't do that, the next call ends the line instead.
     fn repair_torn_line(&mut self) -> io::Result<()> {
         match self.torn {
             TornTail::Nothing => {}

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 pub(super) struct LogLock(Vec<OwnedFd>);
 
 impl LogLock {
-    /// Locks a log that exists.
+    /// Locks a log that exists, with up to three locks. The lock file next to `log` is required. A
+    /// lock file next to a link's target and an abstract socket are added if possible.
     pub(super) fn take(log: &Path) -> Result<Self, TryLockError> {
         let mut lock = Self(vec![lock_file(log)?]);
         let Ok(target) = log.canonicalize() else { return Ok(lock) };
@@ -24,8 +25,8 @@ impl LogLock {
         Ok(lock)
     }
 
-    /// Keeps an additional lock. Fails only if another server holds that lock, since a link may
-    /// lead into a directory that this server can't write to.
+    /// Keeps an additional lock. Fails only if another server holds that lock. Other errors are
+    /// ignored, since a link may lead into a directory that this server can't write to.
     fn add_if_possible(
         &mut self,
         attempt: Result<OwnedFd, TryLockError>,
@@ -59,15 +60,16 @@ fn lock_file(log: &Path) -> Result<OwnedFd, TryLockError> {
     Ok(file.into())
 }
 
-/// Binds an abstract socket that is named after the log. Unlike the lock file, the socket survives
-/// `rm audit.log*`.
+/// Binds an abstract socket that is named after the log. Only one process can bind a name, so that
+/// works as a lock. Unlike the lock file, the socket survives `rm audit.log*`.
 #[cfg(target_os = "linux")]
 fn reserve_name(log: &Path) -> Result<OwnedFd, TryLockError> {
     use std::os::linux::net::SocketAddrExt;
     use std::os::unix::fs::MetadataExt;
     use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-    // Containers on one network can have different directories at one path.
+    // The containers of a pod share abstract sockets, but may have different directories at one
+    // path. So the name includes the directory's device and inode.
     let directory = log.parent().unwrap_or(log).metadata().map_err(TryLockError::Error)?;
     let identity = format!("{}:{}:{}", directory.dev(), directory.ino(), log.display());
     let name = format!("etcd-warden/audit/{}", crate::base::text::sha256(identity.as_bytes()));

@@ -1,4 +1,5 @@
-//! What the further destinations of records share: the cluster's ConfigMaps, and Events.
+//! Audit records also go to two *recipients* apart from the audit log: ConfigMaps in the cluster,
+//! and Events. This file has their trait, their error state and their queue.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Display;
@@ -9,7 +10,7 @@ use prometheus_client::metrics::counter::Counter;
 
 use super::Record;
 
-/// Gets each record next to the audit log.
+/// Gets a copy of each record that goes to the audit log.
 pub trait Recipient: Send + Sync {
     /// Takes a record and its line of JSON. A review waits for this call, so it must do no I/O.
     fn receive(&self, record: &Record, line: &[u8]);
@@ -29,12 +30,12 @@ impl Delivery {
         self.failure.load_full()
     }
 
-    /// Counts a failure, and logs it unless it repeats the last one.
-    pub(crate) fn fail(&self, what: &'static str, error: &dyn Display) {
+    /// Counts a failure, and logs it with `message` unless it repeats the last error.
+    pub(crate) fn fail(&self, message: &'static str, error: &dyn Display) {
         self.errors.inc();
         let error = Arc::new(error.to_string());
         if self.failure.swap(Some(Arc::clone(&error))).is_none_or(|last| last != error) {
-            tracing::error!(%error, "{what}");
+            tracing::error!(%error, "{message}");
         }
     }
 

@@ -42,7 +42,7 @@ pub struct Record {
     pub field_manager: Option<String>,
     /// Whether the request was a dry run, which stores nothing.
     pub dry_run: bool,
-    /// `warn` if the request was allowed only because violations are warnings; otherwise `None`.
+    /// `warn` if the request was allowed only because of `--enforcement warn`; otherwise `None`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enforcement: Option<&'static str>,
     /// The answer's HTTP-like status code, if the request was rejected or would have been.
@@ -57,7 +57,7 @@ pub struct Record {
     /// Number of violations that the record omits.
     #[serde(skip_serializing_if = "is_zero")]
     pub violations_left_out: usize,
-    /// The safeguards that the request got past or lifted.
+    /// The annotations and exemptions that let the request pass a rule, or that it has set.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
     /// The warnings, at most a hundred.
@@ -75,13 +75,14 @@ pub struct Record {
     pub manifest_bytes: Option<usize>,
     /// For an update: the places where the stored object differs from the manifest. Managed fields
     /// and the last-applied annotation are ignored there, too. An empty list means that the
-    /// manifest changes nothing. `None` if either of the two was too long for a record.
+    /// manifest changes nothing. `None` if the manifest or this list was too long for a record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<Vec<Before>>,
     /// Time from receiving the request's head to the decision. The server sets this field.
     pub duration_micros: u64,
     /// The level of each violated rule whose level the administrator has changed, and of each rule
-    /// that is off. Under `*=off`: that entry, and each level that isn't off.
+    /// that is off. If `--rule-levels` switches all rules off with `*=off`, this has that entry and
+    /// its exceptions instead.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub levels: RecordedLevels,
 }
@@ -153,17 +154,22 @@ impl Finding {
     }
 }
 
-/// A safeguard that a request got past or lifted.
+/// A way in which a request has bypassed a rule, or has weakened a protection:
+///
+/// | fields that are set | meaning |
+/// |---|---|
+/// | both | the annotation has let the request pass the rule |
+/// | only `annotation` | the request has written this annotation, which lifts a protection |
+/// | only `rule` | an exemption has let the request pass: a level for this Etcd, or with a date |
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, expecting = "an object with an annotation or a rule")]
 #[non_exhaustive]
 pub struct Override {
-    /// The annotation that let the request pass `rule`. Without `rule`, the request has written
-    /// this annotation.
+    /// The annotation's key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub annotation: Option<String>,
-    /// The rule that would have rejected the request, or the warning `protection-lowered`. Without
-    /// `annotation`, a level for this Etcd or with a date let the request pass the rule.
+    /// The rule that would have rejected the request. The value `protection-lowered` is no rule,
+    /// but says that the request has got that warning.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
 }
@@ -270,11 +276,11 @@ pub enum Decision {
     /// The request was rejected.
     #[serde(rename = "rejected")]
     Rejected,
-    /// The request has violations, but was allowed because they are warnings: all of them, or those
-    /// of these rules.
+    /// The request has violations, but was allowed: the server runs with `--enforcement warn`, or
+    /// each violated rule has the level `warn`.
     #[serde(rename = "warned")]
     Warned,
-    /// `/mutate` found violations, and let the request continue to the step that rejects it.
+    /// `/mutate` found violations, but left the decision to the CRD's validation or a later call.
     #[serde(rename = "found")]
     Found,
 }

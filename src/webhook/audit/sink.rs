@@ -36,7 +36,7 @@ pub(crate) struct Sink {
 
 impl Sink {
     /// Starts the writer thread. The returned receiver resolves when that thread has ended.
-    /// `counters` are those that the medium has too.
+    /// Pass the `counters` with which the medium was opened, since it reports its defects there.
     pub(crate) fn start(
         medium: impl Medium + 'static,
         bounds: Bounds,
@@ -45,14 +45,14 @@ impl Sink {
         let queue = Arc::new(AuditQueue::new(bounds.queue_bytes));
         let writer = AuditWriter::new(medium, Arc::clone(&queue), counters.clone());
 
-        let (ended, end) = oneshot::channel();
+        let (exit_sender, exit_receiver) = oneshot::channel();
         thread::Builder::new().name("audit".into()).spawn(move || {
             // Dropped when the thread ends, even by a panic.
-            let _ended: oneshot::Sender<()> = ended;
+            let _exit_sender: oneshot::Sender<()> = exit_sender;
             writer.run();
         })?;
 
-        Ok((Self { queue, waiters: Semaphore::new(bounds.waiters), counters }, end))
+        Ok((Self { queue, waiters: Semaphore::new(bounds.waiters), counters }, exit_receiver))
     }
 
     /// Returns the log's counters.
@@ -76,6 +76,7 @@ impl Sink {
             return Err(SinkError::too_large);
         }
         let Ok(_permit) = self.waiters.try_acquire() else {
+            // Too many reviews wait already, so this one queues its line without waiting.
             let number = self.enqueue(line, None)?;
             self.counters.mark_late(number);
             return Err(SinkError::waiters_full);
@@ -88,6 +89,7 @@ impl Sink {
                 self.counters.mark_late(number);
                 Err(SinkError::timeout)
             }
+            // The writer has dropped the sender, so it has stopped.
             Ok(Err(_)) => Err(SinkError::closed),
             Ok(Ok(written)) => written,
         }
@@ -99,6 +101,8 @@ impl Sink {
         sender: Option<oneshot::Sender<WriteResult>>,
     ) -> Result<u64, SinkError> {
         self.queue.push(line, sender).map_err(|PushError { cause, last_accepted }| {
+            // A rejected line has no number. The log counts as degraded until the lines before it
+            // are written.
             self.counters.mark_late(last_accepted);
             cause
         })

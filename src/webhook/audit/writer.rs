@@ -37,7 +37,9 @@ impl<M: Medium> AuditWriter<M> {
     /// Runs until the queue is closed and empty. Lines that still can't be written then are lost.
     pub(super) fn run(mut self) {
         loop {
-            let wait = (!self.unwritten.is_empty()).then_some(RETRY_EVERY);
+            // With nothing to retry, the writer waits for the next line without a limit.
+            let has_failed_lines = !self.unwritten.is_empty();
+            let wait = has_failed_lines.then_some(RETRY_EVERY);
             match self.queue.take(BATCH_BYTES, wait) {
                 TakenLines::Some(batch) => self.unwritten.extend(batch),
                 TakenLines::Nothing => {}
@@ -58,7 +60,7 @@ impl<M: Medium> AuditWriter<M> {
             let Appended { whole, rotated, result } = self.lines.append(&lines);
             self.counters.rotations.inc_by(u64::from(rotated));
             self.acknowledge(whole);
-            self.log_result(&result);
+            self.report_result(&result);
 
             if result.is_err() {
                 return self.fail_waiting_reviews();
@@ -66,8 +68,9 @@ impl<M: Medium> AuditWriter<M> {
         }
     }
 
-    fn acknowledge(&mut self, whole: usize) {
-        let written: Vec<QueuedLine> = self.unwritten.drain(..whole).collect();
+    /// Removes the first `line_count` lines, which are written now, and notifies their reviews.
+    fn acknowledge(&mut self, line_count: usize) {
+        let written: Vec<QueuedLine> = self.unwritten.drain(..line_count).collect();
         self.queue.done(written.iter().map(|entry| entry.line.len()).sum());
         if let Some(last) = written.last() {
             self.counters.count_written(written.len() as u64, last.number);
@@ -77,6 +80,7 @@ impl<M: Medium> AuditWriter<M> {
         }
     }
 
+    /// Lets the waiting reviews go on with an error. Their lines stay for the next attempt.
     fn fail_waiting_reviews(&mut self) {
         for entry in &mut self.unwritten {
             self.counters.mark_late(entry.number);
@@ -84,9 +88,11 @@ impl<M: Medium> AuditWriter<M> {
         }
     }
 
-    /// Logs only the first failure, and the recovery.
-    fn log_result(&self, result: &io::Result<()>) {
-        if !self.counters.set_write_failure(result.as_ref().err().map(ToString::to_string)) {
+    /// Stores the result for readiness. Logs only the first failure, and the recovery.
+    fn report_result(&self, result: &io::Result<()>) {
+        let cause = result.as_ref().err().map(ToString::to_string);
+        let begins_or_ends_failure = self.counters.set_write_failure(cause);
+        if !begins_or_ends_failure {
             return;
         }
 
@@ -99,6 +105,7 @@ impl<M: Medium> AuditWriter<M> {
     }
 }
 
+/// Returns the first lines that have at most `limit` bytes together, but at least one.
 fn first_lines(entries: &[QueuedLine], limit: usize) -> Vec<&[u8]> {
     let mut lines = Vec::new();
     let mut bytes = 0;

@@ -1,4 +1,5 @@
-//! The records that wait for the next write, within a limit of memory.
+//! Holds the audit records that wait to be written to a *segment*, which is one of the log's
+//! ConfigMaps. Records that exceed the memory limit are dropped, and only counted.
 
 use std::collections::HashSet;
 
@@ -18,7 +19,7 @@ const LINE_BYTES: usize = 16 * 1024;
 pub(super) struct Backlog {
     lines: FairQueue<Line>,
     bytes: usize,
-    /// The records that were dropped here, and that no segment counts yet.
+    /// Counts of the records that were dropped here. The next write adds them to its segment.
     dropped: Dropped,
 }
 
@@ -49,7 +50,8 @@ impl Backlog {
         (lines.into_turns(), dropped)
     }
 
-    /// Returns what a write has left over to the front of the queue.
+    /// Puts lines and counts that a write hasn't stored back, ahead of the lines that have arrived
+    /// since.
     pub(super) fn put_back(&mut self, lines: Vec<Line>, dropped: &Dropped) {
         let (newer, newly_dropped) = self.take();
         self.dropped = newly_dropped;
@@ -61,7 +63,8 @@ impl Backlog {
     }
 }
 
-/// Returns the line that is kept of a record. `json` is the line of the audit log.
+/// Returns the line to store for a record: `json`, its line in the audit log, or a shortened form
+/// if that is too long.
 pub(super) fn line_to_keep(record: &Record, json: &[u8]) -> Line {
     let text = if json.len() <= LINE_BYTES { json.to_vec() } else { shorten(record.clone()) };
     let time = record.time.parse().unwrap_or_else(|_| Timestamp::now());
@@ -76,7 +79,7 @@ fn shorten(mut record: Record) -> Vec<u8> {
     }
 
     loop {
-        // It has been written as JSON before.
+        // This can't fail: the whole record was serialized for the audit log before.
         let line = Format::Json.line(&record).unwrap_or_default();
         if line.len() <= LINE_BYTES {
             return line;
@@ -95,18 +98,20 @@ fn shorten(mut record: Record) -> Vec<u8> {
     }
 }
 
-/// Omits the second half of the violations. Each rule's first one stays while others can go, since
-/// readers select and identify a record by its rules.
+/// Omits the second half of the violations. If possible, the first violation of each rule stays,
+/// since `audit` commands select and identify a record by its rules.
 fn halve_violations(record: &mut Record) {
     let count = record.violations.len();
-    let mut rules = HashSet::new();
+    let mut seen_rules = HashSet::new();
     let mut position = 0;
     record.violations.retain(|violation| {
         position += 1;
-        rules.insert(violation.rule) || position <= count / 2
+        let is_first_of_rule = seen_rules.insert(violation.rule);
+        is_first_of_rule || position <= count / 2
     });
 
-    if record.violations.len() == count {
+    let has_omitted_nothing = record.violations.len() == count;
+    if has_omitted_nothing {
         record.violations.truncate(count / 2);
     }
     record.violations_left_out += count - record.violations.len();

@@ -1,8 +1,11 @@
 //! Decides which one segment takes the waiting records, and which older records make room.
 //!
-//! In a full log, the namespace with the most records loses its oldest. A write changes one
-//! segment, so it can drop only records of that segment. It may drop those that belong to the
-//! eighth of the log that this rule would drop first. With one new record, it drops the very first.
+//! The log consists of a limited number of ConfigMaps, its *segments*. A write changes only one.
+//!
+//! In a full log, the namespace with the most records should lose its oldest, which [`Rank`]
+//! expresses as an order. But the first records in that order are spread over many segments. So the
+//! first eighth of the order counts as *expendable*, and a write may drop any expendable records of
+//! its segment.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -13,16 +16,18 @@ use jiff::Timestamp;
 
 use super::segment::{COMPRESSED_BYTES, Dropped, Header, Line, LineId, Segment, SegmentBuilder};
 
-/// One in so many records of a full log may be dropped. And a segment counts as full if less than
-/// one in so many of its bytes are free.
+/// One in so many records of a full log is expendable.
 const EXPENDABLE_SHARE: usize = 8;
 
-/// What the cluster has.
+/// A segment with less room counts as full, unless it can take all waiting records.
+const FREE_BYTES_MIN: usize = COMPRESSED_BYTES / 8;
+
+/// The log as it is stored in the cluster.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stored {
-    /// The segments that this release can read, by number.
+    /// The segments that this server can read and write, by number.
     pub(super) segments: BTreeMap<usize, Arc<Segment>>,
-    /// A number that has no ConfigMap yet.
+    /// The number for a new segment. `None` if no further ConfigMap can be created.
     pub(super) unused: Option<usize>,
 }
 
@@ -34,7 +39,7 @@ pub(super) struct Plan {
     /// The lines that have to wait for the next write.
     pub(super) left_over: Vec<Line>,
     /// How many dropped records this write adds to the log's count.
-    pub(super) dropped: u64,
+    pub(super) dropped_count: u64,
 }
 
 /// How soon a record is dropped: the greater, the sooner. The fields are compared in their order.
@@ -63,10 +68,11 @@ pub(super) fn plan(
     dropped: &Dropped,
     now: Timestamp,
 ) -> io::Result<Option<Plan>> {
-    // A write that has timed out may have succeeded.
+    // Skips the lines that are stored already: a write that has timed out may have succeeded.
     let known: HashSet<&LineId> = stored.ids().collect();
     waiting.retain(|line| !known.contains(&line.id));
 
+    // First choice: append to an existing segment.
     let roomiest = stored.segments.iter().max_by_key(|(_, segment)| segment.free_bytes());
     if let Some((&number, segment)) = roomiest {
         let draft = Draft {
@@ -77,14 +83,17 @@ pub(super) fn plan(
         };
         let appended = draft.fill(&waiting, dropped.clone(), now)?;
 
-        // A write that takes only a few records would delay the others.
+        // Each write is followed by a pause. So one that takes only some of the records is worth it
+        // only if the segment has a fair amount of room, and no new segment can be created.
+        let takes_all = appended.left_over.is_empty();
         let takes_some = appended.left_over.len() < waiting.len();
-        let has_room = takes_some && segment.free_bytes() >= COMPRESSED_BYTES / EXPENDABLE_SHARE;
-        if appended.left_over.is_empty() || (has_room && stored.unused.is_none()) {
+        let has_room = takes_some && segment.free_bytes() >= FREE_BYTES_MIN;
+        if takes_all || (has_room && stored.unused.is_none()) {
             return Ok(Some(appended));
         }
     }
 
+    // Second choice: create a segment. Last choice: drop stored records.
     let Some(number) = stored.unused else {
         return plan_in_full_log(stored, &waiting, dropped.clone(), now);
     };
@@ -94,6 +103,7 @@ pub(super) fn plan(
     draft.fill(&waiting, dropped.clone(), now).map(Some)
 }
 
+/// Plans a write that drops expendable records of one segment to make room for the waiting ones.
 fn plan_in_full_log(
     stored: &Stored,
     waiting: &[Line],
@@ -111,7 +121,8 @@ fn plan_in_full_log(
     };
     let is_expendable = |id: &LineId| rank_of(id) >= threshold;
 
-    // These would displace the records of namespaces that have fewer.
+    // A waiting record that is itself expendable is dropped at once. It would only displace a
+    // record that should stay longer.
     let (surplus, waiting): (Vec<&Line>, Vec<&Line>) =
         waiting.iter().partition(|line| is_expendable(&line.id));
     let waiting: Vec<Line> = waiting.into_iter().cloned().collect();
@@ -127,21 +138,24 @@ fn plan_in_full_log(
         Ok(Draft { number, header: segment.header.clone(), kept, expendable })
     };
 
-    // Some segment has at least the average number of expendable records.
-    let enough = waiting.len().min(expendable_count / stored.segments.len());
-    let candidates = stored.segments.iter().filter(|(_, it)| count_expendable(it) >= enough);
-    let first_to_lose = candidates.max_by_key(|(_, it)| it.ids.iter().map(rank_of).max());
-    let Some((&number, segment)) = first_to_lose else { return Ok(None) };
+    // A candidate has an expendable record for each waiting one. At most the average per segment is
+    // required, so that there is always a candidate.
+    let required = waiting.len().min(expendable_count / stored.segments.len());
+    let candidates = stored.segments.iter().filter(|(_, it)| count_expendable(it) >= required);
+    let with_highest_rank = candidates.max_by_key(|(_, it)| it.ids.iter().map(rank_of).max());
+    let Some((&number, segment)) = with_highest_rank else { return Ok(None) };
 
     let usual = make_draft(number, segment)?.fill(&waiting, dropped.clone(), now)?;
     let Some((first, others)) = waiting.split_first() else { return Ok(Some(usual)) };
-    if usual.left_over.len() < waiting.len() {
+    let takes_some = usual.left_over.len() < waiting.len();
+    if takes_some {
         return Ok(Some(usual));
     }
 
-    // That write would drop records and take none, and so might every later one.
-    let most_to_lose = stored.segments.iter().max_by_key(|(_, it)| count_expendable(it));
-    let Some((&number, segment)) = most_to_lose else { return Ok(None) };
+    // The waiting lines are too long for the room that this segment can free. Repeating that write
+    // might drop records forever, so the first line is now either stored or dropped.
+    let with_most_expendable = stored.segments.iter().max_by_key(|(_, it)| count_expendable(it));
+    let Some((&number, segment)) = with_most_expendable else { return Ok(None) };
     let single = make_draft(number, segment)?.take_or_drop(first, dropped, now)?;
     Ok(Some(Plan { left_over: others.to_vec(), ..single }))
 }
@@ -179,7 +193,8 @@ impl Draft {
             return Ok(at_end);
         }
 
-        // A line needs room for its whole length, but uses only that of its compressed form.
+        // Tries the line at the start. The builder only adds a line if it would fit uncompressed,
+        // which it does in an empty segment. Once compressed, it may leave room for the kept lines.
         self.kept.insert(0, line.clone());
         let at_start = self.fill(&[], dropped.clone(), now)?;
         if self.kept.iter().all(|kept| at_start.segment.ids.contains(&kept.id)) {
@@ -191,10 +206,12 @@ impl Draft {
         self.fill(&[], dropped, now)
     }
 
+    /// Builds the segment from the kept lines, then the waiting ones that fit, and then as many
+    /// expendable ones as still fit. If a waiting line is left over, no expendable one stays.
     fn fill(&self, waiting: &[Line], mut dropped: Dropped, now: Timestamp) -> io::Result<Plan> {
         let mut builder = SegmentBuilder::new();
         for line in &self.kept {
-            // Another release may have compressed it better.
+            // Even a kept line may not fit, if another release has compressed the segment better.
             if !builder.add(line)? {
                 dropped.add_record(&line.id.namespace, line.id.time);
             }
@@ -218,7 +235,7 @@ impl Draft {
         let mut header = Header { written_at: now, ..self.header.clone() };
         header.dropped.add_all(&dropped);
         let segment = builder.finish(header)?;
-        Ok(Plan { number: self.number, segment, left_over, dropped: dropped.count() })
+        Ok(Plan { number: self.number, segment, left_over, dropped_count: dropped.count() })
     }
 }
 

@@ -1,4 +1,5 @@
-//! The content of one ConfigMap: a header, and records as compressed lines of JSON.
+//! A *segment* is the content of one of the ConfigMaps that keep audit records in the cluster: a
+//! header, and records as compressed lines of JSON.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -33,10 +34,12 @@ const COUNTED_NAMESPACES: usize = 8;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Header {
-    /// The time from which on the servers have kept records, at the latest.
+    /// When the segment was created, or the time of the oldest record that waited then. The log
+    /// began no later.
     pub(crate) since: Timestamp,
     pub(crate) written_at: Timestamp,
-    /// The records that writers of this segment have dropped. The log's total is the sum.
+    /// The records that writers of this segment have dropped for lack of room. The log's total is
+    /// the sum over all segments.
     pub(crate) dropped: Dropped,
 }
 
@@ -74,6 +77,7 @@ impl Dropped {
 
     fn add(&mut self, namespace: &str, records: DroppedRecords) {
         let has_room = self.0.len() < COUNTED_NAMESPACES || self.0.contains_key(namespace);
+        // A review can name any text as its namespace, but a valid one is short.
         let key = if has_room && is_rfc1123_label(namespace) { namespace } else { Self::OTHERS };
 
         let sum = self.0.entry(key.to_owned()).or_default();
@@ -82,7 +86,7 @@ impl Dropped {
     }
 }
 
-/// What decides about a record's place in the log.
+/// Identifies a record. Its time and its namespace also decide how soon a full log drops it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LineId {
     pub(crate) time: Timestamp,
@@ -179,7 +183,8 @@ impl SegmentBuilder {
         }
 
         self.gzip.write_all(&line.text)?;
-        // Only after a flush is the output's length known. The next line still refers to this one.
+        // Only after a flush is the output's length known. A flush keeps gzip's window, so later
+        // lines still compress against this one.
         self.gzip.flush()?;
         self.plain_bytes += bytes;
         self.ids.push(line.id.clone());

@@ -1,4 +1,5 @@
-//! Reads and writes the ConfigMaps of the log, and caches them by resource version.
+//! Reads and writes the ConfigMaps that keep audit records in the cluster, and caches them by
+//! resource version. They are numbered, as in `etcd-warden-audit-07`, and each holds one segment.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,8 @@ const RECORDS_KEY: &str = "records.jsonl.gz";
 /// How long the log counts as full after a `ResourceQuota` has refused a further ConfigMap.
 const QUOTA_RETRY: Duration = Duration::from_mins(10);
 
-/// Helm, Argo CD and Flux take no object with only these labels for theirs.
+/// The labels of the ConfigMaps. They include none by which Helm, Argo CD or Flux would claim an
+/// object, and then prune it.
 const LABELS: [(&str, &str); 2] =
     [("app.kubernetes.io/name", "etcd-warden"), ("app.kubernetes.io/component", "audit-log")];
 
@@ -45,8 +47,9 @@ pub(crate) struct Store {
     api: Api<ConfigMap>,
     namespace: String,
     objects: BTreeMap<usize, Cached>,
-    /// Numbers whose ConfigMap was there although the list lacked it, as without its labels.
-    taken: Vec<usize>,
+    /// Numbers whose creation failed with a conflict, and that no list has shown since. Such a
+    /// ConfigMap exists, but may have lost its labels.
+    unlisted: Vec<usize>,
     /// When a quota has last refused a further ConfigMap.
     quota_exceeded_at: Option<Instant>,
 }
@@ -64,7 +67,7 @@ impl Store {
             api: Api::namespaced(client, namespace),
             namespace: namespace.to_owned(),
             objects: BTreeMap::new(),
-            taken: Vec::new(),
+            unlisted: Vec::new(),
             quota_exceeded_at: None,
         }
     }
@@ -91,16 +94,18 @@ impl Store {
         (0..highest).filter(|number| !self.objects.contains_key(number)).map(name).collect()
     }
 
+    /// Returns what a write can use: the writable segments, and the number for a new one.
     pub(super) fn stored(&self) -> Stored {
         let mutable = self.objects.iter().filter(|(_, cached)| !cached.is_immutable);
         let readable = mutable.filter_map(|(number, cached)| {
             Some((*number, Arc::clone(cached.segment.as_ref().ok()?)))
         });
         let is_unused =
-            |number: &usize| !self.objects.contains_key(number) && !self.taken.contains(number);
+            |number: &usize| !self.objects.contains_key(number) && !self.unlisted.contains(number);
         let segments: BTreeMap<usize, Arc<Segment>> = readable.collect();
 
         let is_at_quota = self.quota_exceeded_at.is_some_and(|at| at.elapsed() < QUOTA_RETRY);
+        // With no segment to reuse, creating one is tried despite the quota.
         let is_full = is_at_quota && !segments.is_empty();
         Stored { segments, unused: if is_full { None } else { (0..SEGMENTS).find(is_unused) } }
     }
@@ -118,7 +123,7 @@ impl Store {
 
         let decode_all = move || changed.into_iter().filter_map(decode).collect::<Vec<_>>();
         self.objects.extend(spawn_blocking(decode_all).await?);
-        self.taken.retain(|number| !self.objects.contains_key(number));
+        self.unlisted.retain(|number| !self.objects.contains_key(number));
         Ok(())
     }
 
@@ -154,7 +159,7 @@ impl Store {
         } else {
             let created = self.create(&name, &segment).await;
             if created.as_ref().is_err_and(CallError::is_conflict) {
-                self.taken.push(number);
+                self.unlisted.push(number);
             }
             if created.as_ref().is_err_and(exceeds_quota) {
                 self.quota_exceeded_at = Some(Instant::now());
@@ -169,8 +174,9 @@ impl Store {
         Ok(())
     }
 
-    /// Creates a ConfigMap by server-side apply, since RBAC can limit only such a creation to a
-    /// name. The field manager is new, so existing records cause a conflict.
+    /// Creates a ConfigMap by server-side apply, since RBAC can't limit a POST to certain names.
+    /// The field manager is random. So if the ConfigMap exists, the apply fails with a conflict
+    /// instead of overwriting its records.
     async fn create(&self, name: &str, segment: &Segment) -> Result<ConfigMap, CallError> {
         let metadata = ObjectMeta {
             name: Some(name.to_owned()),

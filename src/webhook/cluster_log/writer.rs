@@ -17,20 +17,20 @@ use super::segment::{Dropped, Line};
 use super::store::{Store, StoreError};
 use crate::webhook::audit::{Decision, Delivery, Recipient, Record};
 
-/// The pause after each write. A record that arrives after it is written at once.
+/// The pause after each write. Once the pause is over, the next record is written without delay.
 pub(crate) const WRITE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long a server that has answered its last review may write. The pod's grace period leaves
-/// that time.
+/// How long a server goes on writing records after it has answered its last review. The pod's grace
+/// period leaves that time.
 const EXIT_TIME: Duration = Duration::from_secs(4);
 
 /// The pause after a failure within [`EXIT_TIME`].
 const EXIT_RETRY: Duration = Duration::from_millis(200);
 
-/// How often a write is planned again at once, if another server was faster.
+/// How often a write is retried at once after a conflict with another server's write.
 const CONFLICT_RETRIES: usize = 5;
 
-/// A server's part of the audit log in the cluster.
+/// Queues a server's audit records, and writes them to the ConfigMaps that all servers share.
 #[derive(Debug, Default)]
 pub struct ClusterLog {
     backlog: Mutex<Backlog>,
@@ -77,8 +77,8 @@ impl ClusterLog {
         );
     }
 
-    /// Returns the line that a server would keep of a record, whose line in the audit log is
-    /// `json`.
+    /// Returns the line that a server would store in a ConfigMap for a record. `json` is the
+    /// record's line in the audit log.
     pub fn preview(record: &Record, json: &[u8]) -> Vec<u8> {
         line_to_keep(record, json).text.into()
     }
@@ -104,7 +104,8 @@ impl ClusterLog {
         }
     }
 
-    /// Never cancels a write, since that has taken the records out of the backlog.
+    /// Writes records as they arrive, until `stop` is cancelled. Only the waits are cancelled: a
+    /// running write holds records that it has taken from the backlog, and would lose them.
     async fn write_until(&self, store: &mut Store, stop: &CancellationToken) {
         while !stop.is_cancelled() {
             let attempt = self.write(store).await;
@@ -112,6 +113,7 @@ impl ClusterLog {
                 stop.run_until_cancelled(sleep(WRITE_INTERVAL)).await;
             }
 
+            // Waits for the next record. A failed attempt is repeated even without one.
             while attempt != Attempt::Failed && self.backlog().is_empty() && !stop.is_cancelled() {
                 stop.run_until_cancelled(self.arrived.notified()).await;
             }
@@ -141,7 +143,8 @@ impl ClusterLog {
 
     async fn try_write(&self, store: &mut Store) -> Result<Attempt, StoreError> {
         store.refresh().await?;
-        // A new installation gets an empty segment, which says when its log began.
+        // An empty store is written even without records: the first segment's header says when the
+        // log began.
         if self.backlog().is_empty() && !store.is_empty() {
             return Ok(Attempt::Needless);
         }
@@ -166,11 +169,11 @@ impl ClusterLog {
     ) -> Result<Vec<Line>, StoreError> {
         let stored = store.stored();
         let planned = spawn_blocking(move || plan(&stored, waiting, &dropped, Timestamp::now()));
-        let Plan { number, segment, left_over, dropped } =
+        let Plan { number, segment, left_over, dropped_count } =
             planned.await??.ok_or(StoreError::Unusable)?;
 
         store.write(number, segment).await?;
-        self.dropped.inc_by(dropped);
+        self.dropped.inc_by(dropped_count);
         Ok(left_over)
     }
 

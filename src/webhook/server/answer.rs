@@ -59,8 +59,9 @@ pub(super) enum HttpError {
 }
 
 impl HttpError {
-    /// Names the usual mistakes of people who post a file.
-    pub(super) fn explain_by(self, body: &[u8]) -> Self {
+    /// Replaces `NoReview` by a more specific error, if the body shows a usual mistake of people
+    /// who post a file: it is a manifest, or begins with a byte order mark.
+    pub(super) fn refine_with_body(self, body: &[u8]) -> Self {
         if !matches!(self, Self::NoReview(_)) {
             return self;
         }
@@ -74,8 +75,9 @@ impl HttpError {
         }
     }
 
-    /// Whether a client that has done nothing wrong may still be sending the rest of the body.
-    pub(super) fn leaves_a_body(&self) -> bool {
+    /// Whether the server should read and drop the rest of the body before it answers. After these
+    /// errors the client may still be sending, and would otherwise lose the response.
+    pub(super) fn should_discard_body(&self) -> bool {
         matches!(self, Self::LongBody | Self::NotJson | Self::Overloaded)
     }
 
@@ -112,7 +114,7 @@ impl IntoResponse for HttpError {
 
 /// Returns the text of the HTTP 400 for a body that is no review.
 pub(crate) fn explain_no_review(error: NoReview, body: &[u8]) -> String {
-    HttpError::NoReview(error).explain_by(body).to_string()
+    HttpError::NoReview(error).refine_with_body(body).to_string()
 }
 
 /// Returns a response with an AdmissionReview.

@@ -1,6 +1,6 @@
 //! Writes decisions to the audit log before the server sends the response.
 //!
-//! A full disk costs the record, never the response.
+//! If a record can't be written, as on a full disk, the response is sent anyway.
 
 use std::io;
 use std::sync::Arc;
@@ -39,14 +39,14 @@ impl AuditLog {
         config: &Config,
         audit: &Audit,
     ) -> Result<(Self, oneshot::Receiver<()>), AuditLogError> {
-        // A request that waits for the log blocks no other request, so every connection may wait.
+        // One waiter for each connection: a request that waits for the log blocks no other.
         let bounds =
             Bounds { queue_bytes: AUDIT_QUEUE_BYTES, waiters: config.limits.max_connections };
         let counters = Counters::new();
         let medium = audit.target.open(counters.clone())?;
-        let (sink, end) = Sink::start(medium, bounds, counters)?;
+        let (sink, writer_exit) = Sink::start(medium, bounds, counters)?;
         let recipients = config.attached.recipients.clone().into();
-        Ok((Self { sink, format: audit.format, recipients }, end))
+        Ok((Self { sink, format: audit.format, recipients }, writer_exit))
     }
 
     pub(super) fn counters(&self) -> &Counters {
@@ -57,9 +57,14 @@ impl AuditLog {
         self.sink.unwritten()
     }
 
-    /// Passes the record of an outcome to the recipients, and returns it as a line. Returns `None`
-    /// if there is no record.
-    pub(super) async fn line(&self, call: &WebhookCall, outcome: &mut Outcome) -> Option<Vec<u8>> {
+    /// Takes the record out of an outcome, sets its time, and returns it as a line for the log.
+    /// Also passes it to the recipients, which write ConfigMaps and Events. Returns `None` if there
+    /// is no record, or if it can't be encoded.
+    pub(super) async fn take_line(
+        &self,
+        call: &WebhookCall,
+        outcome: &mut Outcome,
+    ) -> Option<Vec<u8>> {
         let mut record = outcome.record.take()?;
         record.time = format!("{:.3}", jiff::Timestamp::now());
         record.duration_micros =
@@ -75,6 +80,7 @@ impl AuditLog {
             if format == Format::Json { Ok(json) } else { format.line(&record) }
         };
 
+        // The outer error is a panic, the inner one a failed serialization.
         let Ok(Ok(text)) = call.run(encode).await else {
             self.counters().failed(SinkError::io);
             tracing::error!(uid = %outcome.facts.uid, "audit record can't be written as JSON");

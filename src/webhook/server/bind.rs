@@ -124,6 +124,7 @@ impl Server {
 
         Ok(Self {
             https: Listener::new(https, https_connections, gauge, closing.clone()),
+            // The probe port has no metric of connections, and stays open while the server drains.
             probes: Listener::new(probes, probe_connections, Gauge::default(), Closing::default()),
             connections,
             handshakes: FairSemaphore::new(half_of_the_workers()),
@@ -189,9 +190,9 @@ fn create_readiness(
     Readiness::new(shutdown.draining(), audit, config.attached.conditions.clone())
 }
 
-/// Returns how many tasks of one kind may keep a thread busy at once: reviews get one half of the
-/// threads, handshakes the other. With more, the busiest clients would fill the runtime's own
-/// queue, which doesn't take turns.
+/// Returns the number of permits for short reviews, and likewise for handshakes: each kind gets
+/// half of tokio's worker threads. With more permits, work would wait in tokio's queue instead of
+/// the [`FairSemaphore`], and only the semaphore serves the clients in turn.
 fn half_of_the_workers() -> usize {
     (Handle::current().metrics().num_workers() / 2).clamp(1, SHORT_AT_ONCE)
 }

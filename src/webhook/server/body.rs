@@ -1,4 +1,7 @@
 //! Reads request bodies, with limits for size and time.
+//!
+//! A *short* body, of up to [`SHORT_BODY_BYTES`], is read in one go. A *long* one is read in two
+//! steps, so that the handler can wait for a permit before the rest takes up memory.
 
 use axum::body::{Body, HttpBody};
 use axum::http::HeaderMap;
@@ -29,7 +32,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
 
 /// What has been read of a body.
 pub(super) enum ReceivedBody {
-    /// A complete, short body.
+    /// A complete body: a short one, or one that arrived in one piece.
     Whole(Bytes),
     /// The beginning of a long body.
     Begun(BytesMut),
@@ -38,26 +41,26 @@ pub(super) enum ReceivedBody {
 /// Reads a short body, or the beginning of a long one.
 pub(super) async fn read(body: &mut Body, deadline: Instant) -> Result<ReceivedBody, HttpError> {
     before_deadline(deadline, async {
-        let mut read = BytesMut::new();
+        let mut buffer = BytesMut::new();
         while let Some(data) = next_chunk(body).await? {
             // Most bodies arrive in one piece, which needs no copy.
-            if read.is_empty() && body.is_end_stream() {
+            if buffer.is_empty() && body.is_end_stream() {
                 return Ok(ReceivedBody::Whole(data));
             }
 
-            if read.is_empty() {
-                read.reserve(
+            if buffer.is_empty() {
+                buffer.reserve(
                     announced_length(body).saturating_add(data.len()).min(SHORT_BODY_BYTES),
                 );
             }
 
-            read.extend_from_slice(&data);
-            if read.len() > SHORT_BODY_BYTES {
-                return Ok(ReceivedBody::Begun(read));
+            buffer.extend_from_slice(&data);
+            if buffer.len() > SHORT_BODY_BYTES {
+                return Ok(ReceivedBody::Begun(buffer));
             }
         }
 
-        Ok(ReceivedBody::Whole(read.freeze()))
+        Ok(ReceivedBody::Whole(buffer.freeze()))
     })
     .await
 }

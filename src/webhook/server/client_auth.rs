@@ -24,9 +24,10 @@ use crate::base::util::crypto::is_unsupported_certificate;
 /// a rejected client can't send a request.
 #[derive(Debug)]
 pub(super) struct NamedClients {
-    /// `None` if the CA file has only clients' own certificates.
+    /// The verifier of rustls. `None` if the file of `--client-ca` has no CA, but only lists client
+    /// certificates, which are trusted directly.
     chain: Option<Arc<dyn ClientCertVerifier>>,
-    /// The certificates in the CA file.
+    /// All certificates in that file: CAs and client certificates.
     trusted: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
     names: Vec<String>,
@@ -34,7 +35,7 @@ pub(super) struct NamedClients {
 
 impl NamedClients {
     /// Accepts certificates that one of `roots` has signed and that contain one of `names`. Accepts
-    /// any name if `names` is empty.
+    /// any name if `names` is empty. `trusted` is the whole CA file, and `roots` are the CAs in it.
     pub(super) fn new(
         roots: RootCertStore,
         trusted: Vec<CertificateDer<'static>>,
@@ -50,7 +51,7 @@ impl NamedClients {
         Ok(Self { chain, trusted, algorithms, names })
     }
 
-    fn accepts(&self, certificate: &CertificateDer<'_>) -> bool {
+    fn has_accepted_name(&self, certificate: &CertificateDer<'_>) -> bool {
         self.names.is_empty()
             || pki::names(certificate).iter().any(|name| self.names.contains(name))
     }
@@ -72,9 +73,9 @@ impl ClientCertVerifier for NamedClients {
             None => Err(CertificateError::UnknownIssuer.into()),
         };
 
-        // Clusters have certificates that Go accepts and rustls doesn't: of version 1, with a
-        // critical extension, of a CA, or listed in the CA file directly. Only such certificates
-        // get a second check, so that those clusters' API servers can connect.
+        // Some API servers have a client certificate that Go accepts and rustls doesn't: it has
+        // X.509 version 1 or a critical extension, is itself a CA, or is itself in the CA file.
+        // Only such certificates get a second check.
         let verified = match chained {
             Err(error)
                 if is_unsupported_certificate(&error) || self.trusted.contains(end_entity) =>
@@ -86,7 +87,7 @@ impl ClientCertVerifier for NamedClients {
             verified => verified?,
         };
 
-        if self.accepts(end_entity) {
+        if self.has_accepted_name(end_entity) {
             return Ok(verified);
         }
         Err(Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure))
@@ -125,6 +126,7 @@ impl ClientCertVerifier for NamedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        // Passes only the key, so that rustls needn't parse a certificate that it may not support.
         let parsed = pki::parse(certificate).ok_or(CertificateError::BadEncoding)?;
         verify_tls13_signature_with_raw_key(
             message,

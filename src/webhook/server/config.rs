@@ -57,13 +57,13 @@ pub enum Source {
         /// The private key in PEM.
         key: PathBuf,
     },
-    /// This process. Until the handle has a certificate, handshakes fail and the server isn't
-    /// ready.
+    /// Memory, where another task of this process puts the certificate. Until it has done so,
+    /// handshakes fail and the server isn't ready.
     CertificateHandle(CertificateHandle),
 }
 
 impl Source {
-    /// Returns what messages call the certificate.
+    /// Names the certificate in messages: its path, or a description if it has no file.
     pub(super) fn certificate_name(&self) -> PathBuf {
         match self {
             Self::Files { certificate, .. } => certificate.clone(),
@@ -71,7 +71,7 @@ impl Source {
         }
     }
 
-    /// Returns what messages call the key.
+    /// Names the key in messages: its path, or a description if it has no file.
     pub(super) fn key_name(&self) -> PathBuf {
         match self {
             Self::Files { key, .. } => key.clone(),

@@ -1,5 +1,8 @@
 //! Limits the open connections of a port. An idle connection never makes a new one wait: the server
 //! closes the idle one.
+//!
+//! A connection is *proven* once a review has been answered on it, since its client is then most
+//! likely an API server. Proven connections may be idle for longer, and are closed last.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -121,8 +124,8 @@ impl Connections {
             {
                 let open = self.open();
                 let mut connections = open.by_number.values();
-                let one_waits = connections.any(|connection| connection.waits_since.is_some());
-                if one_waits || open.by_number.len() < self.limit {
+                let can_close_one = connections.any(|connection| connection.waits_since.is_some());
+                if can_close_one || open.by_number.len() < self.limit {
                     return;
                 }
             }
@@ -130,12 +133,12 @@ impl Connections {
         }
     }
 
-    /// Adds a new connection. If the limit is reached, closes the one that the server has waited
-    /// for longest.
+    /// Adds a new connection. If the limit is reached, closes one whose client keeps the server
+    /// waiting.
     pub(super) fn add(&self, address: IpAddr) -> Registration {
         let mut open = self.open();
         if open.by_number.len() >= self.limit
-            && let Some(number) = open.longest_waiting()
+            && let Some(number) = open.choose_for_closing()
         {
             open.close(number);
             self.displaced.inc();
@@ -145,7 +148,7 @@ impl Connections {
 
     /// Adds a connection that the kernel had accepted before the port closed. Such connections are
     /// few, so they displace no other.
-    pub(super) fn add_last(&self, address: IpAddr) -> Registration {
+    pub(super) fn add_beyond_limit(&self, address: IpAddr) -> Registration {
         self.open().add(address)
     }
 
@@ -156,7 +159,7 @@ impl Connections {
     }
 
     /// Records that a request begins: the server waits for the body.
-    pub(super) fn begins_request(&self, number: u64) {
+    pub(super) fn on_headers_received(&self, number: u64) {
         self.update(number, |connection| {
             connection.waits_since = Some(Instant::now());
             connection.has_request = true;
@@ -164,12 +167,12 @@ impl Connections {
     }
 
     /// Records that the client waits for the server.
-    pub(super) fn begins_serving(&self, number: u64) {
+    pub(super) fn on_body_received(&self, number: u64) {
         self.update(number, |connection| connection.waits_since = None);
     }
 
     /// Records that a request is answered: the server waits for the next one.
-    pub(super) fn was_answered(&self, number: u64, answered: Answered) {
+    pub(super) fn on_answered(&self, number: u64, answered: Answered) {
         self.update(number, |connection| {
             connection.waits_since = Some(Instant::now());
             connection.has_request = false;
@@ -249,9 +252,10 @@ impl ConnectionTable {
         }
     }
 
-    /// Returns the connection that the server has waited for longest. Connections without an
-    /// answered review come first, and within each group the connections of a crowded address.
-    fn longest_waiting(&self) -> Option<u64> {
+    /// Chooses the connection to close for a new one. Unproven connections come before proven ones,
+    /// and within each group those of an address with unusually many. Among these, it is the one
+    /// that the server has waited for longest.
+    fn choose_for_closing(&self) -> Option<u64> {
         for proven in [false, true] {
             if let Some(address) = self.crowded_address(proven)
                 && let Some(number) = self.longest_waiting_among(proven, Some(address))
@@ -292,6 +296,7 @@ impl ConnectionTable {
         for (number, connection) in &self.by_number {
             let Some(since) = connection.waits_since else { continue };
             let timeout = if connection.proven { timeouts.proven } else { timeouts.unproven };
+            // A request in progress has its own deadline.
             if !connection.has_request && now.duration_since(since) >= timeout {
                 late.push(*number);
             }
@@ -330,7 +335,7 @@ mod tests {
         let connections = Connections::new(3, Counter::default());
         let served = add_later(&connections, 1).await;
         let (first, second) = (add_later(&connections, 1).await, add_later(&connections, 2).await);
-        connections.begins_serving(served.number);
+        connections.on_body_received(served.number);
 
         let third = add_later(&connections, 1).await;
         assert!(is_closed(&first));
@@ -339,7 +344,7 @@ mod tests {
         assert!(!is_closed(&third));
 
         tokio::time::advance(Duration::from_millis(1)).await;
-        connections.begins_request(second.number);
+        connections.on_headers_received(second.number);
         let _fourth = add_later(&connections, 1).await;
         assert!(is_closed(&third), "a request has begun on the second");
         assert!(!is_closed(&second), "a request has begun on the second");
@@ -359,10 +364,10 @@ mod tests {
         assert!(is_closed(&crowd[0]));
         assert!(!is_closed(&api_server));
 
-        connections.was_answered(api_server.number, Answered::WithReview);
+        connections.on_answered(api_server.number, Answered::WithReview);
         for Registration { number, .. } in &crowd {
             tokio::time::advance(Duration::from_millis(1)).await;
-            connections.was_answered(*number, Answered::WithReview);
+            connections.on_answered(*number, Answered::WithReview);
         }
 
         crowd.push(add_later(&connections, 2).await);
@@ -381,13 +386,13 @@ mod tests {
     async fn room_waits_while_all_clients_are_served() {
         let connections = Connections::new(1, Counter::default());
         let Registration { number, .. } = connections.add(address(1));
-        connections.begins_serving(number);
+        connections.on_body_received(number);
         let wait_for_room = async || {
             tokio::time::timeout(Duration::from_secs(1), connections.wait_for_room()).await.is_ok()
         };
         assert!(!wait_for_room().await);
 
-        connections.was_answered(number, Answered::WithoutReview);
+        connections.on_answered(number, Answered::WithoutReview);
         assert!(wait_for_room().await);
     }
 
@@ -395,9 +400,9 @@ mod tests {
     async fn close_late_waits_longer_after_an_answered_review() {
         let connections = Connections::new(9, Counter::default());
         let [silent, other, proven, served] = std::array::from_fn(|_| connections.add(address(1)));
-        connections.was_answered(other.number, Answered::WithoutReview);
-        connections.was_answered(proven.number, Answered::WithReview);
-        connections.begins_serving(served.number);
+        connections.on_answered(other.number, Answered::WithoutReview);
+        connections.on_answered(proven.number, Answered::WithReview);
+        connections.on_body_received(served.number);
 
         let closed = || [&silent, &other, &proven, &served].map(is_closed);
         let late = |after| connections.open().close_late(Instant::now() + after, TIMEOUTS);

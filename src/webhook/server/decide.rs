@@ -41,6 +41,7 @@ pub struct Rules {
 }
 
 impl Rules {
+    /// Returns the policy without the levels whose end date has passed.
     fn current_policy(&self) -> Cow<'_, Policy> {
         if self.policy.levels.has_dates() {
             Cow::Owned(self.policy.at(SystemTime::now()))
@@ -72,8 +73,8 @@ pub(super) struct WebhookCall {
     pub(super) started: Instant,
     /// How long after `started` the server must send the response.
     pub(super) limit: Duration,
-    /// The request's permit among the short or the long reviews. Work that continues after the
-    /// deadline keeps the permit.
+    /// Limits how many reviews are validated at once. It is shared, since work that continues after
+    /// the deadline must keep it.
     pub(super) permit: Arc<Permit>,
 }
 
@@ -99,6 +100,8 @@ impl WebhookCall {
             let call = self.clone();
             self.run(move || validator.review(call.stage, &call.body))
         };
+        // A short body is validated within one poll, which `timeout_at` can't interrupt. So the
+        // clock is checked again afterwards.
         if let Ok(finished) = timeout_at(self.deadline(), validated).await
             && Instant::now() < self.deadline()
         {

@@ -1,5 +1,5 @@
-//! Verifies the client certificates that Go accepts, and whose form rustls rejects: version 1,
-//! critical policies, or a CA.
+//! Verifies the client certificates that Go accepts and rustls rejects: those with X.509 version 1
+//! or with critical certificate policies, and those that are themselves a CA.
 //!
 //! No chain is built. The certificate, or its issuer, must be in the CA file.
 
@@ -63,6 +63,8 @@ pub(super) fn verify_directly(
     Err(TrustError::UnknownIssuer)
 }
 
+/// Checks that a certificate is valid now, may be used for client authentication, and has no
+/// unknown critical extension.
 fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), TrustError> {
     if !certificate.validity().is_valid_at(now) {
         return Err(TrustError::NotValidNow);
@@ -74,6 +76,7 @@ fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), 
             ParsedExtension::ExtendedKeyUsage(usage) if !usage.client_auth && !usage.any => {
                 return Err(TrustError::OtherUsage);
             }
+            // These are known, and so may be critical.
             ParsedExtension::BasicConstraints(_)
             | ParsedExtension::CertificatePolicies(_)
             | ParsedExtension::ExtendedKeyUsage(_)
@@ -92,6 +95,7 @@ fn check_usable(certificate: &X509Certificate<'_>, now: ASN1Time) -> Result<(), 
 fn has_issued(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
     let may_sign =
         issuer.key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()));
+    // Name constraints aren't evaluated here, so a CA that has any is rejected.
     let is_unconstrained = matches!(issuer.name_constraints(), Ok(None));
     may_issue(issuer)
         && may_sign
@@ -100,6 +104,7 @@ fn has_issued(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -
         && has_signed(issuer, certificate)
 }
 
+/// Whether the issuer's key verifies the certificate's signature, with any algorithm of rustls.
 fn has_signed(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
     let key = &issuer.public_key().subject_public_key.data;
     let signed = certificate.tbs_certificate.as_ref();
@@ -114,6 +119,7 @@ fn has_signed(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -
 pub(super) fn may_issue(certificate: &X509Certificate<'_>) -> bool {
     match certificate.basic_constraints() {
         Ok(Some(constraints)) => constraints.value.ca,
+        // A root of version 1 has no extensions, but is its own issuer.
         Ok(None) => certificate.subject() == certificate.issuer(),
         Err(_) => false,
     }

@@ -28,9 +28,9 @@ use super::semaphore::{FairSemaphore, Permit};
 pub(super) struct Webhooks {
     pub(super) validator: Arc<dyn Validator>,
     pub(super) audit_log: Option<Arc<AuditLog>>,
-    /// Permits for the short reviews that are validated at once.
+    /// Permits for validating short reviews, whose body has up to `SHORT_BODY_BYTES`.
     pub(super) short: Arc<FairSemaphore>,
-    /// Permits for the long reviews that are in memory at once.
+    /// Permits for reading and validating longer reviews, which bound the memory.
     pub(super) long: Arc<FairSemaphore>,
     pub(super) metrics: Arc<ServerMetrics>,
 }
@@ -41,8 +41,8 @@ impl Webhooks {
         let started = Instant::now();
         let _in_flight = self.metrics.in_flight(stage);
         let answered = self.handle(stage, peer, request, started).await;
-        if let Err(rejection) = &answered {
-            self.metrics.count_rejection(rejection);
+        if let Err(error) = &answered {
+            self.metrics.count_http_error(error);
         }
 
         let response = answered.unwrap_or_else(IntoResponse::into_response);
@@ -62,12 +62,12 @@ impl Webhooks {
         let received = match body::check(&head.headers, &body) {
             // A client that sends `Expect: 100-continue` has not sent its body yet, so there is
             // nothing to discard.
-            Err(rejection) if head.headers.contains_key(EXPECT) => return Err(rejection),
-            Err(rejection) => Err(rejection),
+            Err(error) if head.headers.contains_key(EXPECT) => return Err(error),
+            Err(error) => Err(error),
             Ok(()) => self.receive(peer, &mut body, started, limit).await,
         };
 
-        if received.as_ref().is_err_and(HttpError::leaves_a_body) {
+        if received.as_ref().is_err_and(HttpError::should_discard_body) {
             body::discard(&mut body).await;
         }
 
@@ -91,13 +91,13 @@ impl Webhooks {
 
         match body::read(body, deadline).await? {
             ReceivedBody::Whole(bytes) => {
-                peer.begins_serving();
+                peer.on_body_received();
                 Ok((bytes, wait_for_permit(&self.short, peer, queue_deadline).await?))
             }
             ReceivedBody::Begun(begun) => {
                 let permit = wait_for_permit(&self.long, peer, queue_deadline).await?;
                 let bytes = body::read_rest(body, begun, deadline).await?;
-                peer.begins_serving();
+                peer.on_body_received();
                 Ok((bytes, permit))
             }
         }
@@ -107,14 +107,14 @@ impl Webhooks {
         let TimedOutcome { mut outcome, late } = call
             .decide(&self.validator)
             .await
-            .map_err(|rejection| rejection.explain_by(&call.body))?;
+            .map_err(|error| error.refine_with_body(&call.body))?;
         self.metrics.count_decision(&outcome, late);
 
         let started = call.started;
         let deadline = call.deadline();
 
         if let Some(audit_log) = &self.audit_log {
-            let line = audit_log.line(&call, &mut outcome).await;
+            let line = audit_log.take_line(&call, &mut outcome).await;
             // Frees the permit: other reviews needn't wait for the audit log as well.
             drop(call);
             if let Some(line) = line {

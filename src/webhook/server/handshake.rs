@@ -49,7 +49,7 @@ impl<S: Send + 'static> Accept<ClosableStream, S> for Acceptor {
                     let_alert_arrive(stream).await;
                     Err(error)
                 }
-                Err(late) => Err(late.into()),
+                Err(timed_out) => Err(timed_out.into()),
             }
         })
     }
@@ -77,6 +77,7 @@ async fn poll_with_permit<F: Future>(
     let mut work = pin!(work);
     loop {
         let permit = semaphore.acquire(address).await;
+        // Polls `work` once. If it is pending, it has registered this task's waker.
         let polled = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await;
         drop(permit);
         match polled {
@@ -86,11 +87,18 @@ async fn poll_with_permit<F: Future>(
     }
 }
 
-/// Waits until this task is woken by a waker that was registered before.
+/// Waits until this task is polled again. Registers no waker itself, so the caller must have done
+/// that.
 async fn woken() {
-    let mut asleep = false;
-    poll_fn(|_| if std::mem::replace(&mut asleep, true) { Poll::Ready(()) } else { Poll::Pending })
-        .await;
+    let mut is_first_poll = true;
+    poll_fn(|_| {
+        if is_first_poll {
+            is_first_poll = false;
+            return Poll::Pending;
+        }
+        Poll::Ready(())
+    })
+    .await;
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ use rustls::{AlertDescription, CertificateError, Error};
 use crate::base::text::{escaped, shortened};
 
 const RATE_LIMIT_PERIOD: Duration = Duration::from_mins(1);
-/// The most lines in a period. Each has another cause, so that a port scanner doesn't hide the API
-/// server's failure.
+/// The most log lines in a period. Each cause is logged only once in it, so that a port scanner
+/// doesn't use up the lines and hide the API server's failure.
 const LINES_MAX: usize = 10;
 /// Maximum length of a cause, in characters. A cause can quote the client's certificate.
 const CAUSE_MAX: usize = 400;
@@ -21,7 +21,8 @@ const CAUSE_MAX: usize = 400;
 pub(super) struct HandshakeLog(Mutex<Vec<(Instant, String)>>);
 
 impl HandshakeLog {
-    /// Logs a failure. A client that only disconnects, as a TCP probe does, isn't worth a line.
+    /// Logs a failure if it is an error of rustls. Other errors aren't worth a line: the client has
+    /// timed out, or has only disconnected, as a TCP probe does.
     pub(super) fn failed(&self, client: IpAddr, error: &io::Error) {
         let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) else {
             return;

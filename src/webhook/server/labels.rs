@@ -41,8 +41,8 @@ pub(super) struct RuleLabels {
     pub(super) rule: &'static str,
 }
 
-/// `scope` is a namespace, or a namespace and a name. Prometheus uses the label `namespace` for the
-/// server's pod.
+/// The labels of an entry of `--rule-levels`. `scope` is a namespace, or a namespace and a name. It
+/// isn't called `namespace`, since Prometheus sets that label to the namespace of the server's pod.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(super) struct RuleLevelLabels {
     pub(super) rule: &'static str,
@@ -50,7 +50,8 @@ pub(super) struct RuleLevelLabels {
     pub(super) level: &'static str,
 }
 
-/// The namespace of a rejected request, which replaces that of the server's pod.
+/// The namespace of a rejected request. This label is meant to replace the label `namespace` that
+/// Prometheus adds for the server's pod.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(super) struct NamespaceLabels {
     namespace: String,
@@ -68,6 +69,7 @@ impl NamespaceLabels {
 }
 
 impl LabelledNamespaces {
+    /// Returns the labels for a namespace. While there is room, a valid one gets its own series.
     pub(super) fn labels(&self, namespace: &str) -> NamespaceLabels {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() < NAMESPACES_MAX && is_rfc1123_label(namespace) {
@@ -116,6 +118,7 @@ fn known_or_other(known: &[&'static str], value: &str) -> &'static str {
     known.iter().copied().find(|known| *known == value).unwrap_or("other")
 }
 
+/// Lists every combination of labels that a decision can have, so that each series starts at zero.
 pub(super) fn all_decisions() -> Vec<DecisionLabels> {
     let decisions = [
         (Stage::Validate, Decision::Allowed),

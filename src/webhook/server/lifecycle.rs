@@ -5,6 +5,8 @@
 //! 20 s for handshakes and first requests, and answers the remaining requests. It waits for the
 //! audit log until `--shutdown-grace` ends, and at least 1 s. The exit status is 1 if those
 //! requests take longer than `--shutdown-grace`, or if records are lost.
+//!
+//! *Attached* tasks are those that the caller has added to the server, such as the watch of Etcds.
 
 use std::io;
 use std::pin::pin;
@@ -42,8 +44,7 @@ pub enum RunError {
     /// A task ended without a shutdown signal.
     #[error("the task {name:?} ended early: {cause}")]
     Ended {
-        /// The task: `https`, `probes`, `connections`, `certificates`, `audit`, or an additional
-        /// one.
+        /// The task: `https`, `probes`, `connections`, `certificates`, `audit`, or an attached one.
         name: &'static str,
         /// The task's error or panic.
         cause: String,
@@ -61,7 +62,8 @@ struct Drain {
     draining: CancellationToken,
     closing: Closing,
     handle: Handle<Caller>,
-    closing_time: Duration,
+    /// `--drain-time`: how long new connections are still accepted.
+    accepting_time: Duration,
     grace: Duration,
     limits: Limits,
 }
@@ -77,45 +79,49 @@ impl Server {
             draining: shutdown.draining(),
             closing: self.closing.clone(),
             handle: handle.clone(),
-            closing_time: self.config.drain_time,
+            accepting_time: self.config.drain_time,
             grace: self.config.shutdown_grace,
             limits: self.config.limits,
         };
 
-        let allowed = drain.closing_time.saturating_add(drain.grace);
-        let mut began = None;
+        let shutdown_time = drain.accepting_time.saturating_add(drain.grace);
+        let mut signalled_at = None;
         let drained = async {
             drain.draining.cancelled().await;
-            began = Some(tokio::time::Instant::now());
+            signalled_at = Some(tokio::time::Instant::now());
             drain.run().await
         };
 
-        let watched = spawn_attached(std::mem::take(&mut self.attached), shutdown.clone());
+        let attached_watcher = spawn_attached(std::mem::take(&mut self.attached), shutdown.clone());
         let mut tasks = self.spawn(handle);
-        let ended = supervise(&mut tasks, shutdown.draining(), drained).await;
+        let server_result = supervise(&mut tasks, shutdown.draining(), drained).await;
+        // If a task has failed, there was no signal yet, and the attached tasks need one to end.
         shutdown.drain();
 
-        let attached = finish_attached(watched).await;
+        let attached_result = finish_attached(attached_watcher).await;
         // A slow reader of the audit log gets the time that the requests have left over.
-        let left = match began {
-            Some(began) if ended.is_ok() => allowed.saturating_sub(began.elapsed()),
+        let time_left = match signalled_at {
+            Some(at) if server_result.is_ok() => shutdown_time.saturating_sub(at.elapsed()),
             _ => Duration::ZERO,
         };
-        let written = finish_audit(&mut tasks, audit_log.as_deref(), left.max(AUDIT_WAIT)).await;
-        if let Err(error) = &written
-            && (ended.is_err() || attached.is_err())
+        let audit_result =
+            finish_audit(&mut tasks, audit_log.as_deref(), time_left.max(AUDIT_WAIT)).await;
+
+        // Only the first error is returned, so lost records are logged if another error hides them.
+        if let Err(error) = &audit_result
+            && (server_result.is_err() || attached_result.is_err())
         {
             tracing::error!("{error}");
         }
-        ended.and(attached).and(written)
+        server_result.and(attached_result).and(audit_result)
     }
 
     fn spawn(self, handle: Handle<Caller>) -> Tasks {
         let metrics = self.metrics;
         let limits = self.config.limits;
         let app = router::router(self.webhooks, self.shutdown.draining());
-        let shown = Arc::clone(&metrics);
-        let render = Arc::new(move |ready| shown.render(ready));
+        let probe_metrics = Arc::clone(&metrics);
+        let render = Arc::new(move |ready| probe_metrics.render(ready));
         let probes = probes::router(Probes { readiness: self.readiness, metrics: render });
         let acceptor = Acceptor {
             tls: self.reloader.served(),
@@ -187,17 +193,18 @@ fn check_exit(ended: TaskExit, is_draining: bool, cut: Option<usize>) -> Result<
 }
 
 impl Drain {
+    /// Returns the number of connections that were still open after the grace period, and were cut.
     async fn run(self) -> usize {
         self.draining.cancelled().await;
-        if !self.closing_time.is_zero() {
-            let seconds = self.closing_time.as_secs_f64();
+        if !self.accepting_time.is_zero() {
+            let seconds = self.accepting_time.as_secs_f64();
             tracing::info!(
                 "shutting down: accepts requests for another {seconds} s; a second signal ends the \
                  process at once"
             );
         }
 
-        sleep(self.closing_time).await;
+        sleep(self.accepting_time).await;
         tracing::info!("shutting down: accepts no more requests");
         self.stop_accepting().await;
         self.handle.graceful_shutdown(None);
@@ -215,6 +222,7 @@ impl Drain {
         self.closing.stop.cancel();
         let first_requests = async {
             self.closing.closed.cancelled().await;
+            // `fresh` tracks the connections whose first request isn't answered yet.
             self.closing.fresh.close();
             self.closing.fresh.wait().await;
         };
@@ -229,7 +237,7 @@ impl Drain {
     }
 }
 
-/// The task that watches the additional ones.
+/// The task that watches the attached ones.
 type AttachedWatcher = AbortOnDropHandle<Result<(), RunError>>;
 
 pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) -> AttachedWatcher {
@@ -240,10 +248,10 @@ pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) ->
     AbortOnDropHandle::new(tokio::spawn(watch(tasks, shutdown)))
 }
 
-/// Waits until all additional tasks have ended. If one ends without a shutdown signal, the server
+/// Waits until all attached tasks have ended. If one ends without a shutdown signal, the server
 /// drains, so that requests in flight are still answered.
 async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> {
-    let mut early = Ok(());
+    let mut first_failure = Ok(());
     let draining = shutdown.draining();
     while let Some(exit) = attached.next().await {
         if exit.result.is_ok() && draining.is_cancelled() {
@@ -253,17 +261,17 @@ async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> 
         let name = exit.name;
         let cause = describe_exit(&exit);
         tracing::error!(task = name, %cause, "a task ended early: the server drains and ends");
-        early = early.and(Err(RunError::Ended { name, cause }));
+        first_failure = first_failure.and(Err(RunError::Ended { name, cause }));
         shutdown.drain();
     }
 
-    early
+    first_failure
 }
 
-/// Waits briefly for the additional tasks. The shutdown signal was long ago, so a task that still
+/// Waits briefly for the attached tasks. The shutdown signal was long ago, so a task that still
 /// runs won't end.
-pub(super) async fn finish_attached(watched: AttachedWatcher) -> Result<(), RunError> {
-    match timeout(ATTACHED_EXIT_TIME, watched).await {
+pub(super) async fn finish_attached(attached_watcher: AttachedWatcher) -> Result<(), RunError> {
+    match timeout(ATTACHED_EXIT_TIME, attached_watcher).await {
         Ok(Ok(ended)) => ended,
         Ok(Err(error)) => Err(RunError::Ended { name: "attached", cause: error.to_string() }),
         Err(_) => {
@@ -302,7 +310,7 @@ pub(super) async fn serve_probes(
     http_server(listener, limits).serve(app.into_make_service_with_connect_info::<Caller>()).await
 }
 
-/// Closes connections whose client is late, again and again. Never returns.
+/// Periodically closes the connections that have been idle for too long. Never returns.
 pub(super) async fn close_late(ports: Vec<Arc<Connections>>, limits: Limits) -> io::Result<()> {
     let timeouts = IdleTimeouts { unproven: limits.first_request, proven: limits.idle };
     loop {
@@ -335,7 +343,8 @@ async fn wait_for_thread(thread: oneshot::Receiver<()>) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits up to `wait` for the last audit records. An exit in the middle of a write tears one.
+/// Closes the audit log, and waits up to `wait` for its writer. An exit in the middle of a write
+/// would leave half a record in the log.
 async fn finish_audit(
     tasks: &mut Tasks,
     audit_log: Option<&AuditLog>,

@@ -1,5 +1,8 @@
-//! Accepts connections, and tracks each one until its first request is answered. Before closing, a
-//! listener accepts all connections that the kernel has queued.
+//! Accepts connections, in a way that loses no request at shutdown.
+//!
+//! Before closing, a listener accepts all connections that the kernel has queued. It also tracks
+//! the *fresh* connections, whose first request isn't answered yet. The shutdown waits for those,
+//! since axum-server's graceful shutdown would drop them.
 
 use std::io;
 use std::net::IpAddr;
@@ -26,8 +29,9 @@ pub(super) struct Caller {
 
 #[derive(Debug)]
 struct ConnectionGuard {
-    /// Dropped once the first request is answered.
+    /// Counts the connection in [`Closing::fresh`]. Dropped once the first request is answered.
     fresh: Mutex<Option<TaskTrackerToken>>,
+    /// The metric of open connections.
     gauge: Gauge,
     address: IpAddr,
     number: u64,
@@ -41,19 +45,19 @@ impl Caller {
     }
 
     /// Records that the headers of a request have arrived.
-    pub(super) fn begins_request(&self) {
-        self.connection.connections.begins_request(self.connection.number);
+    pub(super) fn on_headers_received(&self) {
+        self.connection.connections.on_headers_received(self.connection.number);
     }
 
     /// Records that a request has arrived completely: from now on the client waits for the server.
-    pub(super) fn begins_serving(&self) {
-        self.connection.connections.begins_serving(self.connection.number);
+    pub(super) fn on_body_received(&self) {
+        self.connection.connections.on_body_received(self.connection.number);
     }
 
     /// Records that a request is answered. After a connection's first response, axum-server's
     /// graceful shutdown loses no request on that connection.
-    pub(super) fn has_been_answered(&self, answered: Answered) {
-        self.connection.connections.was_answered(self.connection.number, answered);
+    pub(super) fn on_answered(&self, answered: Answered) {
+        self.connection.connections.on_answered(self.connection.number, answered);
         drop(self.connection.fresh.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
 }
@@ -119,13 +123,13 @@ impl Listener {
     /// Accepts a connection. Waits for room first, since an accepted connection can't be returned
     /// to the kernel.
     async fn accept(&self) -> io::Result<(ClosableStream, Caller)> {
-        let Some(listener) = self.open() else { return std::future::pending().await };
+        let Some(listener) = self.socket_if_open() else { return std::future::pending().await };
         self.connections.wait_for_room().await;
         let (socket, address) = listener.accept().await?;
-        Ok(self.connection(socket, address.ip(), self.connections.add(address.ip())))
+        Ok(self.track_connection(socket, address.ip(), self.connections.add(address.ip())))
     }
 
-    fn open(&self) -> Option<Arc<TcpListener>> {
+    fn socket_if_open(&self) -> Option<Arc<TcpListener>> {
         match &*self.phase() {
             ListenerPhase::Open(listener) => Some(Arc::clone(listener)),
             ListenerPhase::Emptying(_) | ListenerPhase::Closed => None,
@@ -137,10 +141,10 @@ impl Listener {
     /// have been notified of the last connections yet.
     fn next_queued(&self) -> io::Result<Option<(TcpStream, IpAddr)>> {
         let mut phase = self.phase();
-        *phase = std::mem::replace(&mut *phase, ListenerPhase::Closed).stop_waiting()?;
-        let ListenerPhase::Emptying(socket) = &*phase else { return Ok(None) };
+        *phase = std::mem::replace(&mut *phase, ListenerPhase::Closed).into_emptying()?;
+        let ListenerPhase::Emptying(listener) = &*phase else { return Ok(None) };
 
-        match socket.accept() {
+        match listener.accept() {
             Ok((socket, address)) => {
                 socket.set_nonblocking(true)?;
                 TcpStream::from_std(socket).map(|socket| Some((socket, address.ip())))
@@ -154,15 +158,15 @@ impl Listener {
         }
     }
 
-    fn connection(
+    fn track_connection(
         &self,
         socket: TcpStream,
         address: IpAddr,
         Registration { number, closed }: Registration,
     ) -> (ClosableStream, Caller) {
         self.gauge.inc();
-        // A response is one small write, which would be delayed until a packet is full. If the
-        // client has already disconnected, the handshake fails.
+        // Nagle's algorithm would delay a response, which is one small write. An error here means
+        // that the client has disconnected, which the handshake reports.
         let _ = socket.set_nodelay(true);
 
         let fresh = Mutex::new(Some(self.closing.fresh.token()));
@@ -181,7 +185,8 @@ impl Listener {
 }
 
 impl ListenerPhase {
-    fn stop_waiting(self) -> io::Result<Self> {
+    /// Takes an open socket away from tokio, so that `accept` returns at once if nothing is queued.
+    fn into_emptying(self) -> io::Result<Self> {
         match self {
             // The listener has no other owner, since the future that accepts has been dropped.
             Self::Open(listener) => match Arc::into_inner(listener) {
@@ -204,10 +209,13 @@ impl AddrListener<ClosableStream, Caller> for Listener {
             () = self.closing.stop.cancelled() => {}
             accepted = self.accept() => return accepted,
         }
+
+        // The server is shutting down: only the kernel's backlog is left to accept.
         let Some((socket, address)) = self.next_queued()? else {
+            // Nothing more will come. axum-server stops waiting when its shutdown begins.
             return std::future::pending().await;
         };
-        Ok(self.connection(socket, address, self.connections.add_last(address)))
+        Ok(self.track_connection(socket, address, self.connections.add_beyond_limit(address)))
     }
 
     // Never called: the code that bound the socket knows the address.
@@ -258,7 +266,7 @@ mod tests {
         let (_stream, first) = timeout(SOON, listener.accept_stream()).await.unwrap().unwrap();
         assert_eq!(listener.gauge.get(), 1);
 
-        first.begins_serving();
+        first.on_body_received();
         assert!(timeout(Duration::from_millis(50), listener.accept_stream()).await.is_err());
         drop(first);
         assert!(timeout(SOON, listener.accept_stream()).await.unwrap().is_ok());
@@ -274,8 +282,8 @@ mod tests {
         closing.fresh.close();
 
         assert_eq!(closing.fresh.len(), 2);
-        answered.has_been_answered(Answered::WithReview);
-        answered.has_been_answered(Answered::WithReview);
+        answered.on_answered(Answered::WithReview);
+        answered.on_answered(Answered::WithReview);
         assert_eq!(closing.fresh.len(), 1);
 
         drop(ended);

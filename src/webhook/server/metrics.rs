@@ -51,8 +51,9 @@ pub(super) struct ServerMetrics {
     violations: Family<RuleLabels, Counter>,
     warnings: Family<WarningLabels, Counter>,
     levels: Family<RuleLevelLabels, Gauge>,
-    /// What `levels` shows.
-    set_levels: OnceLock<Levels>,
+    /// The entries of `--rule-levels`, from which each scrape updates `levels`.
+    configured_levels: OnceLock<Levels>,
+    /// Requests that got 503 because the server was overloaded.
     shed: Counter,
     deadline_exceeded: Counter,
     malformed: Counter,
@@ -64,7 +65,7 @@ pub(super) struct ServerMetrics {
     pub(super) displaced: Counter,
     /// Reads of the certificate files.
     pub(super) certificate_reads: Counter,
-    /// Reads that brought no usable pair.
+    /// Reads that found no usable certificate and key.
     pub(super) certificate_errors: Counter,
     /// When the serving certificate expires, in seconds since 1970.
     pub(super) certificate_not_after: Gauge,
@@ -94,7 +95,7 @@ impl ServerMetrics {
             violations: Family::default(),
             warnings: Family::default(),
             levels: Family::default(),
-            set_levels: OnceLock::new(),
+            configured_levels: OnceLock::new(),
             shed: Counter::default(),
             deadline_exceeded: Counter::default(),
             malformed: Counter::default(),
@@ -137,7 +138,8 @@ impl ServerMetrics {
         for rule in rules::RULES {
             drop(self.violations.get_or_create(&RuleLabels { rule: rule.id }));
         }
-        // A ratcheted violation is a warning with its rule's id.
+        // The ids include those of rules: a violation that the stored object already has is only a
+        // warning, with its rule's id.
         for id in rules::ids() {
             drop(self.warnings.get_or_create(&WarningLabels { id }));
         }
@@ -281,18 +283,21 @@ impl ServerMetrics {
         );
     }
 
+    /// Stores the levels for the metric `etcd_warden_rule_level`.
     pub(super) fn show_levels(&self, levels: &Levels) {
-        let levels = self.set_levels.get_or_init(|| levels.clone());
+        let levels = self.configured_levels.get_or_init(|| levels.clone());
+        // A warning with the level `reject` counts as a violation, and so needs a series there.
         for (rule, _) in levels.in_use().filter(|(_, level)| *level == RuleLevel::Reject) {
             drop(self.violations.get_or_create(&RuleLabels { rule }));
         }
     }
 
     fn update_levels(&self) {
-        let Some(levels) = self.set_levels.get() else { return };
+        let Some(levels) = self.configured_levels.get() else { return };
         let levels = levels.at(SystemTime::now());
 
-        // Entries that differ only in their dates share a series. The one that ends last decides.
+        // Entries that differ only in their dates share a series. The one that ends last decides,
+        // since the reversed order sets it last.
         for setting in levels.settings().iter().rev() {
             let level = setting.level.word();
             let labels = RuleLevelLabels { rule: setting.rule(), scope: setting.scope(), level };
@@ -319,8 +324,8 @@ impl ServerMetrics {
         self.body_bytes.observe(bytes as f64);
     }
 
-    pub(super) fn count_rejection(&self, rejection: &HttpError) {
-        match rejection {
+    pub(super) fn count_http_error(&self, error: &HttpError) {
+        match error {
             HttpError::NoReview(_) | HttpError::Manifest | HttpError::ByteOrderMark => {
                 self.malformed.inc();
             }

@@ -48,7 +48,7 @@ async fn close_after_response(
 ) -> Response {
     let mut response = next.run(request).await;
     close(&mut response);
-    peer.has_been_answered(Answered::WithoutReview);
+    peer.on_answered(Answered::WithoutReview);
     response
 }
 

@@ -28,6 +28,7 @@ pub(super) struct Readiness {
 #[derive(Debug)]
 pub(super) struct AuditCondition {
     pub(super) counters: Counters,
+    /// Whether unwritten records make the server not ready. Otherwise it is only degraded.
     pub(super) required: bool,
 }
 
@@ -104,10 +105,11 @@ fn check_certificate(validity: Option<&Validity>, now: SystemTime) -> ReadyState
 
 impl AuditCondition {
     fn state(&self) -> ReadyState {
-        if !self.counters.degraded() {
-            // The records are still written, so the server stays ready.
-            let failure = self.counters.defect();
-            return failure
+        let has_late_records = self.counters.degraded();
+        if !has_late_records {
+            // A defect, such as a failed rotation, fails no write, so the server stays ready.
+            let defect = self.counters.defect();
+            return defect
                 .map_or(ReadyState::Good, |cause| ReadyState::Degraded(escaped(&cause).into()));
         }
 

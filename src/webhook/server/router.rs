@@ -50,7 +50,7 @@ async fn track_connection(
     request: Request,
     next: Next,
 ) -> Response {
-    peer.begins_request();
+    peer.on_headers_received();
     let mut response = next.run(request).await;
     if draining.is_cancelled() {
         close(&mut response);
@@ -58,6 +58,6 @@ async fn track_connection(
 
     // Only a review is answered with 200. Every other response of this port is an error.
     let is_review = response.status() == StatusCode::OK;
-    peer.has_been_answered(if is_review { Answered::WithReview } else { Answered::WithoutReview });
+    peer.on_answered(if is_review { Answered::WithReview } else { Answered::WithoutReview });
     response
 }

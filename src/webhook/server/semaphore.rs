@@ -24,7 +24,8 @@ struct WaitQueue {
     waiting: VecDeque<(IpAddr, VecDeque<oneshot::Sender<Permit>>)>,
 }
 
-/// The right to run. A dropped permit goes to the next address.
+/// The right to run. A dropped permit goes to the next address. The field is `None` only in a
+/// permit that must not do that.
 #[derive(Debug)]
 pub(super) struct Permit(Option<Arc<FairSemaphore>>);
 
@@ -51,6 +52,7 @@ impl FairSemaphore {
         }
     }
 
+    /// Gives a released permit to the next request that still waits, or else frees it.
     fn pass_on(self: &Arc<Self>) {
         loop {
             let Some(next) = self.queue().next_or_free() else { return };

@@ -78,7 +78,7 @@ pub enum TlsError {
 /// The contents of all files at one time.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct PemFiles {
-    /// `None` until this process has provided a certificate.
+    /// `None` while the source is a `CertificateHandle` that has no certificate yet.
     pair: Option<PemPair>,
     client_ca: Option<Vec<u8>>,
 }
@@ -142,7 +142,7 @@ impl PemFiles {
         let key = pem::private_key(key)
             .map_err(|cause| TlsError::Pem { path: tls.source.key_name(), cause })?;
 
-        let certified = certify(tls, chain, &key)?;
+        let certified = pair_with_key(tls, chain, &key)?;
         let config =
             self.builder(tls)?.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
         Ok(LoadedConfig { config: harden(config), validity: Some(validity) })
@@ -154,24 +154,28 @@ impl PemFiles {
             .with_protocol_versions(versions(tls.minimum))
             .map_err(|cause| mismatch(tls, cause))?;
 
-        Ok(match self.clients(tls, provider)? {
+        Ok(match self.client_verifier(tls, provider)? {
             None => builder.with_no_client_auth(),
-            Some(clients) => builder.with_client_cert_verifier(clients),
+            Some(verifier) => builder.with_client_cert_verifier(verifier),
         })
     }
 
-    fn clients(
+    /// Creates the verifier of client certificates. Returns `None` if any client may connect.
+    fn client_verifier(
         &self,
         tls: &Tls,
         provider: Arc<CryptoProvider>,
     ) -> Result<Option<Arc<NamedClients>>, TlsError> {
         let (Some(clients), Some(text)) = (&tls.clients, &self.client_ca) else { return Ok(None) };
 
+        // The CA file may also list clients' own certificates. Those are trusted, but are no roots,
+        // so that they can't sign others.
         let mut roots = RootCertStore::empty();
         let mut trusted = Vec::new();
         let certificates = pem::certificates(text);
         for certificate in certificates.map_err(|error| unusable_client_ca(clients, &error))? {
             trusted.push(certificate.clone());
+            // A certificate that can't be parsed here is left to `roots.add`, which checks it.
             if pki::parse(&certificate).is_none_or(|parsed| may_issue(&parsed)) {
                 roots.add(certificate).map_err(|error| unusable_client_ca(clients, &error))?;
             }
@@ -183,9 +187,9 @@ impl PemFiles {
     }
 }
 
-/// Pairs a chain with its key. rustls' own comparison of the two fails for certificates that rustls
-/// can't parse.
-fn certify(
+/// Pairs a chain with its key, and checks that they match. That check is done here, since the one
+/// in rustls fails for certificates that rustls can't parse.
+fn pair_with_key(
     tls: &Tls,
     chain: Vec<CertificateDer<'static>>,
     key: &PrivateKeyDer<'_>,

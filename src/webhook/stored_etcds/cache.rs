@@ -48,8 +48,9 @@ const BOUNDS: CacheLimits =
 /// 3 MiB for a moment.
 const CHECKED_VALUES_MAX: usize = 10_000;
 
-/// The rules that an Etcd breaks and the warnings that it gets, each once for each period of its
-/// levels. The date is the end of that period.
+/// The ids and levels of an Etcd's findings. An entry of `--rule-levels` may end on a date, so such
+/// dates divide the future into *periods*, and the findings are listed for each. The date is the
+/// end of that period, or `None` for the last one.
 type BrokenRules = Box<[(&'static str, RuleLevel, Option<Date>)]>;
 
 /// The metrics of the cache.
@@ -92,13 +93,14 @@ impl Metrics {
 pub(crate) struct Etcds {
     bounds: CacheLimits,
     metrics: Metrics,
-    /// Checks each Etcd that comes in.
+    /// The policy by which each incoming Etcd is checked, for the metrics. `None` checks nothing.
     scanner: Option<Policy>,
     state: RwLock<CacheState>,
-    /// The last change that a review has shown, and that the cache didn't have.
+    /// The last resource version that a review has named, and that the cache didn't have. From this
+    /// the watch learns that it may hang.
     missed: watch::Sender<Option<MissedChange>>,
     /// Whether the Etcds come from a file, which nothing brings up to date.
-    is_fixed: AtomicBool,
+    is_from_file: AtomicBool,
 }
 
 /// A version of an Etcd that the API server had, and the cache didn't.
@@ -110,6 +112,7 @@ pub(super) struct MissedChange {
 
 #[derive(Debug, Default)]
 struct CacheState {
+    /// The Etcds that lookups read.
     kept: CachedEtcds,
     /// A list in progress, which replaces `kept` once the list is complete.
     listing: Option<CachedEtcds>,
@@ -189,7 +192,7 @@ impl Etcds {
             scanner: None,
             state: RwLock::default(),
             missed: watch::Sender::default(),
-            is_fixed: AtomicBool::new(false),
+            is_from_file: AtomicBool::new(false),
         }
     }
 
@@ -200,7 +203,7 @@ impl Etcds {
 
     /// Fills the cache without a cluster.
     pub(crate) fn fill(&self, etcds: Vec<WatchedEtcd>) {
-        self.is_fixed.store(true, Ordering::Relaxed);
+        self.is_from_file.store(true, Ordering::Relaxed);
         let events = [Event::Init].into_iter().chain(etcds.into_iter().map(Event::InitApply));
         events.chain([Event::InitDone]).for_each(|event| self.apply_event(event));
     }
@@ -223,7 +226,7 @@ impl Etcds {
         let mut scanner = Cow::Borrowed(self.scanner.as_ref()?);
         let (namespace, name) = watched.key()?;
 
-        // No event comes when a level ends, so the later periods are checked in advance.
+        // No watch event comes when a level ends, so the later periods are checked in advance.
         let mut broken = BTreeSet::new();
         loop {
             let end = scanner.levels.next_end(namespace, name);
@@ -231,8 +234,8 @@ impl Etcds {
             broken.extend(found.iter().map(|finding| (finding.rule, finding.level, end)));
 
             let Some(end) = end else { return Some(broken.into_iter().collect()) };
-            let later = scanner.levels.on(end);
-            scanner.to_mut().levels = later;
+            let next_period = scanner.levels.on(end);
+            scanner.to_mut().levels = next_period;
         }
     }
 
@@ -244,6 +247,7 @@ impl Etcds {
         }
 
         let scanner = self.scanner.as_ref()?.at(now);
+        // Each pair of a rule and a level is a series of the metric, which exists even at zero.
         let in_use = scanner.levels.in_use().filter(|(_, level)| *level != RuleLevel::Off);
         let mut counts = FindingCounts {
             by_rule: in_use.map(|series| (series, 0)).collect(),
@@ -255,6 +259,7 @@ impl Etcds {
         places.extend(
             entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))),
         );
+        // Finds the overlapping prefixes, which `neighbours` looks up below.
         places.compare();
 
         for (key, entry) in entries {
@@ -264,6 +269,7 @@ impl Etcds {
                 .as_ref()
                 .map_or_default(|place| scanner.neighbours(place, key, &places));
 
+            // The Etcd's own findings are those of the current period, which its end identifies.
             let current_end = scanner.levels.next_end(namespace, name);
             let own = entry.broken.iter().flatten().filter(|(_, _, end)| *end == current_end);
             let own = own.map(|(rule, level, _)| (*rule, *level));
@@ -301,7 +307,7 @@ impl Etcds {
             (Event::InitApply(_) | Event::Apply(_), None) => {}
         }
 
-        // A list that has only begun doesn't prove that the watch works again.
+        // An event clears the error, unless a list is still in progress: that may fail again.
         if state.listing.is_none() && state.error.take().is_some() {
             tracing::info!(etcds = state.kept.entries.len(), "Etcds are watched again");
         }
@@ -451,10 +457,13 @@ impl Stored for Etcds {
         let key = key(asked.namespace, asked.name);
         let entry = state.kept.entries.get(&key);
         if entry.is_none() && !state.kept.left_out.is_empty() {
+            // The cache is full, so waiting for the Etcd may not help.
             return Lookup::NotYet(format!("{}, or {REMEDY}", self.describe_full(&state.kept)));
         }
 
-        let version = asked.resource_version.filter(|_| !self.is_fixed.load(Ordering::Relaxed));
+        // A file never catches up with a review's resource version, so any version will do then.
+        let is_from_file = self.is_from_file.load(Ordering::Relaxed);
+        let version = if is_from_file { None } else { asked.resource_version };
         let why = match entry {
             None => "this server has not seen the Etcd yet",
             Some(entry) if asked.uid.is_some_and(|uid| uid != entry.uid) => {
@@ -474,6 +483,7 @@ impl Stored for Etcds {
             Some(_) => "this server has not seen the Etcd's last change yet",
         };
 
+        // The watch restarts if this version doesn't arrive soon.
         if let Some(version) = version {
             self.missed.send_replace(Some(MissedChange { key, version: version.to_owned() }));
         }

@@ -31,39 +31,43 @@ pub(crate) struct ScanFinding {
 }
 
 impl Scan {
-    pub(crate) fn new(etcds: &[WatchedEtcd], settings: &Policy) -> Self {
-        let operator = settings.rules.operator().name();
+    pub(crate) fn new(etcds: &[WatchedEtcd], policy: &Policy) -> Self {
+        let operator = policy.rules.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
 
-        let named: Vec<_> =
+        // An Etcd's findings depend on the others whose backups are at the same place, or under an
+        // overlapping prefix. So all places are collected and compared first.
+        let places_and_keys: Vec<_> =
             etcds.iter().map(|etcd| (etcd.backup_place(), qualified_name(etcd))).collect();
         let mut places = BackupPlaces::default();
-        places
-            .extend(named.iter().filter_map(|(place, key)| Some((place.as_ref()?, key.clone()?))));
+        places.extend(
+            places_and_keys.iter().filter_map(|(place, key)| Some((place.as_ref()?, key.clone()?))),
+        );
         places.compare();
 
-        for (etcd, (place, key)) in etcds.iter().zip(&named) {
+        for (etcd, (place, key)) in etcds.iter().zip(&places_and_keys) {
             let (namespace, name) = etcd.key().unwrap_or_default();
             let key = key.clone().unwrap_or_default();
             let neighbours =
-                place.as_ref().map_or_default(|place| settings.neighbours(place, &key, &places));
-            let Some(found) = settings.scan(etcd.json(), namespace, neighbours, VALUES_MAX) else {
+                place.as_ref().map_or_default(|place| policy.neighbours(place, &key, &places));
+            let Some(found) = policy.scan(etcd.json(), namespace, neighbours, VALUES_MAX) else {
                 scan.unchecked.push(key);
                 continue;
             };
 
-            match found.iter().map(|found| found.level).max() {
+            let worst_level = found.iter().map(|finding| finding.level).max();
+            match worst_level {
                 Some(RuleLevel::Reject) => scan.rejected += 1,
                 Some(RuleLevel::Warn) => scan.warned += 1,
                 Some(RuleLevel::Off) | None => {}
             }
 
-            let finding = |found| ScanFinding {
+            let with_name = |found| ScanFinding {
                 namespace: namespace.to_owned(),
                 name: name.to_owned(),
                 found,
             };
-            scan.findings.extend(found.into_iter().map(finding));
+            scan.findings.extend(found.into_iter().map(with_name));
         }
 
         scan

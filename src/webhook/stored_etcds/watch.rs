@@ -1,4 +1,8 @@
 //! Keeps the cache of Etcds up to date.
+//!
+//! A watch can hang without an error. The review of a Scale reveals that, if it names a resource
+//! version that the cache doesn't have. If this *missed change* doesn't arrive soon, all Etcds are
+//! listed again.
 
 use std::io;
 use std::pin::pin;
@@ -16,11 +20,11 @@ use super::watched::WatchedEtcd;
 use crate::base::kubernetes::{PAGE_SIZE, WatchStream, watch_failed};
 use crate::etcd::DEFINITION;
 
-/// A working watch brings a change within this time. A client that gets 503 retries for ten seconds,
-/// which leaves time for a new list.
+/// How long a missed change may take to arrive. Its Scale gets 503 meanwhile, and the client
+/// retries for ten seconds, which leaves time for a new list.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(3);
-/// Any client can claim a change, so reviews cause at most one list in this time. A list that brings
-/// nothing for as long hangs itself.
+/// Minimum time between two lists that reviews cause, since any client can invent a resource
+/// version. A running list that brings no event for this long counts as hung too.
 const RESTART_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Lists and watches all Etcds until `stop` is cancelled. Logs failures, and retries with back-off.

@@ -1,7 +1,7 @@
 //! An Etcd from a watch, reduced to what the rules read.
 //!
-//! No content of an object can end the watch: objects are parsed level by level, and fields that no
-//! rule reads are never parsed.
+//! One malformed Etcd must not end the watch of all. So deserializing accepts any JSON: objects are
+//! split into their fields level by level, and the values stay unparsed.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -94,13 +94,14 @@ enum ReducedPart<'a> {
     Other(RawJson<&'a str>),
 }
 
+/// Returns an object as JSON, with only the fields that rules read.
 fn reduce(object: &WatchedFields<'_>, metadata: WatchedFields<'_>) -> String {
-    // Of other programs' labels and annotations, rules only check the form, which the API server
-    // has done for a stored object.
-    let maps = ["labels", "annotations"]
+    // Other programs' labels and annotations are left out. Rules only check their syntax, which the
+    // API server has already done for a stored object.
+    let own_maps = ["labels", "annotations"]
         .map(|name| (name, metadata.get(name).and_then(|map| own_entries(*map))));
     let mut metadata = keep_known(metadata, Metadata::FIELDS);
-    for (name, map) in &maps {
+    for (name, map) in &own_maps {
         metadata.remove(*name);
         metadata.extend(map.as_ref().map(|map| ((*name).to_owned(), map.as_borrowed())));
     }
@@ -132,6 +133,8 @@ fn reduce_part<'a>(raw: RawJson<&'a str>, names: &[(&str, &str)]) -> ReducedPart
     }
 }
 
+/// Keeps the fields in `names`, which is a struct's `FIELDS`. The second of each pair is the name
+/// in JSON.
 fn keep_known<'a>(mut fields: WatchedFields<'a>, names: &[(&str, &str)]) -> WatchedFields<'a> {
     fields.retain(|field, _| names.iter().any(|(_, name)| name == field));
     fields

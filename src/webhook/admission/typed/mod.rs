@@ -1,5 +1,5 @@
-//! Warns of the mistakes that only a person makes in a review, since an API server never sends such
-//! a review.
+//! Warns of mistakes in an AdmissionReview that a person has typed by hand, for example to try the
+//! webhook with curl. An API server never makes these mistakes.
 
 mod known;
 mod typos;
@@ -25,7 +25,7 @@ pub(super) fn check(case: &Case<'_>, context: &ReviewContext<'_>) -> Vec<Finding
         ));
     }
 
-    // For a new Etcd, a rule requires the name.
+    // On creation, a rule already reports a missing name.
     if context.name.is_empty() && !matches!(case, Case::Create(_)) {
         let problem = "request.name is missing, and some rules depend on it";
         found.push(incomplete(
@@ -65,8 +65,8 @@ fn incomplete(field: &str, problem: &'static str, fix: &'static str) -> Finding 
     warning(field, problem).fix(fix).with_id(REVIEW_INCOMPLETE)
 }
 
-/// Whether a review has managed fields, without white space. The API server has then pruned all
-/// fields that the CRD lacks, so each field that is unknown here is a newer one.
+/// Whether an API server has sent the review: it writes managed fields, and no white space. It has
+/// also pruned the fields that the CRD lacks, so an unknown field is a newer one, and no typo.
 fn is_from_api_server(body: &str) -> bool {
     memchr::memmem::find(body.as_bytes(), br#""managedFields":[{"#).is_some()
 }
@@ -76,8 +76,9 @@ fn changes_only_status(case: &Case<'_>) -> bool {
     old.status != new.status && old.spec == new.spec && old.metadata == new.metadata
 }
 
-/// An operator writes the condition of a complete join together with the join's record. People
-/// often write only the condition.
+/// Whether a status update takes back the condition of a complete join, while the old status lacks
+/// the join's record, `status.bootstrapWithExistingCluster`. The rules allow that update, which
+/// surprises people who wrote only the condition. An operator always writes both.
 fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
     let change = match case {
         Case::UpdateStatus(change) => change,
@@ -89,19 +90,22 @@ fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
         .status
         .get()
         .is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
-    // etcd-druid drops the condition after the source has left the spec and the record.
     let old = View::new(&change.old, "");
     let new = View::new(&change.new, "");
-    let is_dropped = new.status().is_some_and(|it| it.conditions_of(BOOTSTRAPPED).next().is_none());
-    let has_ended = is_dropped && old.bootstrap().is_none();
-    lacks_record && old.is_complete() && !new.is_complete() && !has_ended
+    let undoes_join = old.is_complete() && !new.is_complete();
+
+    // etcd-druid itself drops the condition, once the source is gone from the spec and the record.
+    let drops_condition =
+        new.status().is_some_and(|it| it.conditions_of(BOOTSTRAPPED).next().is_none());
+    let is_cleanup = drops_condition && old.bootstrap().is_none();
+    lacks_record && undoes_join && !is_cleanup
 }
 
-/// Finds the first value of a wrong type, such as `true` for `"True"`. No rule reports such a
-/// value, since no cluster stores one.
+/// Finds the first value of a wrong type in the status of `oldObject`, such as `true` for `"True"`.
+/// No rule reports such a value, since no cluster stores one.
 fn check_stored_status(case: &Case<'_>) -> Option<Finding> {
     let old = match case {
-        // No verdict on labels or annotations depends on the status.
+        // The status doesn't matter for an update that changes only labels or annotations.
         Case::Update(change) if change.old.spec == change.new.spec => return None,
         Case::Update(change) | Case::UpdateStatus(change) => &change.old,
         Case::Delete(old) => old,
@@ -118,9 +122,10 @@ pub(crate) fn find_mistyped_status(old: &Etcd<'_>, name: &'static str) -> Option
             return;
         }
 
-        let is_condition = matches!(path, Path::Field(Path::Index(..), "status"));
+        // A path links from its end: this one is `…[i].status`.
+        let is_condition_status = matches!(path, Path::Field(Path::Index(..), "status"));
         let expected =
-            if is_condition { r#""True" or "False", in quotes"# } else { wrong.expected };
+            if is_condition_status { r#""True" or "False", in quotes"# } else { wrong.expected };
         let problem = phrase!("{} is {}, and is ignored", plain(path), wrong.found);
         first =
             Some(warning(path, problem).fix(phrase!("write {}", expected)).with_id(REVIEW_TYPO));

@@ -1,5 +1,5 @@
-//! Finds the fields of a review that are nearly known ones, or known ones in the wrong place. Any
-//! other unknown field may be one of a newer etcd-druid or Kubernetes.
+//! Warns of misspelt and misplaced fields in a hand-written review. An unknown field that resembles
+//! no known one gets no warning, since it may belong to a newer etcd-druid or Kubernetes.
 
 use super::known::REVIEW;
 use crate::base::text::known_fields::KnownFields;
@@ -12,11 +12,13 @@ use crate::rules::{Finding, REVIEW_TYPO, warning};
 /// Most unknown fields that are examined in a review. Each field takes a search in all known
 /// fields.
 const UNKNOWN_MAX: usize = 100;
-/// No longer name is similar to a known one.
+/// Maximum length of an examined name. A name beyond it can't resemble a known one.
 const NAME_MAX: usize = 64;
-/// A known name that is longer than this counts as misplaced at any distance: a newer field
-/// wouldn't reuse the name.
+/// Maximum length of a generic name, such as `name` or `port`, which a newer field may well reuse.
+/// A longer name counts as misplaced however far away its known place is.
 const GENERIC_NAME_MAX: usize = 10;
+/// How many levels away from its known place a generic name still counts as misplaced.
+const GENERIC_LEVELS_MAX: usize = 2;
 
 pub(super) fn find_typos(body: &str) -> Vec<Finding> {
     let mut search = TypoSearch::default();
@@ -36,6 +38,7 @@ struct TypoSearch {
 
 impl TypoSearch {
     fn visit(&mut self, value: &Tree<'_>, known: &'static KnownFields, path: &Path<'_>) {
+        // A scalar, or a map with free keys, such as labels.
         if known.fields.is_empty() {
             return;
         }
@@ -61,13 +64,17 @@ impl TypoSearch {
         }
     }
 
+    /// Warns of an unknown field if there is a likely fix. `siblings` are the known fields of the
+    /// object that contains it.
     fn examine(&mut self, name: &str, value: &Tree<'_>, siblings: &KnownFields, parent: &Path<'_>) {
         self.unknown_count += 1;
         if self.unknown_count > UNKNOWN_MAX || name.len() > NAME_MAX {
             return;
         }
 
-        let levels_max = if name.len() > GENERIC_NAME_MAX { usize::MAX } else { 2 };
+        let levels_max =
+            if name.len() > GENERIC_NAME_MAX { usize::MAX } else { GENERIC_LEVELS_MAX };
+        // The likeliest mistake first: a typo, a place one level off, half a name, a place far off.
         let fix = advise_name(name, value, siblings)
             .or_else(|| advise_place(name, &self.parents, 1))
             .or_else(|| advise_longer_name(name, siblings))
@@ -81,6 +88,7 @@ impl TypoSearch {
     }
 }
 
+/// Suggests the known sibling whose name is the most similar.
 fn advise_name(name: &str, value: &Tree<'_>, siblings: &KnownFields) -> Option<String> {
     let typed = name.to_lowercase().replace(['_', '-', ' '], "");
     let similar = siblings
@@ -89,7 +97,8 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &KnownFields) -> Option<S
         .filter_map(|known| Some((count_tolerated_typos(&typed, &known.to_lowercase())?, known)));
     let (typos, meant) = similar.min()?;
 
-    // peerUrls resembles peerUrlTls, but is rather in the wrong place.
+    // A name that is known elsewhere is more likely misplaced than badly misspelt. For example,
+    // `peerUrls` isn't meant as `peerUrlTls`.
     if typos > 1 && !REVIEW.find_paths(name).is_empty() {
         return None;
     }
@@ -102,7 +111,7 @@ fn advise_name(name: &str, value: &Tree<'_>, siblings: &KnownFields) -> Option<S
 fn count_tolerated_typos(typed: &str, known: &str) -> Option<usize> {
     let typos = count_typos(typed, known);
     let tolerated = match known.len() {
-        // An abbreviation, such as peerTls for peerUrlTls.
+        // Letters are only missing: an abbreviation, such as `peerTls` for `peerUrlTls`.
         letters if letters == typed.len() + typos => letters / 3,
         ..=3 => 0,
         4..=9 => 1,
@@ -111,7 +120,8 @@ fn count_tolerated_typos(typed: &str, known: &str) -> Option<usize> {
     (typos <= tolerated).then_some(typos)
 }
 
-/// Completes the first or the last word of a name, such as `bootstrap` or `tls`.
+/// Suggests the known siblings whose names begin or end with `name`, such as
+/// `bootstrapWithExistingCluster` for `bootstrap`.
 fn advise_longer_name(name: &str, siblings: &KnownFields) -> Option<String> {
     let meant: Vec<String> = siblings
         .fields
@@ -135,6 +145,7 @@ fn has_outer_words(known: &str, words: &str) -> bool {
 /// Names the nearest known paths of a field that are at most `levels_max` levels up and down from
 /// `parents`.
 fn advise_place(name: &str, parents: &[&str], levels_max: usize) -> Option<String> {
+    // A field in `object` isn't sent to a place within `oldObject`, nor the other way round.
     let other_object = if parents.contains(&"oldObject") { "object" } else { "oldObject" };
     let mut places = REVIEW.find_paths(name);
     places
@@ -153,5 +164,6 @@ fn advise_place(name: &str, parents: &[&str], levels_max: usize) -> Option<Strin
 /// Counts the levels up and down from `parents` to the parent of the field at `place`.
 fn count_levels(parents: &[&str], place: &[&str]) -> usize {
     let shared = place.iter().zip(parents).take_while(|(one, other)| one == other).count();
+    // The levels up and down leave out the shared ones. The 1 is the field's own name in `place`.
     (parents.len() + place.len()).saturating_sub(2 * shared + 1)
 }

@@ -1,7 +1,8 @@
-//! The medium of an audit log: standard output, or a file with rotation, a lock and re-opening.
+//! Opens the [`Medium`] that an audit log is written to: standard output, or a file with rotation,
+//! a lock and re-opening.
 //!
-//! If the log is a link, its target is rotated. If another tool moves the log, it is opened again
-//! without a signal.
+//! If the log is a symbolic link, its target is rotated. If another tool moves the log, the next
+//! write notices that and opens the path again. No `SIGHUP` is needed.
 //!
 //! A rotation can fail, for example if the file is append-only or mounted by itself. No file is
 //! deleted then, and each record tries the rotation again. The open file grows to the size that all
@@ -87,7 +88,7 @@ pub enum OpenError {
 
 impl Target {
     /// Opens the target. Creates and locks a file, and removes a torn last line.
-    /// The medium tells `counters` its defects.
+    /// Problems that fail no write, such as a failed rotation, are reported to `counters`.
     pub(crate) fn open(&self, counters: Counters) -> Result<Box<dyn Medium>, OpenError> {
         match self {
             Self::Stdout => open_stdout(&counters),
@@ -119,7 +120,7 @@ fn open_stream(stream: File, counters: &Counters) -> Box<dyn Medium> {
 fn open(
     path: &Path,
     rotation: Rotation,
-    mut directory: impl RotationSteps + 'static,
+    mut file_system: impl RotationSteps + 'static,
     counters: Counters,
 ) -> Result<Box<dyn Medium>, OpenError> {
     let unusable = |cause| OpenError::Unusable { path: path.to_owned(), cause };
@@ -129,7 +130,7 @@ fn open(
         return Ok(open_stream(stream, &counters));
     }
 
-    let file = directory.open(path).map_err(unusable)?;
+    let file = file_system.open(path).map_err(unusable)?;
     let lock = lock(path)?;
     end_last_line(path, &file).map_err(|cause| match cause.kind() {
         io::ErrorKind::InvalidData => OpenError::Encoding { path: path.to_owned() },
@@ -142,7 +143,7 @@ fn open(
         path: target.map_err(unusable)?,
         rotation,
         file,
-        directory,
+        file_system,
         is_rotating: false,
         counters,
         _lock: lock,
@@ -164,8 +165,9 @@ fn check_encoding(file: &File) -> io::Result<()> {
     let length = file.read_at(&mut buffer, 0)?;
     let start = buffer.get(..length).unwrap_or_default();
 
-    // Only zeros are no encoding: a power failure can leave them.
+    // UTF-16 and UTF-32 mix zeros with other bytes. All zeros may be left by a power failure.
     let is_wide = start.contains(&0) && start.iter().any(|byte| *byte != 0);
+    // Without an `error_len`, the four bytes only end in the middle of a character.
     let is_invalid = str::from_utf8(start).is_err_and(|error| error.error_len().is_some());
     if is_wide || is_invalid {
         let why = "the file isn't UTF-8: convert it, or move it away";
@@ -174,25 +176,27 @@ fn check_encoding(file: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Ends a last line without a newline. If it is the beginning of a record, it is removed: the server
-/// stopped in the middle of that line, so no client got that answer.
+/// Repairs a file that doesn't end with a newline. If the last line is JSON that breaks off, it is
+/// removed: the server stopped while writing that record. Any other last line gets its newline.
 fn end_last_line(path: &Path, mut file: &File) -> io::Result<()> {
     check_encoding(file)?;
 
     let length = file.metadata()?.len();
-    let whole = after_last_newline(file, length)?;
-    if whole == length {
+    let last_line_start = after_last_newline(file, length)?;
+    if last_line_start == length {
         return Ok(());
     }
 
-    file.seek(SeekFrom::Start(whole))?;
-    let read = serde_json::from_reader::<_, IgnoredAny>(BufReader::new(file));
-    if !read.is_err_and(|error| error.is_eof()) {
+    file.seek(SeekFrom::Start(last_line_start))?;
+    let parsed = serde_json::from_reader::<_, IgnoredAny>(BufReader::new(file));
+    let is_torn = parsed.is_err_and(|error| error.is_eof());
+    if !is_torn {
         return file.write_all(b"\n");
     }
 
-    file.set_len(whole)?;
-    tracing::warn!(file = %path.display(), bytes = length - whole, "audit log ended in a torn line: taken away");
+    file.set_len(last_line_start)?;
+    let bytes = length - last_line_start;
+    tracing::warn!(file = %path.display(), bytes, "audit log ended in a torn line: taken away");
     Ok(())
 }
 
@@ -216,7 +220,7 @@ struct LogFile<D> {
     path: PathBuf,
     rotation: Rotation,
     file: File,
-    directory: D,
+    file_system: D,
     /// Whether a rotation has renamed the file, and hasn't deleted the oldest one yet.
     is_rotating: bool,
     counters: Counters,
@@ -233,7 +237,7 @@ impl<D: RotationSteps> LogFile<D> {
 
     fn reopen(&mut self) -> io::Result<()> {
         let step = format!("can't create {}", self.path.display());
-        let file = self.directory.open(&self.path).map_err(|it| rotation::explain(&it, &step))?;
+        let file = self.file_system.open(&self.path).map_err(|it| rotation::explain(&it, &step))?;
         end_last_line(&self.path, &file)?;
         self.file = file;
         Ok(())
@@ -242,21 +246,23 @@ impl<D: RotationSteps> LogFile<D> {
     /// Rotates the file, or continues a rotation that has failed.
     fn rotate(&mut self) -> io::Result<()> {
         if !self.is_rotating {
-            rotation::shift(&mut self.directory, &self.path, self.rotation.max_files)?;
+            rotation::shift(&mut self.file_system, &self.path, self.rotation.max_files)?;
             self.is_rotating = true;
         }
+        // An earlier attempt may already have opened the new file.
         if !self.is_in_place(&self.file.metadata()?) {
             self.reopen()?;
         }
 
-        rotation::delete_expired(&mut self.directory, &self.path)?;
+        rotation::delete_expired(&mut self.file_system, &self.path)?;
         self.is_rotating = false;
         tracing::info!(file = %self.path.display(), "audit log rotated");
         Ok(())
     }
 
-    /// Decides whether the open file can take `bytes` more, although its rotation has failed.
-    fn append_despite(&self, error: &io::Error, bytes: u64) -> io::Result<()> {
+    /// Checks that the open file can take `bytes` more, although its rotation has failed with
+    /// `error`. If it can, reports the failed rotation as a defect.
+    fn check_room_without_rotation(&self, error: &io::Error, bytes: u64) -> io::Result<()> {
         let open = self.file.metadata()?;
         let limit = size(self.rotation.total_bytes());
         let is_deleted = open.nlink() == 0;
@@ -287,11 +293,13 @@ impl<D: RotationSteps> Medium for LogFile<D> {
         let open = self.file.metadata()?;
         let mut is_rotated = false;
         if !self.is_rotating && !self.is_in_place(&open) {
+            // Another tool has moved or deleted the file.
             self.reopen()?;
         } else if self.is_rotating || !fits(&open, bytes, self.rotation.max_bytes) {
             if let Err(error) = self.rotate() {
                 check_encoding(&self.file)?;
-                return self.append_despite(&error, bytes).map(|()| false);
+                self.check_room_without_rotation(&error, bytes)?;
+                return Ok(false);
             }
             is_rotated = true;
         }
@@ -317,12 +325,12 @@ impl<D: RotationSteps> Medium for LogFile<D> {
 struct AppendOnly {
     file: File,
     /// Whether the server's own log goes there too, as after `2>&1`.
-    is_shared: bool,
+    is_also_stderr: bool,
 }
 
 impl AppendOnly {
     fn new(file: File) -> Self {
-        Self { is_shared: telemetry::is_standard_error(&file), file }
+        Self { is_also_stderr: telemetry::is_standard_error(&file), file }
     }
 }
 
@@ -332,7 +340,7 @@ impl Medium for AppendOnly {
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.is_shared {
+        if self.is_also_stderr {
             return telemetry::write_undivided(&self.file, bytes);
         }
         telemetry::write_blocking(&self.file, bytes)

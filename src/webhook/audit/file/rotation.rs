@@ -17,10 +17,10 @@ use crate::webhook::audit::lock::lock_path;
 /// The owner may write. The group, for example that of a log collector, may read.
 const FILE_MODE: u32 = 0o640;
 
-/// Number of bytes within which a record has its time, its stage and the key of its decision.
+/// How many bytes are read to recognize a record: `{"time":"…","stage":"…","decision"`.
 const BEGINNING_BYTES: u64 = 128;
 
-/// The steps of a rotation. Tests let each of them fail.
+/// The file system operations of a rotation. Tests let each of them fail.
 pub(super) trait RotationSteps: Send {
     fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         fs::rename(from, to)
@@ -58,25 +58,26 @@ enum Occupant {
     Nothing,
     /// A regular file that begins with a record.
     Records,
+    /// A file that isn't part of this log, and must not be touched.
     Foreign,
 }
 
-/// Renames the log to the first number, after moving the files up to the first free one. If no
-/// number is free, the oldest file expires.
+/// Renames the log to `<log>.1`, `<log>.1` to `<log>.2`, and so on, up to the first free number. If
+/// no number is free, the oldest file *expires*: it is renamed to `<log>.deleting`.
 pub(super) fn shift(
-    directory: &mut impl RotationSteps,
+    file_system: &mut impl RotationSteps,
     log: &Path,
     max_files: u32,
 ) -> io::Result<()> {
-    let mut paths = vec![log.to_owned()];
+    let mut to_rename = vec![log.to_owned()];
     let mut free = None;
     let mut foreign = Vec::new();
     for path in (1..=max_files).map(|number| numbered(log, number.into())) {
-        // Another server writes its own log under this name.
+        // A lock file shows that another server uses this name for its own log.
         let occupant =
             if lock_path(&path).exists() { Occupant::Foreign } else { find_occupant(&path)? };
         match occupant {
-            Occupant::Records => paths.push(path),
+            Occupant::Records => to_rename.push(path),
             Occupant::Foreign => foreign.push(path),
             Occupant::Nothing => {
                 free = Some(path);
@@ -86,8 +87,9 @@ pub(super) fn shift(
     }
 
     if free.is_none() {
-        // The log itself expires only if no rotated file is wanted.
-        if paths.len() == 1 {
+        let would_log_itself_expire = to_rename.len() == 1;
+        if would_log_itself_expire {
+            // That is intended with `max_files` 0, but not if foreign files have all numbers.
             if let Some(path) = foreign.first() {
                 return Err(in_the_way(path));
             }
@@ -97,15 +99,16 @@ pub(super) fn shift(
         }
 
         // The previous server may have exited in the middle of a rotation.
-        delete_expired(directory, log)?;
+        delete_expired(file_system, log)?;
         if find_occupant(&expired(log))? != Occupant::Nothing {
             return Err(in_the_way(&expired(log)));
         }
     }
 
+    // Begins with the oldest file, so that each rename frees the name for the next.
     let mut to = free.unwrap_or_else(|| expired(log));
-    for from in paths.into_iter().rev() {
-        directory.rename(&from, &to).map_err(|error| {
+    for from in to_rename.into_iter().rev() {
+        file_system.rename(&from, &to).map_err(|error| {
             explain(&error, &format!("can't rename {} to {}", from.display(), to.display()))
         })?;
         to = from;
@@ -148,14 +151,14 @@ pub(crate) fn begins_with_record(path: &Path) -> bool {
 }
 
 /// Deletes the file that has expired, if there is one.
-pub(super) fn delete_expired(directory: &mut impl RotationSteps, log: &Path) -> io::Result<()> {
+pub(super) fn delete_expired(file_system: &mut impl RotationSteps, log: &Path) -> io::Result<()> {
     let path = expired(log);
     if find_occupant(&path)? != Occupant::Records {
         return Ok(());
     }
 
     let step = format!("can't delete {}", path.display());
-    directory.delete(&path).map_err(|error| explain(&error, &step))?;
+    file_system.delete(&path).map_err(|error| explain(&error, &step))?;
     tracing::info!(file = %path.display(), "oldest file of the audit log deleted");
     Ok(())
 }

@@ -20,19 +20,19 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::fields::is_shortened_or_escaped;
+use super::fields::{WHOLE_OBJECT, is_shortened_or_escaped};
 use super::words::{list_words, without_quoted_words, without_words_of_value, words_within};
-use super::{Redacted, as_quoted, take_values};
+use super::{Redacted, as_quoted, filter_before};
 use crate::base::util::credentials::{REMOVED, REMOVED_OLD, without_credentials};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::filter_path;
 use crate::webhook::audit::{Before, restored};
 
-/// Number of quotation marks in a message between which a whole value is looked for.
-const MARKS_MAX: usize = 32;
+/// How many quotation marks of a message pass 1 considers. It tries every pair of them.
+const QUOTES_MAX: usize = 32;
 
-/// Whether the filter would leave the objects of a record as they are. That takes a fraction of the
-/// time of [`redact`]. A record with stored values never counts.
+/// Whether the filter would leave the manifest of a record as it is. This is a quick test before
+/// [`redact`]. It doesn't examine `before`, and returns `false` if that list has entries.
 pub(crate) fn has_filtered_objects(line: &[u8]) -> bool {
     #[derive(Deserialize)]
     #[serde(bound = "Tree<'a>: Deserialize<'de>")]
@@ -47,10 +47,12 @@ pub(crate) fn has_filtered_objects(line: &[u8]) -> bool {
 }
 
 /// Returns a record with only the values that the server records today.
-pub(crate) fn redact(former: &Value) -> Value {
-    let mut record = former.clone();
-    let manifest = former.get("manifest").unwrap_or(&Value::Null);
-    let mut before = former.get("before").and_then(|list| Vec::<Before>::deserialize(list).ok());
+pub(crate) fn redact(original: &Value) -> Value {
+    let mut record = original.clone();
+    // `manifest` and `stored` are `null` if the record lacks that object. The record has the stored
+    // object only as `before`, the list of its differences from the manifest.
+    let manifest = original.get("manifest").unwrap_or(&Value::Null);
+    let mut before = original.get("before").and_then(|list| Vec::<Before>::deserialize(list).ok());
     let stored = before.as_ref().and_then(|before| restored(manifest.clone(), before));
     let stored = stored.unwrap_or_default();
 
@@ -58,7 +60,7 @@ pub(crate) fn redact(former: &Value) -> Value {
     let mut stored_tree = Tree::from_value(&stored);
     redacted.filter(&mut stored_tree, REMOVED_OLD);
     if let Some(before) = &mut before {
-        take_values(before, &stored_tree);
+        filter_before(before, &stored_tree);
     }
     redacted.stored = Some(stored_tree);
 
@@ -69,11 +71,12 @@ pub(crate) fn redact(former: &Value) -> Value {
         *list = serde_json::to_value(before).unwrap_or_default();
     }
 
-    // The messages may quote an object that the record doesn't have.
-    let is_update = former.get("operation").is_some_and(|operation| operation == "UPDATE");
-    let is_scale = former.get("subresource").is_some_and(|subresource| subresource == "scale");
+    // The messages may quote an object that the record doesn't have. Those about a Scale may quote
+    // its Etcd.
+    let is_update = original.get("operation").is_some_and(|operation| operation == "UPDATE");
+    let is_scale = original.get("subresource").is_some_and(|subresource| subresource == "scale");
     let lacks_object = manifest.is_null() || is_scale || (is_update && stored.is_null());
-    if redacted.is_whole() && !lacks_object {
+    if redacted.has_removed_nothing() && !lacks_object {
         return record;
     }
 
@@ -81,12 +84,12 @@ pub(crate) fn redact(former: &Value) -> Value {
     let mut filter = MessageFilter {
         redacted: &redacted,
         originals: &originals,
-        allowed_words: lacks_object.then(|| words_within(redacted.objects(), "")),
+        allowed_words: lacks_object.then(|| words_within(redacted.objects(), WHOLE_OBJECT)),
         words_by_field: HashMap::new(),
     };
     for violation in items(&mut record, "violations") {
         let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
-        let former_problem = violation.get("problem").cloned();
+        let original_problem = violation.get("problem").cloned();
         for part in ["message", "problem", "fix"] {
             if let Some(Value::String(text)) = violation.get_mut(part) {
                 *text = filter.clean(text, &[&field]);
@@ -99,8 +102,8 @@ pub(crate) fn redact(former: &Value) -> Value {
             *field = clean;
         }
 
-        // `value` is a part of the problem, and may be the part that was removed.
-        if violation.get("problem") != former_problem.as_ref()
+        // `value` repeats what `problem` quotes, so it goes if `problem` had anything to hide.
+        if violation.get("problem") != original_problem.as_ref()
             && let Some(parts) = violation.as_object_mut()
         {
             parts.remove("value");
@@ -153,10 +156,8 @@ enum RecordedElsewhere {
 impl MessageFilter<'_, '_> {
     /// Runs the four passes on a message about these fields.
     fn clean(&mut self, message: &str, fields: &[&str]) -> String {
-        /// The empty path, which stands for all fields.
-        const WHOLE_OBJECT: &str = "";
-
         let path_words: Vec<String> = fields.iter().flat_map(|field| list_words(field)).collect();
+        // A path that can't be followed might mean any field.
         let fields: Vec<&str> = fields
             .iter()
             .map(|field| if is_shortened_or_escaped(field) { WHOLE_OBJECT } else { *field })
@@ -169,12 +170,13 @@ impl MessageFilter<'_, '_> {
         let has_field_lost_words = field_words().any(|words| !words.removed.is_empty());
         let may_quote_removed = has_field_lost_words || self.allowed_words.is_some();
 
-        // Pass 1. If the message's field has lost nothing, the quote is of its recorded value.
+        // Pass 1. The same text may be removed at one field and recorded at another. If the
+        // message's own field has lost nothing, the message quotes the recorded one.
         let elsewhere =
             if has_field_lost_words { RecordedElsewhere::Replace } else { RecordedElsewhere::Keep };
         let mut clean = self.without_whole_values(message, elsewhere);
 
-        // Pass 2. The invalid value may also be a key, which is in the field's path.
+        // Pass 2. The invalid value may be a map's key. The path shows that key, so its words stay.
         if may_quote_removed {
             clean = without_words_of_value(&clean, |word| {
                 let is_recorded = field_words().any(|words| words.recorded.contains(word));
@@ -203,17 +205,19 @@ impl MessageFilter<'_, '_> {
         }
     }
 
-    /// Replaces each removed value between quotation marks, and each invalid one also without them.
+    /// Pass 1: replaces each removed value that stands between quotation marks. A value that has
+    /// failed its field's check is also replaced where it stands without them.
     fn without_whole_values(&self, message: &str, elsewhere: RecordedElsewhere) -> String {
         let Redacted { removed, .. } = self.redacted;
         let is_recorded = |value: &str| self.redacted.recorded().contains(value);
-        let marks: Vec<usize> =
-            message.match_indices('"').map(|(at, _)| at).take(MARKS_MAX).collect();
+        let quote_offsets: Vec<usize> =
+            message.match_indices('"').map(|(at, _)| at).take(QUOTES_MAX).collect();
 
         let mut clean = message.to_owned();
-        for (number, start) in marks.iter().enumerate() {
-            // A value may contain quotation marks itself.
-            for end in marks.iter().skip(number + 1).rev() {
+        for (number, start) in quote_offsets.iter().enumerate() {
+            // A value may contain quotation marks, so any later one may end it. The longest
+            // candidate is tried first.
+            for end in quote_offsets.iter().skip(number + 1).rev() {
                 let value = message.get(start + 1..*end).unwrap_or_default();
                 if let Some(replacement) = self.redacted.replacements().get(value)
                     && (elsewhere == RecordedElsewhere::Replace || !is_recorded(value))
@@ -248,7 +252,7 @@ fn may_be_ordinary_text(text: &str) -> bool {
 /// Returns the field paths in a text.
 fn find_fields(text: &str) -> Vec<&str> {
     let is_root = |name: &str| ["metadata", "spec", "status"].contains(&name);
-    // Without a colon after it, `spec` is an ordinary word.
+    // `spec.replicas` and `spec:` are paths, but a bare `spec` is an ordinary word.
     let is_field = |word: &&str| word.split_once(['.', ':']).is_some_and(|(it, _)| is_root(it));
     let words = text.split([' ', '(']).filter(is_field);
     words.map(|word| word.trim_end_matches([')', ',', ':', ';'])).collect()

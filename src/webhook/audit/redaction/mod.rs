@@ -1,8 +1,14 @@
 //! Removes from a record each value that isn't known to be harmless.
 //!
-//! [`values`] filters the objects of a review by the declarations of their fields. Findings are
-//! filtered where they are made. Only [`earlier`] searches messages, in the records of earlier
-//! releases.
+//! Each field of an Etcd declares which values are harmless. [`values`] replaces the others by a
+//! *marker*, which [`is_mark`] recognizes: `(removed)` in the manifest, and `(removed-old)` in the
+//! stored object of an update.
+//!
+//! A value is *invalid* here if it was removed because it fails its field's check, like a Secret's
+//! name with spaces. Rules read such values, so their messages may quote parts of them.
+//!
+//! The rules' findings arrive here already filtered. Only [`earlier`] has to search messages, in
+//! the records of earlier releases.
 
 pub(crate) mod earlier;
 pub(crate) mod evident;
@@ -22,12 +28,13 @@ use crate::base::text::{VALUE_MAX, escaped, is_plain, shortened};
 use crate::base::util::credentials::{REMOVED, REMOVED_OLD, is_mark};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::{etcd_layout, filter_key};
-use fields::any_text_within;
 pub(crate) use fields::is_removed_within;
+use fields::{WHOLE_OBJECT, for_each_text_within};
 use values::{Removal, RemovedValues, ValueFilter};
 use words::{list_words, words_within};
 
-/// A shorter word of a removed value says little about that value, and occurs by chance.
+/// Minimum length of a word in [`Redacted::list_removed`]. A shorter word reveals little of its
+/// value, and would also match unrelated text.
 const WORD_BYTES_MIN: usize = 5;
 
 /// The objects of one review, with only the values that a record may contain.
@@ -39,11 +46,12 @@ pub(crate) struct Redacted<'a> {
     /// The stored object, if the manifest updates one.
     stored: Option<Tree<'a>>,
     removed: RemovedValues<'a>,
-    /// From each changed value to its replacement, as messages quote the two.
+    /// Maps each removed value to what the record has in its place, both in the forms of
+    /// [`as_quoted`].
     replacements: OnceCell<HashMap<String, String, RandomState>>,
-    /// Each recorded value, as messages quote it.
+    /// The values of the filtered objects, in the forms of [`as_quoted`].
     recorded: OnceCell<HashSet<String, RandomState>>,
-    /// The words that only the invalid values have.
+    /// The words of the invalid values, except those that the filtered objects contain too.
     invalid_words: OnceCell<HashSet<String>>,
 }
 
@@ -57,59 +65,64 @@ impl<'a> Redacted<'a> {
         if let Some(mut stored) = stored {
             redacted.filter(&mut stored, REMOVED_OLD);
             if let Some(before) = &mut before {
-                take_values(before, &stored);
+                filter_before(before, &stored);
             }
             redacted.stored = Some(stored);
         }
         Self { manifest: Some(manifest), before, ..redacted }
     }
 
-    fn filter(&mut self, object: &mut Tree<'a>, mark: &'static str) {
-        ValueFilter { mark, removed: &mut self.removed }.filter(etcd_layout(), object);
+    fn filter(&mut self, object: &mut Tree<'a>, marker: &'static str) {
+        ValueFilter { marker, removed: &mut self.removed }.filter(etcd_layout(), object);
     }
 
     fn objects(&self) -> impl Iterator<Item = &Tree<'a>> {
         self.manifest.iter().chain(&self.stored)
     }
 
-    /// Lists each removed value in the forms in which another text may repeat it, and the words of
-    /// those that rules and programs take apart. Leaves out what the record has elsewhere.
+    /// Lists the strings by which another text, such as a log, could reveal a removed value: its
+    /// quoted forms, its lines, and for some values their words. Leaves out the strings that the
+    /// filtered objects show anyway.
     pub(crate) fn list_removed(&self) -> Vec<String> {
-        let known_words = words_within(self.objects(), "");
+        let recorded_words = words_within(self.objects(), WHOLE_OBJECT);
         let mut all = Vec::new();
         for Removal { original, recorded } in &self.removed.all {
             all.extend(as_quoted(original).map(Cow::into_owned));
             all.extend(original.lines().map(|line| line.trim().to_owned()));
-            if !is_mark(recorded) || self.removed.invalid.contains(original) {
+
+            // Rules and programs parse URLs and invalid values, and may quote single parts.
+            let is_partly_removed = !is_mark(recorded);
+            if is_partly_removed || self.removed.invalid.contains(original) {
                 let words = original.split(|character: char| !character.is_alphanumeric());
                 let words = words.filter(|word| word.len() >= WORD_BYTES_MIN);
-                let lost = words.filter(|word| !known_words.contains(&word.to_lowercase()));
-                all.extend(lost.filter(|word| *word != "https").map(str::to_owned));
+                let words = words.filter(|word| !recorded_words.contains(&word.to_lowercase()));
+                // A scheme is no secret. `http` is below the minimum length anyway.
+                all.extend(words.filter(|word| *word != "https").map(str::to_owned));
             }
         }
         all.retain(|text| !text.is_empty() && !self.recorded().contains(text));
         all
     }
 
-    /// Whether every value is recorded.
-    fn is_whole(&self) -> bool {
+    fn has_removed_nothing(&self) -> bool {
         self.removed.all.is_empty()
     }
 
-    /// Whether the server has removed an invalid value from the objects of a record.
+    /// Whether objects that come from a record have lost an invalid value when that record was
+    /// written. They then arrive here with a marker in a key, or in a field that has a check.
     pub(crate) fn lacks_invalid_value(&self) -> bool {
         self.removed.invalid.iter().any(|value| is_mark(value))
     }
 
-    fn has_invalid_word(&self, quote: &str) -> bool {
+    fn has_invalid_word(&self, message: &str) -> bool {
         !self.removed.invalid.is_empty()
-            && list_words(quote).iter().any(|word| self.invalid_words().contains(word))
+            && list_words(message).iter().any(|word| self.invalid_words().contains(word))
     }
 
     fn invalid_words(&self) -> &HashSet<String> {
         self.invalid_words.get_or_init(|| {
             let words = self.removed.invalid.iter().flat_map(|value| list_words(value));
-            &words.collect::<HashSet<_>>() - &words_within(self.objects(), "")
+            &words.collect::<HashSet<_>>() - &words_within(self.objects(), WHOLE_OBJECT)
         })
     }
 
@@ -132,9 +145,8 @@ impl<'a> Redacted<'a> {
         self.recorded.get_or_init(|| {
             let mut all = HashSet::default();
             for object in self.objects() {
-                any_text_within(object, "", &mut |text| {
+                for_each_text_within(object, WHOLE_OBJECT, |text| {
                     all.extend(as_quoted(text).map(Cow::into_owned));
-                    false
                 });
             }
             all
@@ -142,7 +154,8 @@ impl<'a> Redacted<'a> {
     }
 }
 
-/// Returns a value in the two ways that messages quote it, without the quotation marks.
+/// Returns a value as messages show it, shortened and escaped: first as it stands between quotes,
+/// where `"` becomes `\"`, and then as it stands without quotes.
 fn as_quoted(value: &str) -> [Cow<'_, str>; 2] {
     if value.len() <= VALUE_MAX && is_plain(value) && !value.contains('"') {
         return [value.into(), value.into()];
@@ -153,21 +166,21 @@ fn as_quoted(value: &str) -> [Cow<'_, str>; 2] {
 
 /// Filters the keys in the paths of `before`, and replaces its values by those of the filtered
 /// stored object.
-fn take_values(before: &mut Vec<Before>, stored: &Tree<'_>) {
-    let mut has_lost_key = false;
+fn filter_before(before: &mut Vec<Before>, stored: &Tree<'_>) {
+    let mut has_changed_key = false;
     for Before { path, value } in before.iter_mut() {
         if path.tokens().any(|token| filter_key(&token.decoded()).is_some()) {
             let keys = path.tokens().map(|token| token.decoded().into_owned());
             *path = PointerBuf::from_tokens(keys.map(|key| filter_key(&key).unwrap_or(key)));
-            has_lost_key = true;
+            has_changed_key = true;
         }
         if let Some(value) = value {
             *value = resolve(stored, path).map_or_else(|| REMOVED_OLD.into(), Tree::to_value);
         }
     }
 
-    // Several keys can give one path, and a place can only be deleted once.
-    if has_lost_key {
+    // Filtered keys can make two paths equal. `restored` would fail to delete that path twice.
+    if has_changed_key {
         let mut seen = HashSet::new();
         before.retain(|place| seen.insert((place.path.clone(), place.value.is_some())));
     }

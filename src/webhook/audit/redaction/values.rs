@@ -1,4 +1,10 @@
-//! Replaces each value of an object by a mark, unless its field's layout allows the value.
+//! Replaces each value of an object by a marker such as `(removed)`, unless its field declares the
+//! value harmless.
+//!
+//! The filter walks the object together with its [`Layout`], which is the Etcd's schema. Each
+//! scalar field has a [`Content`] there, which says what may be recorded of it.
+//!
+//! An object may come from an audit record, and so already have markers. [`is_mark`] finds those.
 
 use std::borrow::Cow;
 use std::mem;
@@ -15,7 +21,7 @@ use crate::etcd::settings;
 #[derive(Debug)]
 pub(super) struct Removal<'a> {
     pub(super) original: Cow<'a, str>,
-    /// A mark, or the value without its credentials.
+    /// A marker, or the value without its credentials.
     pub(super) recorded: Cow<'static, str>,
 }
 
@@ -31,7 +37,7 @@ pub(super) struct RemovedValues<'a> {
 /// Filters objects in place. Lists and objects stay, and so do the values that can't hold a
 /// credential: `null`, booleans and the empty string.
 pub(super) struct ValueFilter<'f, 'a> {
-    pub(super) mark: &'static str,
+    pub(super) marker: &'static str,
     pub(super) removed: &'f mut RemovedValues<'a>,
 }
 
@@ -40,15 +46,16 @@ impl<'a> ValueFilter<'_, 'a> {
         self.filter_within(layout, value, Content::Unknown);
     }
 
-    /// `label` is the content of a label's value here, which depends on the key next to the value.
-    fn filter_within(&mut self, layout: &Layout, value: &mut Tree<'a>, label: Content) {
+    /// Filters a value by its layout. What may be recorded of a label's value depends on the
+    /// label's key, so `label_content` brings that decision from the enclosing object.
+    fn filter_within(&mut self, layout: &Layout, value: &mut Tree<'a>, label_content: Content) {
         match (layout, &mut *value) {
             (Layout::Kubernetes(layout), _) => self.filter(layout, value),
-            (Layout::Scalar(Content::Label), _) => self.filter_scalar(label, value),
+            (Layout::Scalar(Content::Label), _) => self.filter_scalar(label_content, value),
             (Layout::Scalar(content), _) => self.filter_scalar(*content, value),
             (Layout::List(layout), Tree::List(items)) => {
                 for item in items {
-                    self.filter_within(layout, item, label);
+                    self.filter_within(layout, item, label_content);
                 }
             }
             // One URL in the place of a list of URLs.
@@ -56,21 +63,23 @@ impl<'a> ValueFilter<'_, 'a> {
                 self.filter(item, value);
             }
             (Layout::Object(known), Tree::Object(fields)) => {
-                // In a selector and in a toleration, the key of a label precedes its values.
-                let mut label = Content::Unknown;
+                // A selector's expression and a toleration name a label in their field `key`.
+                // Fields are sorted by name, so that one comes before `value` and `values`.
+                let mut content_by_key = Content::Unknown;
                 let mut has_unknown_field = false;
                 for (name, field) in fields.iter_mut() {
                     if let ("key", Tree::Text(key)) = (&**name, &*field) {
-                        label = Content::Label.of_entry(key);
+                        content_by_key = Content::Label.of_entry(key);
                     }
 
                     if let Some((_, layout)) = known.iter().find(|(known, _)| known == name) {
-                        self.filter_within(layout, field, label);
+                        self.filter_within(layout, field, content_by_key);
                     } else {
                         self.remove(field);
                         has_unknown_field = true;
                     }
                 }
+                // The name of an unknown field is the user's text too.
                 if has_unknown_field {
                     self.filter_keys(fields);
                 }
@@ -95,12 +104,13 @@ impl<'a> ValueFilter<'_, 'a> {
                 }
                 self.filter_keys(entries);
             }
+            // The value has another type than its field.
             _ => self.remove(value),
         }
     }
 
-    /// Filters the keys of an object. Both objects of an update get the same mark, so that their
-    /// paths match.
+    /// Filters the keys of an object. A key always gets `(removed)`, never `(removed-old)`, so that
+    /// the paths in the new and the stored object still match.
     fn filter_keys(&mut self, fields: &mut Vec<(Cow<'a, str>, Tree<'a>)>) {
         let mut is_changed = false;
         for (key, _) in fields.iter_mut().filter(|(key, _)| !is_plain_path(key)) {
@@ -109,10 +119,12 @@ impl<'a> ValueFilter<'_, 'a> {
                 self.replace(key, clean);
                 is_changed = true;
             } else if key.contains(REMOVED) {
+                // The key comes from a record, whose writer has already filtered it.
                 self.removed.invalid.push(REMOVED.into());
             }
         }
 
+        // A `Tree` needs sorted and unique keys, and two filtered keys may now be equal.
         if is_changed {
             fields.sort_by(|(one, _), (other, _)| one.cmp(other));
             fields.dedup_by(|(one, _), (other, _)| one == other);
@@ -124,8 +136,9 @@ impl<'a> ValueFilter<'_, 'a> {
         match &mut *value {
             Tree::Scalar(Value::Number(number)) if content.keeps_number(&*number) => {}
             Tree::Text(text) => {
-                let clean = content.filter(text, self.mark);
-                if has_check && (clean.is_some() || is_mark(text)) {
+                let clean = content.filter(text, self.marker);
+                let is_removed_now_or_earlier = clean.is_some() || is_mark(text);
+                if has_check && is_removed_now_or_earlier {
                     self.removed.invalid.push(text.clone());
                 }
                 if let Some(clean) = clean {
@@ -156,7 +169,7 @@ impl<'a> ValueFilter<'_, 'a> {
             Tree::Text(_) | Tree::Scalar(_) => return,
         };
 
-        *value = Tree::Text(self.mark.into());
-        self.removed.all.push(Removal { original, recorded: self.mark.into() });
+        *value = Tree::Text(self.marker.into());
+        self.removed.all.push(Removal { original, recorded: self.marker.into() });
     }
 }

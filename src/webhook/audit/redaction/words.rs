@@ -1,13 +1,18 @@
-//! Finds the words of a value in a message, which may have escaped, shortened or split the value.
+//! Hides single words of a value in the message of an old audit record. The message may have
+//! escaped, shortened or split the value, so a search for the whole value isn't enough.
+//!
+//! A *word* is a run of letters and digits. The marker `(removed)` replaces hidden words:
+//! `has the port "hunter22"` becomes `has the port "(removed)"`. A message may already contain that
+//! marker, or `(removed-old)`, which stands for a value of the stored object. Both stay intact.
 
 use std::collections::HashSet;
 
-use super::fields::any_text_within;
+use super::fields::for_each_text_within;
 use crate::base::text::escaped;
 use crate::base::util::credentials::REMOVED;
 use crate::base::util::tree::Tree;
 
-/// Precedes the value in a message of Kubernetes' form.
+/// Precedes the value in a Kubernetes field error, such as `Invalid value: 7391: must be a port`.
 const BEFORE_VALUE: &str = " value: ";
 
 /// Returns the words of all values at a field and below it.
@@ -17,79 +22,92 @@ pub(super) fn words_within<'t, 'a: 't>(
 ) -> HashSet<String> {
     let mut words = HashSet::new();
     for object in objects {
-        any_text_within(object, field, &mut |text| {
-            words.extend(list_words(text));
-            false
-        });
+        for_each_text_within(object, field, |text| words.extend(list_words(text)));
     }
     words
 }
 
-/// Lists the words of a value in lower case, as it is and as messages escape it.
+/// Lists the words of a value in lower case: those of the value itself, and those of its escaped
+/// form, which messages show.
 pub(super) fn list_words(value: &str) -> Vec<String> {
     let spellings = [value.to_lowercase(), escaped(value).to_lowercase()];
     let words = spellings.iter().flat_map(|text| text.split(is_separator));
     words.filter(|word| !is_always_kept(word)).map(str::to_owned).collect()
 }
 
-/// Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
-/// A mark stays a mark.
+/// Whether a word is never hidden, even if a removed value contains it.
 fn is_always_kept(word: &str) -> bool {
-    ["", "http", "https", "removed"].contains(&word)
+    // A scheme is no secret, and many fixes suggest a URL.
+    let is_scheme = word == "http" || word == "https";
+    let is_word_of_marker = word == "removed";
+    word.is_empty() || is_scheme || is_word_of_marker
 }
 
-/// Removes words between quotation marks. A message that is shortened may lack a mark, or have a
-/// value that can't be found whole, so such a message loses the words everywhere.
-pub(super) fn without_quoted_words(message: &str, is_lost: impl Fn(&String) -> bool) -> String {
-    if message.contains('…') {
-        return without_words(message, &is_lost);
+/// Hides the words between quotes for which `must_hide` is true. It gets each word in lower case.
+pub(super) fn without_quoted_words(message: &str, must_hide: impl Fn(&String) -> bool) -> String {
+    // Shortening may have cut off a quote, so all of such a message is searched.
+    let is_shortened = message.contains('…');
+    if is_shortened {
+        return without_words(message, &must_hide);
     }
 
     let mut clean = String::new();
     let mut is_quoted = false;
     for part in message.split_inclusive('"') {
         if is_quoted {
-            clean += &without_words(part, &is_lost);
+            clean += &without_words(part, &must_hide);
         } else {
             clean += part;
         }
-        is_quoted ^= !part.ends_with("\\\"");
+
+        let ends_with_escaped_quote = part.ends_with("\\\"");
+        if !ends_with_escaped_quote {
+            is_quoted = !is_quoted;
+        }
     }
 
     clean
 }
 
-/// Removes words from the value that a message of Kubernetes' form begins with.
-pub(super) fn without_words_of_value(message: &str, is_lost: impl Fn(&String) -> bool) -> String {
+/// Like [`without_quoted_words`], but searches only VALUE in `Invalid value: VALUE: reason`.
+pub(super) fn without_words_of_value(message: &str, must_hide: impl Fn(&String) -> bool) -> String {
     let Some((head, rest)) = message.split_once(BEFORE_VALUE) else { return message.to_owned() };
-    let end = if rest.starts_with('"') { "\": " } else { ": " };
-    let (value, tail) = rest.split_at(rest.find(end).unwrap_or(rest.len()));
-    format!("{head}{BEFORE_VALUE}{}{tail}", without_words(value, &is_lost))
+    let is_value_quoted = rest.starts_with('"');
+    let after_value = if is_value_quoted { "\": " } else { ": " };
+    let (value, tail) = rest.split_at(rest.find(after_value).unwrap_or(rest.len()));
+    format!("{head}{BEFORE_VALUE}{}{tail}", without_words(value, &must_hide))
 }
 
-/// Replaces each run of lost words. Messages shorten a value with an ellipsis. The words next to
-/// it are incomplete, so they are replaced too.
-fn without_words(text: &str, is_lost: &impl Fn(&String) -> bool) -> String {
+/// Replaces the words for which `must_hide` is true by `(removed)`. Consecutive hidden words share
+/// one marker, which also replaces the separators between them.
+fn without_words(text: &str, must_hide: &impl Fn(&String) -> bool) -> String {
     let mut clean = String::new();
     let mut rest = text;
-    let mut follows_removed = false;
+    let mut is_previous_hidden = false;
     while let Some(start) = rest.find(|character| !is_separator(character)) {
-        let (gap, from_word) = rest.split_at(start);
+        let (separators, from_word) = rest.split_at(start);
         let (word, after) =
             from_word.split_at(from_word.find(is_separator).unwrap_or(from_word.len()));
         let lower_case = word.to_lowercase();
-        let is_cut = gap.ends_with('…') || after.starts_with('…');
-        let is_mark = word == "old" && gap == "-" && clean.ends_with("(removed");
-        let is_removed =
-            !is_always_kept(&lower_case) && !is_mark && (is_cut || is_lost(&lower_case));
-        match (is_removed, follows_removed && !gap.contains(": ")) {
-            (true, true) => {}
-            (true, false) => clean.extend([gap, REMOVED]),
-            (false, _) => clean.extend([gap, word]),
+
+        // The `old` of the marker `(removed-old)`.
+        let is_end_of_marker = word == "old" && separators == "-" && clean.ends_with("(removed");
+        let must_stay = is_always_kept(&lower_case) || is_end_of_marker;
+        // `must_hide` can't recognize a word that shortening has cut, such as `hunt…`.
+        let may_be_cut = separators.ends_with('…') || after.starts_with('…');
+        let is_hidden = !must_stay && (may_be_cut || must_hide(&lower_case));
+
+        // The colons in `field: problem: reason` give a message its structure, so they stay.
+        let begins_part_of_message = separators.contains(": ");
+        let shares_previous_marker = is_previous_hidden && !begins_part_of_message;
+        if !is_hidden {
+            clean.extend([separators, word]);
+        } else if !shares_previous_marker {
+            clean.extend([separators, REMOVED]);
         }
 
         rest = after;
-        follows_removed = is_removed;
+        is_previous_hidden = is_hidden;
     }
 
     clean + rest
