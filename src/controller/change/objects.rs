@@ -76,9 +76,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 }
 
-/// Returns the need that an apply meets, or `None` if no disruption has to wait for it: for a
-/// change of labels or annotations, for the optional Service, and for an update of an existing
-/// `PodDisruptionBudget`.
+/// Returns the need that an apply meets, or `None` if no disruption has to wait for it: for the
+/// optional Service, for an update of an existing `PodDisruptionBudget`, and if only the labels or
+/// annotations of a Service, the `ServiceAccount` or an RBAC object change.
 fn need_of(inputs: &Inputs, write: &Write) -> Option<Need> {
     let Write::Apply { kind, name, object, .. } = write else { return None };
     let need = match kind {

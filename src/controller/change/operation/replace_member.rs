@@ -393,7 +393,7 @@ impl ReplaceMember {
     /// removal.
     fn choose_remover<'a>(&self, observed: &'a Observed, ordinal: u32) -> Option<&'a Pod> {
         let helper = self.find_helper(observed)?;
-        // A member with corrupt data isn't asked to remove itself.
+        // The member may be the one with corrupt data, so it isn't asked to remove itself.
         if observed.inputs.has_alarm(CORRUPT) {
             return Some(helper);
         }
