@@ -26,8 +26,9 @@ pub(super) struct PendingTemplate {
     pub(super) blocker: Option<PodBlocker>,
 }
 
-/// Returns the next template, or `None` if the StatefulSet is up to date or has no members yet. If
-/// no pod could be created from the next template, puts the present template back into `rendered`.
+/// Returns the next template, or `None` if the StatefulSet is missing, is up to date, or has no
+/// members yet. If no pod could be created from the next template, puts the present template back
+/// into `rendered`.
 pub(super) fn shape(observed: &Observed, rendered: &mut Vec<Rendered>) -> Option<PendingTemplate> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
     let is_applied = observed

@@ -119,7 +119,6 @@ fn next_upgrade(observed: &Observed, rendered: &[Rendered]) -> Option<Upgrade> {
     let etcd = &observed.inputs.etcd;
     let before = etcd.status.upgrade.as_ref();
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet);
-    // Without both an existing and a rendered StatefulSet, the status stays as it is.
     let Some(wanted) = observed.inputs.stateful_set().and(wanted) else {
         return before.cloned();
     };

@@ -121,7 +121,7 @@ impl Inputs {
         if let Some(set) = self.typed_set() {
             return Some(set);
         }
-        // Without a StatefulSet, every pod counts as outdated.
+        // Without a StatefulSet, every pod counts as outdated, unless the Etcd is being deleted.
         Some(&**self.pods.first()?.outdated.as_ref()?)
     }
 

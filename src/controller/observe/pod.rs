@@ -392,7 +392,7 @@ impl Pod {
     /// the member list lacks the reported id, the agent has given that id up to join again.
     pub(crate) fn gave_up_joining(&self) -> bool {
         let Some(report) = self.report() else { return false };
-        // This reason means that the Etcd is being deleted, not the pod.
+        // This reason is about the Etcd, not the pod: it is being deleted, or scaled in.
         if self.wait_reason() != Some(WaitReason::Terminating) {
             return false;
         }

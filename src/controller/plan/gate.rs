@@ -258,7 +258,8 @@ impl<'g> Gate<'g> {
             .or_else(|| Some(Stall::from_sync_error(self.observed, render_error?)));
         match error {
             None => Some(Progress::Waits("node drains are being paused".to_owned())),
-            // A succession goes on even without the hold: it is about to stop all members anyway.
+            // If the hold can't be written, a succession still restarts the member that is to
+            // prepare the new cluster.
             Some(_) if proposal.priority == Priority::Succession => None,
             Some(error) => Some(error.after("evictions can't be held back: ").into()),
         }
@@ -356,7 +357,7 @@ impl<'g> Gate<'g> {
         let observed = self.observed;
         let removes =
             matches!(proposal.write, Write::RequestRemoval(..) | Write::RequestEviction(..));
-        // The first excused member is the one that the proposal takes away.
+        // The first excused member counts as the one that the proposal takes away.
         let leaving = proposal.excused.first().map(String::as_str);
 
         // A removal counts as a repair only if its member is broken: while a voter is down, etcd

@@ -189,9 +189,9 @@ impl Security {
         let distrusts = |pod: &&Pod| distrusts_certificate(pod, secrets, names, is_user_supplied);
 
         let serving = inputs.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
-        // One member that distrusts the certificate is tolerated, since restarting that member is
-        // the remedy. The exception is an Etcd's only pod in a shared cluster: its peers don't
-        // report here.
+        // The last member that distrusts the certificate is tolerated, since restarting that member
+        // is the remedy. An Etcd's only pod in a shared cluster may not be the last: `pods` has
+        // none of its peers.
         let is_only_pod_in_shared_cluster = self.is_shared && inputs.pods.len() == 1;
         let tolerated = usize::from(!is_only_pod_in_shared_cluster);
         let pod = serving.filter(distrusts).nth(tolerated)?;
