@@ -68,7 +68,7 @@ pub(crate) enum Safeguard {
     NameOutvoted,
     /// Members restart with the corruption check once their cluster is no longer shared.
     EnableHashCheck,
-    /// The `PodDisruptionBudget` counts the voters in the member list, not the source in the spec.
+    /// The `PodDisruptionBudget` counts the voters in the member list, not those at the join.
     CountListedVoters,
     /// A version of etcd must fit all voters of the cluster, also those of other owners.
     JudgeAllVoters,

@@ -78,7 +78,7 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
 /// Returns how many of this Etcd's `own` members must stay available. In a shared cluster, the
 /// voters of other owners have their own budget, and both budgets draw on one fault tolerance. A
 /// voter that doesn't answer counts as evicted.
-fn min_available(own: u32, others: Others, sources_in_spec: usize) -> usize {
+fn min_available(own: u32, others: Others, sources_at_join: usize) -> usize {
     let own = usize::try_from(own).unwrap_or(usize::MAX);
     let all = own.saturating_add(others.all);
     if all < 2 || own == 0 {
@@ -88,8 +88,8 @@ fn min_available(own: u32, others: Others, sources_in_spec: usize) -> usize {
     let tolerated_losses = fault_tolerance(all).saturating_sub(others.dead);
 
     // The others' budget is computed as if they were alone. After some have left, it may still be
-    // the budget for all source members that the spec lists.
-    let budgeted_others = others.all.max(sources_in_spec);
+    // the budget for all members that the source had at the join.
+    let budgeted_others = others.all.max(sources_at_join);
     let evictions_of_others =
         fault_tolerance(budgeted_others).min(others.all).saturating_sub(others.dead);
 

@@ -29,7 +29,7 @@ impl OtherCopy {
 
         let served = find_served_cluster(observed, pod)?;
         let is_served = match pod.report().map(|report| &report.volume) {
-            // Another cluster's data has no copy, and `revert` may need it.
+            // No copy of another cluster's data is known, and `revert` may need that data.
             Some(Volume::Data { cluster, .. }) => *cluster == served,
             Some(Volume::Empty) => true,
             Some(Volume::Unreadable(_)) if pod.stamp().volume.is_foreign => false,
