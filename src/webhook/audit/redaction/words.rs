@@ -116,3 +116,15 @@ fn without_words(text: &str, must_hide: &impl Fn(&String) -> bool) -> String {
 fn is_separator(character: char) -> bool {
     !character.is_alphanumeric()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backslash_before_a_closing_quote_reveals_nothing() {
+        let message = r#"Invalid value: "dir\": has the port "hunter22""#;
+        let clean = without_quoted_words(message, |word| word == "hunter22");
+        assert_eq!(clean, r#"Invalid value: "dir\": has the port "(removed)""#);
+    }
+}
