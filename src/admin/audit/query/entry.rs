@@ -52,8 +52,8 @@ pub(crate) struct Entry {
     /// Number of violations that the record omits.
     #[serde(default)]
     pub violations_left_out: usize,
-    /// The rules that an annotation or a level let the request pass, and such annotations that the
-    /// request has set.
+    /// The rules that an annotation or a level let the request pass, such annotations that the
+    /// request has set, and the protections that it has lowered.
     #[serde(default)]
     pub overrides: Vec<Override>,
     /// The warnings.
@@ -161,7 +161,6 @@ impl Entry {
         rules
     }
 
-    /// Returns a text for each of `overrides`.
     pub(crate) fn describe_overrides(&self) -> Vec<String> {
         self.overrides.iter().map(ToString::to_string).collect()
     }
