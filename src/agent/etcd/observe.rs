@@ -438,7 +438,7 @@ impl Observer {
         list: &List,
     ) -> MemberCheck {
         let mut probes = self.probe_all(list).await;
-        // The silent member may be this pod's own, which may still answer over loopback.
+        // The silent member may be this pod's own, which may still answer at its local address.
         if probes.values().any(|probe| matches!(probe, Probe::Silent(_)))
             && let Some(Ok(status)) = own.status().await
         {
