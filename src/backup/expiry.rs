@@ -65,8 +65,8 @@ fn needs(staying: &Object, name: &str) -> bool {
     match (Object::parse(name), staying) {
         // A description needs its snapshot.
         (None, _) => staying.snapshot_name().is_some_and(|snapshot| snapshot == name),
-        // This note says that the times of the entries up to `after` are unknown for a while. A
-        // part that begins by then needs the note.
+        // This note says that the entries between the indexes `before` and `after` have no marks,
+        // so their times are unknown. A part that begins at or before `after` needs the note.
         (Some(Object::Note(id, Note::Unmarked(unmarked))), Object::Part(of, part)) => {
             *of == id && part.first <= unmarked.after
         }

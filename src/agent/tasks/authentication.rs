@@ -12,8 +12,10 @@ use crate::etcd_client::{Endpoint, PutUserOutcome};
 const ROOT_STAYS: &str =
     "root stays without a password, and the other users have the passwords in their Secrets";
 
-/// Enables authentication with only root and the user for applications. The controller requests
-/// this instead of `sync` if the spec declares no users. Other users in the cluster stay unchanged.
+/// Enables authentication with only root and the user for applications. Other users stay unchanged.
+///
+/// A controller requests this instead of `sync` if its release knows no declared users, or if the
+/// spec declares none and no agent has shown yet that it can read the list of wanted users.
 pub(super) async fn enable(
     own: Endpoint,
     api: ApiServer,

@@ -106,7 +106,7 @@ impl Volume {
     fn without_log(&self) -> Data {
         let path = self.data();
         match fs::read_dir(&path).and_then(|mut entries| entries.next().transpose()) {
-            // Files without a WAL: etcd has exited in the middle of its first start.
+            // Files without a WAL, as during etcd's first start or after an interrupted one.
             Ok(Some(_)) => Data::Half,
             Ok(None) => Data::None,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Data::None,
