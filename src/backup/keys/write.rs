@@ -168,9 +168,9 @@ impl Writer<'_> {
         }
 
         let live = self.live.get(key)?;
-        // Any write to a PVC or a namespace may be the start of its deletion, so it must be
-        // unmodified. Other objects get many harmless writes to their status, so they only must not
-        // have been created again.
+        // A PV's PVC and a namespace must be unmodified, since any write may be the start of their
+        // deletion. Any other key only must not have been created again: an owner, for example,
+        // gets many harmless writes to its status.
         let must_be_unmodified = matches!(role, Role::Claim(_))
             || live.object.as_ref().is_some_and(|object| object.resource == NAMESPACES);
 

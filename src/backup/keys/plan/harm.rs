@@ -268,14 +268,17 @@ impl Cluster<'_> {
         ))
     }
 
-    /// Refuses an object that the garbage collector would act on, because it remembers deleted UIDs
-    /// until kube-controller-manager restarts. There are three cases:
+    /// Refuses an object if the garbage collector could delete it, or one of its dependents. The
+    /// collector remembers deleted UIDs until kube-controller-manager restarts. Whenever it
+    /// examines an object, an owner with such a UID counts as gone, even if it is restored. There
+    /// are three cases:
     ///
-    /// - The object was deleted, and a dependent still exists. That dependent is about to be
-    ///   deleted.
-    /// - The object has several owners, of which one was deleted.
+    /// - The object was deleted, and the collector has yet to delete a dependent that no controller
+    ///   would replace.
+    /// - The object has several owners, of which one was deleted. The collector examines it when it
+    ///   loses another owner.
     /// - The object is a custom resource with dependents, and its owner and its CRD were deleted.
-    ///   The collector then examines it before it watches that kind again.
+    ///   Until the collector watches that kind again, a dependent makes it examine the object.
     fn remembered_deletion(&self, step: &UndoStep<'_>, object: &Object) -> Option<String> {
         if self.options.controllers_restarted {
             return None;

@@ -27,8 +27,8 @@ pub(super) fn sorted(steps: UndoSteps<'_>) -> Vec<UndoStep<'_>> {
 
     let mut ranks: HashMap<&[u8], usize> =
         steps.iter().filter_map(|(key, step)| Some((*key, initial_rank(step, &owners)?))).collect();
-    // Each pass raises a key's rank above the ranks of the keys that must precede it. A PVC's PV is
-    // left out, since it is placed below.
+    // Each pass raises a key's rank above the ranks of the keys that must precede it. A PVC needs
+    // its PV, but that PV follows the PVC, so this need doesn't count.
     for _ in 0..DEPTH_MAX {
         for (key, need) in needs().filter(|(_, need)| need.role != Role::Volume) {
             let (earlier, later) = if matches!(need.role, Role::Adopter(_)) {

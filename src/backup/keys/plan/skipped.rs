@@ -53,7 +53,7 @@ impl Cluster<'_> {
             "volumeattachments" => true,
             // An encrypted slice doesn't show who wrote it, and nearly all are Kubernetes' own.
             "endpointslices" => object.is_opaque(),
-            // Kubernetes writes them, unless their Service is known to have no selector.
+            // Kubernetes writes them if they have a Service that may have a selector.
             ENDPOINTS => {
                 let key = object.key_with_same_name(SERVICES);
                 let mut services = [self.states.from, self.states.live]
