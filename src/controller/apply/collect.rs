@@ -384,7 +384,7 @@ impl Collector<'_> {
                 inputs.secrets = Some(secrets);
                 inputs.certificates = certificates;
             }
-            // An Etcd with an inventory is, or was, etcd-druid's. For it, the error is fatal.
+            // An Etcd with an inventory may be etcd-druid's. For it, the error is fatal.
             Err(error) if error.is_forbidden() && inputs.inventory.is_none() => {
                 inputs.secrets_error = Some(error.to_string());
             }
