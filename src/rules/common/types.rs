@@ -46,8 +46,8 @@ fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
     }
 
     let needs_list = wrong.expected.starts_with("a list");
-    let has_several_values = wrong.shown.contains([',', ' ']);
-    if needs_list && has_several_values {
+    let has_several_values = || wrong.shown.contains([',', ' ']);
+    if needs_list && has_several_values() {
         return phrase!("write {}, with a separate entry for each value", wrong.expected);
     }
     phrase!("write {}", wrong.expected)

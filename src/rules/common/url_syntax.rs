@@ -115,8 +115,9 @@ fn explain_several_urls(text: &str, form: UrlForm) -> Option<InputFinding> {
     };
 
     let is_valid = |url: &&str| {
-        let after_name = url.rsplit('=').next().unwrap_or_default();
-        form.accepts(if are_named { after_name } else { *url })
+        let without_name =
+            if are_named { url.rsplit('=').next().unwrap_or_default() } else { *url };
+        form.accepts(without_name)
     };
     let fix = if urls.iter().all(is_valid) {
         how.into()

@@ -48,11 +48,12 @@ fn default_retention(operator: Operator) -> Phrase {
 }
 
 fn check_period(retention: &str) -> Option<Finding> {
-    if is_period(retention) && is_usable_period(retention) {
+    let is_period = is_period(retention);
+    if is_period && is_usable_period(retention) {
         return None;
     }
 
-    let finding = if is_period(retention) {
+    let finding = if is_period {
         let draft = invalid(RETENTION, retention)
             .because("must be at least 1s and below 1000000h, or etcd can crash");
         draft.fix(phrase!("write a duration such as {}", string("30m")))

@@ -31,8 +31,8 @@ pub(super) fn druid_probe_tls(view: &View<'_>, warnings: &mut WarningCollector) 
 pub(super) fn druid_image(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(image) = view.image() else { return };
     let name = short_name(image);
-    let has_etcd_version = Minor::of_image(image).is_some();
-    let is_plain_etcd = name == "etcd" || (has_etcd_version && !name.contains("wrapper"));
+    let has_etcd_version = || Minor::of_image(image).is_some();
+    let is_plain_etcd = name == "etcd" || (has_etcd_version() && !name.contains("wrapper"));
     if is_plain_etcd {
         let fix = phrase!("write an image of etcd-wrapper, or {}", removal("remove the field"));
         warnings.add(warning(IMAGE, druid::NEEDS_WRAPPER).fix(fix));

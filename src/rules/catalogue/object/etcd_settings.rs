@@ -61,10 +61,9 @@ fn check_http2(view: &View<'_>) -> Option<Finding> {
     }
     let suites = cipher_suites(view)?;
 
-    let has_http2_suite = suites.split(',').any(|suite| OF_HTTP2.contains(&suite));
     // `check_each_setting` reports an unknown suite.
-    let has_unknown_suite = suites.split(',').any(|suite| !SUITES.contains(&suite));
-    if has_http2_suite || has_unknown_suite {
+    let is_unknown = |suite: &str| !SUITES.contains(&suite);
+    if suites.split(',').any(|suite| is_unknown(suite) || OF_HTTP2.contains(&suite)) {
         return None;
     }
 

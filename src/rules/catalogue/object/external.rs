@@ -142,8 +142,8 @@ fn check_discovery(members: &ExternalMembers<'_>, report: &mut Report) {
 pub(super) fn external_members_frozen(change: &Change<'_>, report: &mut Report) {
     let is_druids = change.settings.operator() == Operator::Druid || change.old.is_run_by_druid();
     // Only etcd-warden's controller adds this finalizer.
-    let is_run_by_controller = change.old.has_finalizer(LEAVE_FINALIZER);
-    if !is_druids || is_run_by_controller {
+    let is_run_by_controller = || change.old.has_finalizer(LEAVE_FINALIZER);
+    if !is_druids || is_run_by_controller() {
         return;
     }
 
