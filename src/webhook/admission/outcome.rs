@@ -182,8 +182,8 @@ fn build_outcome(
 }
 
 fn decide(call: Call, is_invalid: bool, findings: &Findings, enforcement: Enforcement) -> Decision {
-    let violates_warn_only_rule = findings.tolerated().next().is_some();
-    if !is_invalid && !violates_warn_only_rule {
+    let violates_warn_only_rule = || findings.tolerated().next().is_some();
+    if !is_invalid && !violates_warn_only_rule() {
         Decision::Allowed
     } else if !call.decides() {
         // Another mutating webhook may still repair the object.

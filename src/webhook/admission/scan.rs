@@ -86,14 +86,11 @@ impl Policy {
         neighbours: &Neighbours,
     ) -> impl Iterator<Item = (&'static str, RuleLevel)> {
         let levels = self.levels.of_etcd(namespace, name);
-        let mut found = Vec::new();
-        if neighbours.same.is_some() {
-            found.push((BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
-        }
-        if neighbours.near.is_some() {
-            found.push((DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
-        }
-        found.into_iter().filter(|(_, level)| *level != RuleLevel::Off)
+        let shares_place = neighbours.same.is_some();
+        let has_overlap = neighbours.near.is_some();
+        let same = shares_place.then(|| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
+        let near = has_overlap.then(|| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
+        same.into_iter().chain(near).filter(|(_, level)| *level != RuleLevel::Off)
     }
 }
 

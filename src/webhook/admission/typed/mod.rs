@@ -92,13 +92,13 @@ fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
         .is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
     let old = View::new(&change.old, "");
     let new = View::new(&change.new, "");
-    let undoes_join = old.is_complete() && !new.is_complete();
+    let undoes_join = || old.is_complete() && !new.is_complete();
 
     // etcd-druid itself drops the condition, once the source is gone from the spec and the record.
     let drops_condition =
         new.status().is_some_and(|it| it.conditions_of(BOOTSTRAPPED).next().is_none());
     let is_cleanup = drops_condition && old.bootstrap().is_none();
-    lacks_record && undoes_join && !is_cleanup
+    lacks_record && undoes_join() && !is_cleanup
 }
 
 /// Finds the first value of a wrong type in the status of `oldObject`, such as `true` for `"True"`.

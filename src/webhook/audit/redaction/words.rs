@@ -98,8 +98,7 @@ fn without_words(text: &str, must_hide: &impl Fn(&String) -> bool) -> String {
         let is_hidden = !must_stay && (may_be_cut || must_hide(&lower_case));
 
         // The colons in `field: problem: reason` give a message its structure, so they stay.
-        let begins_part_of_message = separators.contains(": ");
-        let shares_previous_marker = is_previous_hidden && !begins_part_of_message;
+        let shares_previous_marker = is_previous_hidden && !separators.contains(": ");
         if !is_hidden {
             clean.extend([separators, word]);
         } else if !shares_previous_marker {
