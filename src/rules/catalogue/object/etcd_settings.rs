@@ -47,12 +47,11 @@ fn check_each_setting(all: &settings::Settings, view: &View<'_>, report: &mut Re
         let Some(written) = all.get(name) else { continue };
         let field = format!("{SETTINGS}[{}]", shortened(name, NAME_MAX));
         let finding = if settings::is_supported(name) {
-            invalid(field, &settings::text(written).unwrap_or_else(|| written.to_string()))
+            let text = settings::text(written).unwrap_or_else(|| written.to_string());
+            invalid(field, &text).explain(why)
         } else {
-            invalid(field, name).at_key()
+            invalid(field, name).explain(why).at_key()
         };
-
-        let finding = finding.explain(why);
         report.add(finding.reads(if name == CIPHERS { CIPHER_DEPENDENCIES } else { &["./**"] }));
     }
 }
