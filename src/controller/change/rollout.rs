@@ -22,6 +22,7 @@ use crate::etcd::{ConditionStatus, ConditionType};
 /// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a
 /// kubelet syncs a pod about once a minute, and reads the Secret from a cache.
 const SECRET_SPREAD_SECONDS: i64 = 180;
+const CHANGED_CA: &str = "its CA has changed, which etcd reads only when it starts";
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let Some(set) = observed.inputs.stateful_set() else { return Progress::Done };
@@ -131,7 +132,7 @@ fn reason_to_replace(observed: &Observed, pod: &Pod, revision: &str) -> Option<&
     }
 
     let changed = pod.report().is_some_and(|report| report.ca_changed);
-    changed.then_some("its CA has changed, which etcd reads only when it starts")
+    changed.then_some(CHANGED_CA)
 }
 
 /// Says why the leader isn't replaced yet, if it is the only member that has seen a changed CA. The
@@ -144,12 +145,7 @@ fn why_leader_awaits_ca(observed: &Observed, outdated: &[&Pod], revision: &str) 
         return None;
     }
 
-    // The CA isn't tested itself. Without these three, `reason_to_replace` only has a changed CA
-    // left, or a grown volume, for which the leader waits as well.
-    let has_other_reason = leader.revision != revision
-        || leader.has_stale_watches()
-        || awaits_hash_check(observed, leader);
-    if has_other_reason {
+    if reason_to_replace(observed, leader, revision) != Some(CHANGED_CA) {
         return None;
     }
 

@@ -69,7 +69,7 @@ impl OperationKind for Downgrade {
             return Next::Waits(format!("{} is carried out first", first.title()));
         }
         let Some(minor) = recorded_minor(operation) else {
-            return await_snapshot(observed, operation, earlier);
+            return await_snapshot(observed, operation);
         };
 
         let is_wanted = observed.wanted_image().and_then(Minor::of_image) == Some(minor);
@@ -115,7 +115,7 @@ fn recorded_minor(operation: &Operation) -> Option<Minor> {
 
 /// Waits for the snapshot that precedes each change of the minor version. Unlike an update, a
 /// downgrade never skips the snapshot.
-fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+fn await_snapshot(observed: &Observed, operation: &Operation) -> Next {
     let Some(minor) = downgrade_target(observed) else {
         let message =
             "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
@@ -128,7 +128,7 @@ fn await_snapshot(observed: &Observed, operation: &Operation, earlier: &[Operati
     let name = snapshot_task(&observed.inputs.etcd, &format!("before-etcd-{minor}"));
     let task = observed.inputs.tasks.iter().flatten().find(|task| task.name == name);
     // Another snapshot counts too, if it was requested no earlier than the downgrade.
-    let has_later_snapshot = earlier.iter().any(|other| {
+    let has_later_snapshot = observed.inputs.etcd.status.operations.iter().any(|other| {
         other.kind == super::snapshot::NAME
             && other.is(OpState::Succeeded)
             && other.requested_at >= operation.requested_at

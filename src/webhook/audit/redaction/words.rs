@@ -45,9 +45,9 @@ fn is_always_kept(word: &str) -> bool {
 
 /// Hides the words between quotes for which `must_hide` is true. It gets each word in lower case.
 pub(super) fn without_quoted_words(message: &str, must_hide: impl Fn(&String) -> bool) -> String {
-    // Shortening may have cut off a quote, so all of such a message is searched.
-    let is_shortened = message.contains('…');
-    if is_shortened {
+    // Shortening may have cut off a quote. And `\"` is either an escaped quote, or the end of a
+    // value with a backslash. So all of such a message is searched.
+    if message.contains('…') || message.contains("\\\"") {
         return without_words(message, &must_hide);
     }
 
@@ -59,11 +59,7 @@ pub(super) fn without_quoted_words(message: &str, must_hide: impl Fn(&String) ->
         } else {
             clean += part;
         }
-
-        let ends_with_escaped_quote = part.ends_with("\\\"");
-        if !ends_with_escaped_quote {
-            is_quoted = !is_quoted;
-        }
+        is_quoted = !is_quoted;
     }
 
     clean
